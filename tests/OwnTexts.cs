@@ -15,7 +15,12 @@ internal sealed class OwnTexts : IValueFormatter
 
     public bool CanHandle(object? value) => value is ITuple || HasOwnText(value);
 
-    public void Format(object value, FormattedObjectGraph formattedGraph, FormattingContext context, FormatChild formatChild)
+    public void Format(
+        object value,
+        FormattedObjectGraph formattedGraph,
+        FormattingContext context,
+        FormatChild formatChild
+    )
     {
         if (value is not ITuple tuple)
         {
@@ -36,5 +41,7 @@ internal sealed class OwnTexts : IValueFormatter
         value is not (null or Exception or Enum or IEnumerable)
         && value.GetType() is { Namespace: { } space } type
         && space.StartsWith("KvStore.", StringComparison.Ordinal)
-        && type.GetMethod(nameof(ToString), Type.EmptyTypes)!.DeclaringType is { } home && home != typeof(object) && home != typeof(ValueType);
+        && type.GetMethod(nameof(ToString), Type.EmptyTypes)!.DeclaringType is { } home
+        && home != typeof(object)
+        && home != typeof(ValueType);
 }

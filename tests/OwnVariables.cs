@@ -12,7 +12,12 @@ internal static partial class OwnVariables
     [ModuleInitializer]
     internal static void ForgetInherited()
     {
-        foreach (var name in Environment.GetEnvironmentVariables().Keys.Cast<string>().Where(static name => LeadsElsewhere().IsMatch(name)))
+        foreach (
+            var name in Environment
+                .GetEnvironmentVariables()
+                .Keys.Cast<string>()
+                .Where(static name => LeadsElsewhere().IsMatch(name))
+        )
             Environment.SetEnvironmentVariable(name, null);
         // The file must exist: otherwise the SDK reads the one in ~/.aws.
         Environment.SetEnvironmentVariable("AWS_CONFIG_FILE", "/dev/null");

@@ -20,31 +20,113 @@ public sealed class HostileRequestTests : IAsyncLifetime
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
 
-    public static TheoryData<string, IMessage> Requests() => new()
-    {
-        { "KV/Range", new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("z"), Limit = 3, Revision = 1, SortOrder = RangeRequest.Types.SortOrder.Descend, MinModRevision = 2 } },
-        { "KV/RangeStream", new RangeRequest { Key = Bytes("a"), RangeEnd = Bytes("z"), Limit = 3 } },
-        { "KV/Put", new PutRequest { Key = Bytes("a"), Value = Bytes("value"), Lease = 5, PrevKv = true, IgnoreLease = true } },
-        { "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("b"), PrevKv = true } },
-        { "KV/Txn", Txn() },
-        { "KV/Compact", new CompactionRequest { Revision = 1 } },
-        { "Lease/LeaseGrant", new LeaseGrantRequest { TTL = 10, ID = 5 } },
-        { "Lease/LeaseRevoke", new LeaseRevokeRequest { ID = 5 } },
-        { "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 5, Keys = true } },
-        { "Lease/LeaseLeases", new LeaseLeasesRequest() },
-        { "Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { "http://a:1", "http://b:2" }, IsLearner = true } },
-        { "Cluster/MemberRemove", new MemberRemoveRequest { ID = 7 } },
-        { "Cluster/MemberUpdate", new MemberUpdateRequest { ID = 7, PeerURLs = { "http://a:1" } } },
-        { "Cluster/MemberPromote", new MemberPromoteRequest { ID = 7 } },
-        { "Cluster/MemberList", new MemberListRequest { Linearizable = true } },
-        { "Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = 10, Alarm = AlarmType.Nospace } },
-        { "Maintenance/Status", new StatusRequest() },
-        { "Maintenance/HashKV", new HashKVRequest { Revision = 2 } },
-        { "Maintenance/Hash", new HashRequest() },
-        { "Maintenance/Defragment", new DefragmentRequest() },
-        { "Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 11 } },
-        { "/grpc.health.v1.Health/Check", new Protocol.Health.HealthCheckRequest { Service = "x" } },
-    };
+    public static TheoryData<string, IMessage> Requests() =>
+        new()
+        {
+            {
+                "KV/Range",
+                new RangeRequest
+                {
+                    Key = Bytes("a"),
+                    RangeEnd = Bytes("z"),
+                    Limit = 3,
+                    Revision = 1,
+                    SortOrder = RangeRequest.Types.SortOrder.Descend,
+                    MinModRevision = 2,
+                }
+            },
+            {
+                "KV/RangeStream",
+                new RangeRequest
+                {
+                    Key = Bytes("a"),
+                    RangeEnd = Bytes("z"),
+                    Limit = 3,
+                }
+            },
+            {
+                "KV/Put",
+                new PutRequest
+                {
+                    Key = Bytes("a"),
+                    Value = Bytes("value"),
+                    Lease = 5,
+                    PrevKv = true,
+                    IgnoreLease = true,
+                }
+            },
+            {
+                "KV/DeleteRange",
+                new DeleteRangeRequest
+                {
+                    Key = Bytes("a"),
+                    RangeEnd = Bytes("b"),
+                    PrevKv = true,
+                }
+            },
+            { "KV/Txn", Txn() },
+            {
+                "KV/Compact",
+                new CompactionRequest { Revision = 1 }
+            },
+            {
+                "Lease/LeaseGrant",
+                new LeaseGrantRequest { TTL = 10, ID = 5 }
+            },
+            {
+                "Lease/LeaseRevoke",
+                new LeaseRevokeRequest { ID = 5 }
+            },
+            {
+                "Lease/LeaseTimeToLive",
+                new LeaseTimeToLiveRequest { ID = 5, Keys = true }
+            },
+            { "Lease/LeaseLeases", new LeaseLeasesRequest() },
+            {
+                "Cluster/MemberAdd",
+                new MemberAddRequest { PeerURLs = { "http://a:1", "http://b:2" }, IsLearner = true }
+            },
+            {
+                "Cluster/MemberRemove",
+                new MemberRemoveRequest { ID = 7 }
+            },
+            {
+                "Cluster/MemberUpdate",
+                new MemberUpdateRequest { ID = 7, PeerURLs = { "http://a:1" } }
+            },
+            {
+                "Cluster/MemberPromote",
+                new MemberPromoteRequest { ID = 7 }
+            },
+            {
+                "Cluster/MemberList",
+                new MemberListRequest { Linearizable = true }
+            },
+            {
+                "Maintenance/Alarm",
+                new AlarmRequest
+                {
+                    Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                    MemberID = 10,
+                    Alarm = AlarmType.Nospace,
+                }
+            },
+            { "Maintenance/Status", new StatusRequest() },
+            {
+                "Maintenance/HashKV",
+                new HashKVRequest { Revision = 2 }
+            },
+            { "Maintenance/Hash", new HashRequest() },
+            { "Maintenance/Defragment", new DefragmentRequest() },
+            {
+                "Maintenance/MoveLeader",
+                new MoveLeaderRequest { TargetID = 11 }
+            },
+            {
+                "/grpc.health.v1.Health/Check",
+                new Protocol.Health.HealthCheckRequest { Service = "x" }
+            },
+        };
 
     [Theory]
     [MemberData(nameof(Requests))]
@@ -74,7 +156,14 @@ public sealed class HostileRequestTests : IAsyncLifetime
         var prng = new Prng(12);
         var request = new WatchRequest
         {
-            CreateRequest = new WatchCreateRequest { Key = Bytes("a"), RangeEnd = Bytes("b"), StartRevision = 1, Filters = { (WatchCreateRequest.Types.FilterType)7 }, WatchId = -5 },
+            CreateRequest = new WatchCreateRequest
+            {
+                Key = Bytes("a"),
+                RangeEnd = Bytes("b"),
+                StartRevision = 1,
+                Filters = { (WatchCreateRequest.Types.FilterType)7 },
+                WatchId = -5,
+            },
         };
         for (var i = 0; i < 100; i++)
         {
@@ -99,7 +188,9 @@ public sealed class HostileRequestTests : IAsyncLifetime
         using var stream = _host.Channel.OpenStream(ApiHost.Path("Lease/LeaseKeepAlive"));
         // A field of two bytes that has one.
         await stream.WriteAsync(new byte[] { 0x12, 2, 0 });
-        var refused = (await Awaiting(async () => await stream.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(async () => await stream.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Code, refused.Status.Message).Should().Be((StatusCode.Internal, GrpcTexts.UnparsableRequest));
     }
 
@@ -115,7 +206,11 @@ public sealed class HostileRequestTests : IAsyncLifetime
         using var handler = new SocketsHttpHandler { RequestHeaderEncodingSelector = (_, _) => Encoding.Latin1 };
         using var client = new HttpClient(handler);
         var uri = new Uri(_host.Channel.Endpoints[0] + ApiHost.Path("KV/Range"));
-        using var message = new HttpRequestMessage(HttpMethod.Post, uri) { Version = HttpVersion.Version20, VersionPolicy = HttpVersionPolicy.RequestVersionExact };
+        using var message = new HttpRequestMessage(HttpMethod.Post, uri)
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
         var range = new RangeRequest { Key = Bytes("k") }.ToByteArray();
         message.Content = new ByteArrayContent([0, 0, 0, 0, (byte)range.Length, .. range]);
         message.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
@@ -124,19 +219,47 @@ public sealed class HostileRequestTests : IAsyncLifetime
         using var response = await client.SendAsync(message);
         await response.Content.ReadAsByteArrayAsync();
         var headers = response.Headers.Contains("grpc-status") ? response.Headers : response.TrailingHeaders;
-        return (headers.GetValues("grpc-status").Single(), headers.TryGetValues("grpc-message", out var text) ? text.Single() : "");
+        return (
+            headers.GetValues("grpc-status").Single(),
+            headers.TryGetValues("grpc-message", out var text) ? text.Single() : ""
+        );
     }
 
-    private static TxnRequest Txn() => new()
-    {
-        Compare = { new Compare { Key = Bytes("a"), Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual, Value = Bytes("v") } },
-        Success =
+    private static TxnRequest Txn() =>
+        new()
         {
-            new RequestOp { RequestPut = new PutRequest { Key = Bytes("a"), Value = Bytes("v") } },
-            new RequestOp { RequestTxn = new TxnRequest { Failure = { new RequestOp { RequestRange = new RangeRequest { Key = Bytes("b") } } } } },
-        },
-        Failure = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("c") } } },
-    };
+            Compare =
+            {
+                new Compare
+                {
+                    Key = Bytes("a"),
+                    Target = Compare.Types.CompareTarget.Value,
+                    Result = Compare.Types.CompareResult.NotEqual,
+                    Value = Bytes("v"),
+                },
+            },
+            Success =
+            {
+                new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = Bytes("a"), Value = Bytes("v") },
+                },
+                new RequestOp
+                {
+                    RequestTxn = new TxnRequest
+                    {
+                        Failure = { new RequestOp { RequestRange = new RangeRequest { Key = Bytes("b") } } },
+                    },
+                },
+            },
+            Failure =
+            {
+                new RequestOp
+                {
+                    RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("c") },
+                },
+            },
+        };
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 }

@@ -22,13 +22,19 @@ public sealed class LeaderlessCallTests
 
         var last = lost + (2 * options.ElectionTimeout) - TimeSpan.FromMilliseconds(1);
         host.Member.Clock = () => last;
-        await host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("k") }, _wantsLeader);
+        await host.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8("k") },
+            _wantsLeader
+        );
         using var watch = await WatchAsync(host);
         (await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false)).StatusCode.Should().Be(200);
 
         var overdue = lost + (2 * options.ElectionTimeout);
         host.Member.Clock = () => overdue;
-        (await host.RefusalAsync("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("k") }, _wantsLeader)).Should().Be("Unavailable: etcdserver: no leader");
+        (await host.RefusalAsync("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("k") }, _wantsLeader))
+            .Should()
+            .Be("Unavailable: etcdserver: no leader");
         (await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false)).StatusCode.Should().Be(503);
     }
 
@@ -36,7 +42,12 @@ public sealed class LeaderlessCallTests
     [Fact]
     public async Task HealthProbe_ThatWaitsForAnElection_FailsWhenTheNextLeaderIsOverdue()
     {
-        var options = new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(5), SweepInterval = Timeout.InfiniteTimeSpan };
+        var options = new ApiOptions
+        {
+            Time = TimeProvider.System,
+            TickInterval = TimeSpan.FromMilliseconds(5),
+            SweepInterval = Timeout.InfiniteTimeSpan,
+        };
         await using var host = await ApiHost.StartAsync(options);
         var lost = host.Member.Now;
         LoseLeader(host, lost);
@@ -65,13 +76,17 @@ public sealed class LeaderlessCallTests
     public async Task WatchAfterALongElection_IsNotEndedWithThoseOfBefore()
     {
         var looks = new LooksWhenTold();
-        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = looks, TickInterval = LooksWhenTold.Period / 10 });
+        await using var host = await ApiHost.StartAsync(
+            new ApiOptions { Time = looks, TickInterval = LooksWhenTold.Period / 10 }
+        );
         using var before = await WatchAsync(host);
         var leader = host.Member.Status;
         LoseLeader(host, host.Member.Now);
         for (var i = 0; i < 3; i++)
             looks.Look();
-        var ended = (await Awaiting(async () => await before.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var ended = (
+            await Awaiting(async () => await before.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         ended.Status.ToString().Should().Be("Unavailable: etcdserver: no leader");
 
         host.Member.Status = leader;
@@ -80,13 +95,23 @@ public sealed class LeaderlessCallTests
     }
 
     private static void LoseLeader(ApiHost host, Instant at) =>
-        host.Member.Status = host.Member.Status with { Leader = MemberId.None, Role = NodeRole.Follower, LeaderLostAt = at };
+        host.Member.Status = host.Member.Status with
+        {
+            Leader = MemberId.None,
+            Role = NodeRole.Follower,
+            LeaderLostAt = at,
+        };
 
     private static async Task<DuplexCall<WatchRequest, WatchResponse>> WatchAsync(ApiHost host)
     {
         var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(
-            ApiHost.Path("Watch/Watch"), WatchResponse.Parser, new CallOptions { Headers = _wantsLeader });
-        await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } });
+            ApiHost.Path("Watch/Watch"),
+            WatchResponse.Parser,
+            new CallOptions { Headers = _wantsLeader }
+        );
+        await watch.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } }
+        );
         (await watch.MoveNextAsync()).Should().BeTrue();
         return watch;
     }

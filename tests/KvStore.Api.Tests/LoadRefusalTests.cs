@@ -26,8 +26,17 @@ public sealed class LoadRefusalTests
         told.Should().Equal("waiting_reads 1", "inbox 1", "inbox 3");
         var text = new PrometheusText();
         host.Services.Metrics.WriteTo(text);
-        text.ToString().Split('\n').Where(static line => line.StartsWith("kvstore_overload_", StringComparison.Ordinal) && !line.EndsWith(" 0", StringComparison.Ordinal))
-            .Should().Equal("""kvstore_overload_refusals_total{cause="inbox"} 3""", """kvstore_overload_refusals_total{cause="waiting_reads"} 1""");
+        text.ToString()
+            .Split('\n')
+            .Where(static line =>
+                line.StartsWith("kvstore_overload_", StringComparison.Ordinal)
+                && !line.EndsWith(" 0", StringComparison.Ordinal)
+            )
+            .Should()
+            .Equal(
+                """kvstore_overload_refusals_total{cause="inbox"} 3""",
+                """kvstore_overload_refusals_total{cause="waiting_reads"} 1"""
+            );
     }
 
     [Fact]

@@ -21,11 +21,19 @@ public sealed class LongLeaseAnswerTests
         for (var id = 0; id < 30_000; id++)
             host.Member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease - id, TTL = 3600 });
         for (var key = 0; key < 400; key++)
-            host.Member.Apply(CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8($"{key}".PadRight(1000, '.')), Lease = Lease });
-        var request = method == "Lease/LeaseLeases" ? [] : new LeaseTimeToLiveRequest { ID = Lease, Keys = true }.ToByteArray();
+            host.Member.Apply(
+                CommandKind.Put,
+                new PutRequest { Key = ByteString.CopyFromUtf8($"{key}".PadRight(1000, '.')), Lease = Lease }
+            );
+        var request =
+            method == "Lease/LeaseLeases" ? [] : new LeaseTimeToLiveRequest { ID = Lease, Keys = true }.ToByteArray();
         using var unread = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
 
-        await unread.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, ApiHost.Path(method), request), .. Http2Wire.Call(3, ApiHost.Path(method), request)]);
+        await unread.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Call(1, ApiHost.Path(method), request),
+            .. Http2Wire.Call(3, ApiHost.Path(method), request),
+        ]);
 
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));

@@ -25,14 +25,33 @@ public sealed class OtherServicesTests : IAsyncLifetime
         granted.TTL.Should().Be(2);
         granted.ID.Should().BeGreaterThan(0);
         granted.Header.Revision.Should().Be(1);
-        await _host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("k"), Lease = granted.ID });
-        var left = await _host.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = granted.ID });
+        await _host.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8("k"), Lease = granted.ID }
+        );
+        var left = await _host.CallAsync<LeaseTimeToLiveResponse>(
+            "Lease/LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = granted.ID }
+        );
         (left.ID, left.TTL, left.GrantedTTL).Should().Be((granted.ID, 2, 2));
-        (await _host.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases.Select(lease => lease.ID).Should().Equal(granted.ID);
-        (await _host.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = granted.ID })).Header.Revision.Should().Be(3);
-        (await _host.RefusalAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = granted.ID })).Should().Be(
-            "NotFound: etcdserver: requested lease not found");
-        (await _host.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = granted.ID })).TTL.Should().Be(-1);
+        (await _host.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest()))
+            .Leases.Select(lease => lease.ID)
+            .Should()
+            .Equal(granted.ID);
+        (await _host.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = granted.ID }))
+            .Header.Revision.Should()
+            .Be(3);
+        (await _host.RefusalAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = granted.ID }))
+            .Should()
+            .Be("NotFound: etcdserver: requested lease not found");
+        (
+            await _host.CallAsync<LeaseTimeToLiveResponse>(
+                "Lease/LeaseTimeToLive",
+                new LeaseTimeToLiveRequest { ID = granted.ID }
+            )
+        )
+            .TTL.Should()
+            .Be(-1);
     }
 
     /// <summary>The alarm is checked before the time that is asked for, as by etcd.</summary>
@@ -40,13 +59,16 @@ public sealed class OtherServicesTests : IAsyncLifetime
     public async Task Grant_OfATtlTooLargeDuringAnAlarm_IsRefusedForTheAlarm()
     {
         await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", Alarm(AlarmRequest.Types.AlarmAction.Activate));
-        (await _host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 9_000_000_001 })).Should().Be(
-            "ResourceExhausted: etcdserver: mvcc: database space exceeded");
+        (await _host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 9_000_000_001 }))
+            .Should()
+            .Be("ResourceExhausted: etcdserver: mvcc: database space exceeded");
     }
 
     [Fact]
     public async Task Grant_OfATtlTooLarge_IsRefused() =>
-        (await _host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 9_000_000_001 })).Should().Be("OutOfRange: etcdserver: too large lease TTL");
+        (await _host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 9_000_000_001 }))
+            .Should()
+            .Be("OutOfRange: etcdserver: too large lease TTL");
 
     [Fact]
     public async Task KeepAlive_RenewsAndAnswersZeroForAnUnknownLease()
@@ -85,7 +107,17 @@ public sealed class OtherServicesTests : IAsyncLifetime
         };
         using var keepAlive = KeepAlive();
         (await RenewAsync(keepAlive, 5)).Should().Be((5, 77));
-        keepAlive.Current.Header.Should().Be(new ResponseHeader { ClusterId = 0xC, MemberId = 0xA, Revision = 1, RaftTerm = 7 });
+        keepAlive
+            .Current.Header.Should()
+            .Be(
+                new ResponseHeader
+                {
+                    ClusterId = 0xC,
+                    MemberId = 0xA,
+                    Revision = 1,
+                    RaftTerm = 7,
+                }
+            );
         (await RenewAsync(keepAlive, 5)).Should().Be((5, 77));
         keepAlive.Current.Header.Revision.Should().Be(2);
     }
@@ -93,24 +125,34 @@ public sealed class OtherServicesTests : IAsyncLifetime
     [Fact]
     public async Task KeepAlive_ThatWantsALeader_EndsWhenThereIsNone()
     {
-        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(5) });
+        await using var host = await ApiHost.StartAsync(
+            new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(5) }
+        );
         var headers = new Metadata();
         headers.Add("hasleader", "true");
         using var keepAlive = host.Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            ApiHost.Path("Lease/LeaseKeepAlive"), LeaseKeepAliveResponse.Parser, new CallOptions { Headers = headers });
+            ApiHost.Path("Lease/LeaseKeepAlive"),
+            LeaseKeepAliveResponse.Parser,
+            new CallOptions { Headers = headers }
+        );
         (await RenewAsync(keepAlive, 6)).Should().Be((6, 0));
         host.Member.Status = host.Member.Status with { Role = NodeRole.Follower, Leader = MemberId.None };
-        var ended = (await Awaiting(async () => await keepAlive.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var ended = (
+            await Awaiting(async () => await keepAlive.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         ended.Status.ToString().Should().Be("Unavailable: etcdserver: no leader");
     }
 
     [Fact]
     public async Task KeepAlive_WithoutALeader_EndsRetriable()
     {
-        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = new HurriedTime(), TickInterval = TimeSpan.FromMilliseconds(5) });
+        await using var host = await ApiHost.StartAsync(
+            new ApiOptions { Time = new HurriedTime(), TickInterval = TimeSpan.FromMilliseconds(5) }
+        );
         host.Member.Status = host.Member.Status with { Role = NodeRole.Follower, Leader = MemberId.None };
-        (await host.RefusalAsync("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 5 })).Should().Be(
-            "Unavailable: etcdserver: request timed out");
+        (await host.RefusalAsync("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 5 }))
+            .Should()
+            .Be("Unavailable: etcdserver: request timed out");
     }
 
     // The answering end on a member that was deposed meanwhile.
@@ -118,18 +160,47 @@ public sealed class OtherServicesTests : IAsyncLifetime
     public async Task PeerCall_OnAMemberThatDoesNotLead_IsRefused()
     {
         _host.Member.Status = _host.Member.Status with { Role = NodeRole.Follower, Leader = new MemberId(0xB) };
-        var refused = (await Awaiting(async () =>
-            await _host.Services.PeerCalls.AnswerAsync("lease/keepalive", new LeaseKeepAliveRequest { ID = 5 }.ToByteArray())).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(async () =>
+                    await _host.Services.PeerCalls.AnswerAsync(
+                        "lease/keepalive",
+                        new LeaseKeepAliveRequest { ID = 5 }.ToByteArray()
+                    )
+                )
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         refused.Status.ToString().Should().Be("FailedPrecondition: etcdserver: not leader");
     }
 
     [Fact]
     public async Task MemberList_HasRevisionZeroInItsHeader()
     {
-        var list = await _host.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest { Linearizable = true });
-        list.Header.Should().Be(new ResponseHeader { ClusterId = 0xC, MemberId = 0xA, RaftTerm = 7 });
-        list.Members.Should().ContainSingle().Which.Should().Be(
-            new Member { ID = 0xA, Name = "a", PeerURLs = { "http://a:2380" }, ClientURLs = { "http://a:2379" } });
+        var list = await _host.CallAsync<MemberListResponse>(
+            "Cluster/MemberList",
+            new MemberListRequest { Linearizable = true }
+        );
+        list.Header.Should()
+            .Be(
+                new ResponseHeader
+                {
+                    ClusterId = 0xC,
+                    MemberId = 0xA,
+                    RaftTerm = 7,
+                }
+            );
+        list.Members.Should()
+            .ContainSingle()
+            .Which.Should()
+            .Be(
+                new Member
+                {
+                    ID = 0xA,
+                    Name = "a",
+                    PeerURLs = { "http://a:2380" },
+                    ClientURLs = { "http://a:2379" },
+                }
+            );
         _host.Member.Reads.Should().Be(1);
     }
 
@@ -141,7 +212,9 @@ public sealed class OtherServicesTests : IAsyncLifetime
     [InlineData("http://a:2380/path")]
     [InlineData("http://a:2380", "http://b:x")]
     public async Task MemberAdd_WithBadAddresses_IsRefused(params string[] urls) =>
-        (await _host.RefusalAsync("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { urls } })).Should().Be("InvalidArgument: etcdserver: given member URLs are invalid");
+        (await _host.RefusalAsync("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { urls } }))
+            .Should()
+            .Be("InvalidArgument: etcdserver: given member URLs are invalid");
 
     /// <summary>An alarm may name no member; then Go's text of it has none.</summary>
     [Fact]
@@ -157,13 +230,29 @@ public sealed class OtherServicesTests : IAsyncLifetime
     [Fact]
     public async Task MemberChanges_ReachTheMember()
     {
-        await _host.CallAsync<MemberAddResponse>("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { "http://[::1]:2380" }, IsLearner = true });
-        await _host.CallAsync<MemberUpdateResponse>("Cluster/MemberUpdate", new MemberUpdateRequest { ID = 3, PeerURLs = { "http://c:1" } });
+        await _host.CallAsync<MemberAddResponse>(
+            "Cluster/MemberAdd",
+            new MemberAddRequest { PeerURLs = { "http://[::1]:2380" }, IsLearner = true }
+        );
+        await _host.CallAsync<MemberUpdateResponse>(
+            "Cluster/MemberUpdate",
+            new MemberUpdateRequest { ID = 3, PeerURLs = { "http://c:1" } }
+        );
         await _host.CallAsync<MemberPromoteResponse>("Cluster/MemberPromote", new MemberPromoteRequest { ID = 3 });
-        var removed = await _host.CallAsync<MemberRemoveResponse>("Cluster/MemberRemove", new MemberRemoveRequest { ID = 3 });
+        var removed = await _host.CallAsync<MemberRemoveResponse>(
+            "Cluster/MemberRemove",
+            new MemberRemoveRequest { ID = 3 }
+        );
         removed.Members.Single().ID.Should().Be(0xAUL);
-        _host.Member.Changes.Select(change => change.Kind).Should().Equal(
-            MembershipRequestKind.AddLearner, MembershipRequestKind.Update, MembershipRequestKind.Promote, MembershipRequestKind.Remove);
+        _host
+            .Member.Changes.Select(change => change.Kind)
+            .Should()
+            .Equal(
+                MembershipRequestKind.AddLearner,
+                MembershipRequestKind.Update,
+                MembershipRequestKind.Promote,
+                MembershipRequestKind.Remove
+            );
     }
 
     [Fact]
@@ -171,12 +260,20 @@ public sealed class OtherServicesTests : IAsyncLifetime
     {
         await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", Alarm(AlarmRequest.Types.AlarmAction.Activate));
         var status = await _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
-        (status.Version, status.StorageVersion, status.Leader, status.RaftTerm).Should().Be(("3.7.1", "3.7.0", 0xAUL, 7UL));
+        (status.Version, status.StorageVersion, status.Leader, status.RaftTerm)
+            .Should()
+            .Be(("3.7.1", "3.7.0", 0xAUL, 7UL));
         (status.DbSize > 0 && status.DbSizeInUse > 0).Should().BeTrue();
         status.DbSizeQuota.Should().Be(2147483648);
         status.DowngradeInfo.Should().NotBeNull();
         status.Errors.Should().Equal("memberID:10 alarm:NOSPACE ");
-        _host.Member.Status = _host.Member.Status with { Leader = MemberId.None, Role = NodeRole.Learner, CommitIndex = new LogIndex(9), AppliedIndex = new LogIndex(8) };
+        _host.Member.Status = _host.Member.Status with
+        {
+            Leader = MemberId.None,
+            Role = NodeRole.Learner,
+            CommitIndex = new LogIndex(9),
+            AppliedIndex = new LogIndex(8),
+        };
         status = await _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
         status.Errors.Should().Contain("etcdserver: no leader");
         (status.IsLearner, status.RaftIndex, status.RaftAppliedIndex).Should().Be((true, 9UL, 8UL));
@@ -197,18 +294,36 @@ public sealed class OtherServicesTests : IAsyncLifetime
     public async Task Downgrade_OfAClusterWithoutAVersion_IsRefused()
     {
         _host.Member.Status = _host.Member.Status with { ClusterVersion = "" };
-        (await _host.RefusalAsync("Maintenance/Downgrade", new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Validate, Version = "3.6" })).Should().Be(
-            "FailedPrecondition: etcdserver: cluster version not found during downgrade");
+        (
+            await _host.RefusalAsync(
+                "Maintenance/Downgrade",
+                new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Validate, Version = "3.6" }
+            )
+        )
+            .Should()
+            .Be("FailedPrecondition: etcdserver: cluster version not found during downgrade");
     }
 
     /// <summary>A stream that tells the state at once and stays open: the state does not change while the process lives.</summary>
     [Fact]
     public async Task HealthWatch_TellsTheStateAndStaysOpen()
     {
-        foreach (var (service, expected) in new[] { ("", HealthCheckResponse.Types.ServingStatus.Serving), ("etcdserverpb.Lease", HealthCheckResponse.Types.ServingStatus.Serving), ("x", HealthCheckResponse.Types.ServingStatus.ServiceUnknown) })
+        foreach (
+            var (service, expected) in new[]
+            {
+                ("", HealthCheckResponse.Types.ServingStatus.Serving),
+                ("etcdserverpb.Lease", HealthCheckResponse.Types.ServingStatus.Serving),
+                ("x", HealthCheckResponse.Types.ServingStatus.ServiceUnknown),
+            }
+        )
         {
             using var ended = new CancellationTokenSource();
-            using var watch = _host.Channel.ServerStreaming("/grpc.health.v1.Health/Watch", new HealthCheckRequest { Service = service }, HealthCheckResponse.Parser, cancellationToken: ended.Token);
+            using var watch = _host.Channel.ServerStreaming(
+                "/grpc.health.v1.Health/Watch",
+                new HealthCheckRequest { Service = service },
+                HealthCheckResponse.Parser,
+                cancellationToken: ended.Token
+            );
             (await watch.MoveNextAsync()).Should().BeTrue();
             watch.Current.Status.Should().Be(expected);
             var next = watch.MoveNextAsync();
@@ -220,7 +335,9 @@ public sealed class OtherServicesTests : IAsyncLifetime
 
     [Fact]
     public async Task Alarm_WithAnUnknownAction_IsRefused() =>
-        (await _host.RefusalAsync("Maintenance/Alarm", Alarm((AlarmRequest.Types.AlarmAction)9))).Should().Be("Unknown: etcdserver: unknown method");
+        (await _host.RefusalAsync("Maintenance/Alarm", Alarm((AlarmRequest.Types.AlarmAction)9)))
+            .Should()
+            .Be("Unknown: etcdserver: unknown method");
 
     [Fact]
     public async Task HashKv_AnswersForItsRevision()
@@ -229,21 +346,28 @@ public sealed class OtherServicesTests : IAsyncLifetime
         var hash = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
         (hash.HashRevision, hash.CompactRevision, hash.Header.Revision).Should().Be((2, -1, 2));
         hash.Hash.Should().NotBe(0u);
-        (await _host.RefusalAsync("Maintenance/HashKV", new HashKVRequest { Revision = 3 })).Should().Be(
-            "OutOfRange: etcdserver: mvcc: required revision is a future revision");
+        (await _host.RefusalAsync("Maintenance/HashKV", new HashKVRequest { Revision = 3 }))
+            .Should()
+            .Be("OutOfRange: etcdserver: mvcc: required revision is a future revision");
     }
 
     // As etcd's, it has no header.
     [Fact]
     public async Task DefragmentAndMoveLeader_HaveNoHeader()
     {
-        (await _host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest())).Header.Should().BeNull();
-        (await _host.CallAsync<MoveLeaderResponse>("Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 0xB })).Header.Should().BeNull();
-        (await _host.RefusalAsync("Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 0xD })).Should().Be(
-            "FailedPrecondition: etcdserver: bad leader transferee");
+        (await _host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest()))
+            .Header.Should()
+            .BeNull();
+        (await _host.CallAsync<MoveLeaderResponse>("Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 0xB }))
+            .Header.Should()
+            .BeNull();
+        (await _host.RefusalAsync("Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 0xD }))
+            .Should()
+            .Be("FailedPrecondition: etcdserver: bad leader transferee");
         _host.Member.Status = _host.Member.Status with { Role = NodeRole.Follower };
-        (await _host.RefusalAsync("Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 0xB })).Should().Be(
-            "FailedPrecondition: etcdserver: not leader");
+        (await _host.RefusalAsync("Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 0xB }))
+            .Should()
+            .Be("FailedPrecondition: etcdserver: not leader");
     }
 
     [Fact]
@@ -251,16 +375,23 @@ public sealed class OtherServicesTests : IAsyncLifetime
     {
         foreach (var service in new[] { "", "etcdserverpb.KV" })
         {
-            var answer = await _host.CallAsync<HealthCheckResponse>("/grpc.health.v1.Health/Check", new HealthCheckRequest { Service = service });
+            var answer = await _host.CallAsync<HealthCheckResponse>(
+                "/grpc.health.v1.Health/Check",
+                new HealthCheckRequest { Service = service }
+            );
             answer.Status.Should().Be(HealthCheckResponse.Types.ServingStatus.Serving);
         }
 
-        (await _host.RefusalAsync("/grpc.health.v1.Health/Check", new HealthCheckRequest { Service = "x" })).Should().Be("NotFound: unknown service");
+        (await _host.RefusalAsync("/grpc.health.v1.Health/Check", new HealthCheckRequest { Service = "x" }))
+            .Should()
+            .Be("NotFound: unknown service");
     }
 
     [Fact]
     public async Task UnknownRpc_IsUnimplemented() =>
-        (await _host.RefusalAsync("Maintenance/Upgrade", new DowngradeRequest())).Should().Be("Unimplemented: unknown method Upgrade for service etcdserverpb.Maintenance");
+        (await _host.RefusalAsync("Maintenance/Upgrade", new DowngradeRequest()))
+            .Should()
+            .Be("Unimplemented: unknown method Upgrade for service etcdserverpb.Maintenance");
 
     [Fact]
     public async Task WantsLeader_WithoutOne_IsRefused()
@@ -268,7 +399,9 @@ public sealed class OtherServicesTests : IAsyncLifetime
         _host.Member.Status = _host.Member.Status with { Leader = MemberId.None };
         var headers = new Metadata();
         headers.Add("hasleader", "true");
-        (await _host.RefusalAsync("KV/Range", Range(serializable: true), headers)).Should().Be("Unavailable: etcdserver: no leader");
+        (await _host.RefusalAsync("KV/Range", Range(serializable: true), headers))
+            .Should()
+            .Be("Unavailable: etcdserver: no leader");
         var other = new Metadata();
         other.Add("hasleader", "1");
         await _host.CallAsync<RangeResponse>("KV/Range", Range(serializable: true), other);
@@ -291,31 +424,50 @@ public sealed class OtherServicesTests : IAsyncLifetime
     {
         (await HealthAsync()).Should().Be((200, """{"health":"true","reason":""}"""));
         _host.Member.ReadError = Protocol.EtcdErrors.Timeout;
-        (await HealthAsync()).Should().Be((503, "{\"health\":\"false\",\"reason\":\"RANGE ERROR:etcdserver: request timed out\"}\n"));
+        (await HealthAsync())
+            .Should()
+            .Be((503, "{\"health\":\"false\",\"reason\":\"RANGE ERROR:etcdserver: request timed out\"}\n"));
         _host.Member.Status = _host.Member.Status with { Leader = MemberId.None };
         (await HealthAsync()).Should().Be((503, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n"));
         await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", Alarm(AlarmRequest.Types.AlarmAction.Activate));
         (await HealthAsync()).Should().Be((503, "{\"health\":\"false\",\"reason\":\"ALARM NOSPACE\"}\n"));
-        (await _host.Services.HealthEndpoint.AnswerAsync(["NOSPACE"], isSerializable: true)).StatusCode.Should().Be(200);
+        (await _host.Services.HealthEndpoint.AnswerAsync(["NOSPACE"], isSerializable: true))
+            .StatusCode.Should()
+            .Be(200);
     }
 
     [Fact]
     public async Task ReadyEndpoint_NamesItsChecks()
     {
         var endpoint = _host.Services.HealthEndpoint;
-        (await endpoint.AnswerChecksAsync(isReadiness: false, only: null, [], isVerbose: false)).Body.Should().Be("ok\n");
-        (await endpoint.AnswerChecksAsync(isReadiness: true, only: null, [], isVerbose: true)).Body.Should().Be(
-            "[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n");
+        (await endpoint.AnswerChecksAsync(isReadiness: false, only: null, [], isVerbose: false))
+            .Body.Should()
+            .Be("ok\n");
+        (await endpoint.AnswerChecksAsync(isReadiness: true, only: null, [], isVerbose: true))
+            .Body.Should()
+            .Be("[+]data_corruption ok\n[+]serializable_read ok\n[+]linearizable_read ok\n[+]non_learner ok\nok\n");
         _host.Member.ReadError = Protocol.EtcdErrors.Timeout;
-        var failed = await endpoint.AnswerChecksAsync(isReadiness: true, only: "linearizable_read", [], isVerbose: false);
-        (failed.StatusCode, failed.Body).Should().Be((503, "[-]linearizable_read failed: etcdserver: request timed out\n\n"));
-        (await endpoint.AnswerChecksAsync(isReadiness: true, only: null, ["linearizable_read"], isVerbose: false)).StatusCode.Should().Be(200);
+        var failed = await endpoint.AnswerChecksAsync(
+            isReadiness: true,
+            only: "linearizable_read",
+            [],
+            isVerbose: false
+        );
+        (failed.StatusCode, failed.Body)
+            .Should()
+            .Be((503, "[-]linearizable_read failed: etcdserver: request timed out\n\n"));
+        (await endpoint.AnswerChecksAsync(isReadiness: true, only: null, ["linearizable_read"], isVerbose: false))
+            .StatusCode.Should()
+            .Be(200);
     }
 
     [Fact]
     public void VersionEndpoint_IsNumericOrSaysThatItIsNotDecided()
     {
-        _host.Services.VersionEndpoint.Answer().Body.Should().Be("""{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}""");
+        _host
+            .Services.VersionEndpoint.Answer()
+            .Body.Should()
+            .Be("""{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}""");
         _host.Member.Status = _host.Member.Status with { ClusterVersion = "" };
         _host.Services.VersionEndpoint.Answer().Body.Should().Contain("\"etcdcluster\":\"not_decided\"");
     }
@@ -327,8 +479,16 @@ public sealed class OtherServicesTests : IAsyncLifetime
         var text = new PrometheusText();
         _host.Services.Metrics.WriteTo(text);
         var lines = text.ToString().Split('\n');
-        lines.Should().Contain("grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"} 1");
-        lines.Should().Contain("grpc_server_started_total{grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\",grpc_type=\"bidi_stream\"} 0");
+        lines
+            .Should()
+            .Contain(
+                "grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Put\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"} 1"
+            );
+        lines
+            .Should()
+            .Contain(
+                "grpc_server_started_total{grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\",grpc_type=\"bidi_stream\"} 0"
+            );
         lines.Should().Contain("etcd_debugging_mvcc_current_revision 2");
         lines.Should().Contain("etcd_server_has_leader 1");
     }
@@ -340,17 +500,29 @@ public sealed class OtherServicesTests : IAsyncLifetime
     }
 
     private DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> KeepAlive() =>
-        _host.Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(ApiHost.Path("Lease/LeaseKeepAlive"), LeaseKeepAliveResponse.Parser);
+        _host.Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+            ApiHost.Path("Lease/LeaseKeepAlive"),
+            LeaseKeepAliveResponse.Parser
+        );
 
-    private static async Task<(long, long)> RenewAsync(DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> keepAlive, long lease)
+    private static async Task<(long, long)> RenewAsync(
+        DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> keepAlive,
+        long lease
+    )
     {
         await keepAlive.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
         (await keepAlive.MoveNextAsync()).Should().BeTrue();
         return (keepAlive.Current.ID, keepAlive.Current.TTL);
     }
 
-    private static RangeRequest Range(bool serializable) => new() { Key = ByteString.CopyFromUtf8("k"), Serializable = serializable };
+    private static RangeRequest Range(bool serializable) =>
+        new() { Key = ByteString.CopyFromUtf8("k"), Serializable = serializable };
 
     private static AlarmRequest Alarm(AlarmRequest.Types.AlarmAction action) =>
-        new() { Action = action, MemberID = 10, Alarm = AlarmType.Nospace };
+        new()
+        {
+            Action = action,
+            MemberID = 10,
+            Alarm = AlarmType.Nospace,
+        };
 }

@@ -81,7 +81,14 @@ public sealed class PendingCallsTests
     public void RequestIds_OfTwoMembersAndTwoLives_DoNotMeet()
     {
         var seen = new HashSet<RequestId>();
-        foreach (var ids in new[] { new RequestIds(new MemberId(1), 0), new RequestIds(new MemberId(2), 0), new RequestIds(new MemberId(1), 1UL << 40) })
+        foreach (
+            var ids in new[]
+            {
+                new RequestIds(new MemberId(1), 0),
+                new RequestIds(new MemberId(2), 0),
+                new RequestIds(new MemberId(1), 1UL << 40),
+            }
+        )
         {
             for (var i = 0; i < 1000; i++)
             {

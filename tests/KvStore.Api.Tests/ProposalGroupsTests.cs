@@ -93,7 +93,10 @@ public sealed class ProposalGroupsTests : IDisposable
         Task<Reply>[] puts = [Put(_groups), Put(_groups)];
         while (_queued.TryDequeue(out var work))
             work.Execute();
-        (await Task.WhenAll(puts)).Select(reply => reply.Error).Should().Equal(EtcdErrors.TooManyRequests, EtcdErrors.TooManyRequests);
+        (await Task.WhenAll(puts))
+            .Select(reply => reply.Error)
+            .Should()
+            .Equal(EtcdErrors.TooManyRequests, EtcdErrors.TooManyRequests);
     }
 
     [Fact]
@@ -115,14 +118,22 @@ public sealed class ProposalGroupsTests : IDisposable
         _node.OnGroup = null;
         var groups = new ProposalGroups(_node, _calls);
         var replies = await Task.WhenAll(Enumerable.Range(0, count).Select(_ => Task.Run(() => Put(groups))));
-        replies.Select(reply => reply.Revision.Value).Order().Should().Equal(Enumerable.Range(2, count).Select(revision => (long)revision));
+        replies
+            .Select(reply => reply.Revision.Value)
+            .Order()
+            .Should()
+            .Equal(Enumerable.Range(2, count).Select(revision => (long)revision));
         _node.Proposals.Should().Be(count);
     }
 
     private Task<Reply> Put(ProposalGroups groups, int valueBytes = 1)
     {
         var (id, command) = (_ids.Next(), new ByteWriter());
-        var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[valueBytes]) };
+        var put = new PutRequest
+        {
+            Key = ByteString.CopyFromUtf8("k"),
+            Value = ByteString.CopyFrom(new byte[valueBytes]),
+        };
         CommandWriter.Write(command, id, default, CommandKind.Put, put.ToByteArray());
         var reply = _calls.Begin(id);
         groups.Propose(new Proposal(id, command.WrittenMemory));

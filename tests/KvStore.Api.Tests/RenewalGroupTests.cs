@@ -51,7 +51,7 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         asked.Answer(10);
 
         // Whether the later two have arrived by now is not visible, so they may be one question or two.
-        for (var answered = 0; answered < 2;)
+        for (var answered = 0; answered < 2; )
         {
             var next = await NextAsync();
             answered += next.Leases.Length;
@@ -103,7 +103,9 @@ public sealed class RenewalGroupTests : IAsyncLifetime
 
         var repeated = await GroupAsync(1, 2);
         repeated.To.Should().Be(new MemberId(0xC));
-        repeated.Reply.SetException(new GrpcException(StatusCode.Unimplemented, "unknown peer method lease/keepalives"));
+        repeated.Reply.SetException(
+            new GrpcException(StatusCode.Unimplemented, "unknown peer method lease/keepalives")
+        );
         await AnswerAloneAsync(1, ttl: 10);
         await AnswerAloneAsync(2, ttl: 20);
         (await AnswersAsync(wire, 2)).Should().Equal((1, 10), (2, 20));
@@ -129,7 +131,9 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         var answers = new List<(long, long)>();
         while (answers.Count < count)
         {
-            var answer = LeaseKeepAliveResponse.Parser.ParseFrom((await wire.UntilAsync(Http2Frame.Data).WaitAsync(Patience)).Payload.AsSpan(5));
+            var answer = LeaseKeepAliveResponse.Parser.ParseFrom(
+                (await wire.UntilAsync(Http2Frame.Data).WaitAsync(Patience)).Payload.AsSpan(5)
+            );
             answers.Add((answer.ID, answer.TTL));
         }
 
@@ -138,7 +142,14 @@ public sealed class RenewalGroupTests : IAsyncLifetime
 
     private async Task StartAsync(TimeSpan? tick = null)
     {
-        _host = await ApiHost.StartAsync(new ApiOptions { Time = TimeProvider.System, TickInterval = tick ?? TimeSpan.FromMinutes(1), ElectionTicks = 10_000 });
+        _host = await ApiHost.StartAsync(
+            new ApiOptions
+            {
+                Time = TimeProvider.System,
+                TickInterval = tick ?? TimeSpan.FromMinutes(1),
+                ElectionTicks = 10_000,
+            }
+        );
         _host.Peers.Features = PeerFeatures.All;
         _host.Peers.AnswerRequest = (to, method, request) =>
         {
@@ -150,7 +161,12 @@ public sealed class RenewalGroupTests : IAsyncLifetime
     }
 
     private void Follow(MemberId leader) =>
-        _host.Member.Status = _host.Member.Status with { Role = NodeRole.Follower, Leader = leader, Term = new Term(_host.Member.Status.Term.Value + 1) };
+        _host.Member.Status = _host.Member.Status with
+        {
+            Role = NodeRole.Follower,
+            Leader = leader,
+            Term = new Term(_host.Member.Status.Term.Value + 1),
+        };
 
     /// <summary>Opens a stream, and sends the messages in one frame.</summary>
     private async Task<Http2Wire> SendAsync(params byte[][] messages)
@@ -158,7 +174,11 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         var wire = await Http2Wire.ConnectAsync(_host.Http.BaseAddress!.Port);
         _wires.Add(wire);
         var data = Http2Wire.Frame(Http2Frame.Data, 0, 1, [.. messages.SelectMany(Http2Wire.Message)]);
-        await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Headers(1, Http2Wire.Head(ApiHost.Path("Lease/LeaseKeepAlive"))), .. data]);
+        await wire.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Headers(1, Http2Wire.Head(ApiHost.Path("Lease/LeaseKeepAlive"))),
+            .. data,
+        ]);
         return wire;
     }
 
@@ -175,13 +195,21 @@ public sealed class RenewalGroupTests : IAsyncLifetime
     private async Task AnswerAloneAsync(long lease, long ttl)
     {
         var question = await NextAsync();
-        (question.Method, LeaseQuestion.Parser.ParseFrom(question.Request).Lease).Should().Be(("lease/keepalive", lease));
+        (question.Method, LeaseQuestion.Parser.ParseFrom(question.Request).Lease)
+            .Should()
+            .Be(("lease/keepalive", lease));
         question.Reply.SetResult(new LeaseKeepAliveResponse { ID = lease, TTL = ttl }.ToByteArray());
     }
 
-    private sealed record Question(MemberId To, string Method, byte[] Request, TaskCompletionSource<ReadOnlyMemory<byte>> Reply)
+    private sealed record Question(
+        MemberId To,
+        string Method,
+        byte[] Request,
+        TaskCompletionSource<ReadOnlyMemory<byte>> Reply
+    )
     {
-        public long[] Leases => [.. LeaseQuestions.Parser.ParseFrom(Request).Questions.Select(static question => question.Lease)];
+        public long[] Leases =>
+            [.. LeaseQuestions.Parser.ParseFrom(Request).Questions.Select(static question => question.Lease)];
 
         public void Answer(params long[] ttls) => Reply.SetResult(new LeaseTtls { Ttls = { ttls } }.ToByteArray());
     }

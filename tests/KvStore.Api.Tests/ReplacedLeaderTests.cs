@@ -15,8 +15,12 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
     private static readonly MemberId Frozen = new(0xB);
     private static readonly MemberId Successor = new(0xC);
 
-    private readonly TaskCompletionSource<CancellationToken> _askedFrozen = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly TaskCompletionSource<ReadOnlyMemory<byte>> _answerOfFrozen = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<CancellationToken> _askedFrozen = new(
+        TaskCreationOptions.RunContinuationsAsynchronously
+    );
+    private readonly TaskCompletionSource<ReadOnlyMemory<byte>> _answerOfFrozen = new(
+        TaskCreationOptions.RunContinuationsAsynchronously
+    );
     private ApiHost _host = null!;
 
     public async ValueTask InitializeAsync()
@@ -79,29 +83,49 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
 
         Follow(Successor);
 
-        (await Awaiting(() => call.WaitAsync(Patience)).Should().ThrowExactlyAsync<GrpcException>()).Which
-            .Status.ToString().Should().Be("Unavailable: etcdserver: leader changed");
+        (await Awaiting(() => call.WaitAsync(Patience)).Should().ThrowExactlyAsync<GrpcException>())
+            .Which.Status.ToString()
+            .Should()
+            .Be("Unavailable: etcdserver: leader changed");
     }
 
     [Fact]
     public async Task Promotion_ThatTheFormerLeaderHadProposed_Succeeds()
     {
-        var learner = new StateMachine.Member { Id = new MemberId(0xD), Name = "d", PeerUrls = ["http://d:2380"], ClientUrls = [], IsLearner = true };
+        var learner = new StateMachine.Member
+        {
+            Id = new MemberId(0xD),
+            Name = "d",
+            PeerUrls = ["http://d:2380"],
+            ClientUrls = [],
+            IsLearner = true,
+        };
         _host.Member.Status = _host.Member.Status with { Members = [learner] };
         Follow(Frozen);
-        var call = _host.CallAsync<MemberPromoteResponse>("Cluster/MemberPromote", new MemberPromoteRequest { ID = 0xD });
+        var call = _host.CallAsync<MemberPromoteResponse>(
+            "Cluster/MemberPromote",
+            new MemberPromoteRequest { ID = 0xD }
+        );
         await _askedFrozen.Task.WaitAsync(Patience);
 
-        _host.Peers.AnswerLater = static (_, _, _) => throw new GrpcException(StatusCode.FailedPrecondition, EtcdErrors.MemberNotLearner.Text);
+        _host.Peers.AnswerLater = static (_, _, _) =>
+            throw new GrpcException(StatusCode.FailedPrecondition, EtcdErrors.MemberNotLearner.Text);
         _host.Member.Status = _host.Member.Status with { Members = [learner with { IsLearner = false }] };
         Follow(Successor);
 
         (await call.WaitAsync(Patience)).Members.Should().ContainSingle().Which.IsLearner.Should().BeFalse();
-        (await _host.RefusalAsync("Cluster/MemberPromote", new MemberPromoteRequest { ID = 0xD })).Should().EndWith(EtcdErrors.MemberNotLearner.Text);
+        (await _host.RefusalAsync("Cluster/MemberPromote", new MemberPromoteRequest { ID = 0xD }))
+            .Should()
+            .EndWith(EtcdErrors.MemberNotLearner.Text);
     }
 
     private void Follow(MemberId leader) =>
-        _host.Member.Status = _host.Member.Status with { Role = NodeRole.Follower, Leader = leader, Term = new Term(_host.Member.Status.Term.Value + 1) };
+        _host.Member.Status = _host.Member.Status with
+        {
+            Role = NodeRole.Follower,
+            Leader = leader,
+            Term = new Term(_host.Member.Status.Term.Value + 1),
+        };
 
     private async Task UntilHeldAsync()
     {
@@ -112,13 +136,38 @@ public sealed class ReplacedLeaderTests : IAsyncLifetime
     }
 
     /// <summary>Returns the number that only the successor's answer has.</summary>
-    private async Task<long> CallAsync(string name) => name switch
-    {
-        "renew" => (await _host.CallAsync<LeaseKeepAliveResponse>("Lease/LeaseKeepAlive", new LeaseKeepAliveRequest { ID = 5 })).TTL,
-        "time to live" => (await _host.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 5 })).TTL,
-        "progress" => (long)(await _host.CallAsync<ProgressResponse>($"/{Membership.Descriptor.FullName}/Progress", new ProgressRequest())).LastIndex,
-        _ => (long)(await _host.CallAsync<MemberPromoteResponse>("Cluster/MemberPromote", new MemberPromoteRequest { ID = 0xD })).Members[0].ID,
-    };
+    private async Task<long> CallAsync(string name) =>
+        name switch
+        {
+            "renew" => (
+                await _host.CallAsync<LeaseKeepAliveResponse>(
+                    "Lease/LeaseKeepAlive",
+                    new LeaseKeepAliveRequest { ID = 5 }
+                )
+            ).TTL,
+            "time to live" => (
+                await _host.CallAsync<LeaseTimeToLiveResponse>(
+                    "Lease/LeaseTimeToLive",
+                    new LeaseTimeToLiveRequest { ID = 5 }
+                )
+            ).TTL,
+            "progress" => (long)
+                (
+                    await _host.CallAsync<ProgressResponse>(
+                        $"/{Membership.Descriptor.FullName}/Progress",
+                        new ProgressRequest()
+                    )
+                ).LastIndex,
+            _ => (long)
+                (
+                    await _host.CallAsync<MemberPromoteResponse>(
+                        "Cluster/MemberPromote",
+                        new MemberPromoteRequest { ID = 0xD }
+                    )
+                )
+                    .Members[0]
+                    .ID,
+        };
 
     private static Task<ReadOnlyMemory<byte>> AnswerOfSuccessorAsync(string method)
     {

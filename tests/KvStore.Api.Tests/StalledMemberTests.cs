@@ -15,22 +15,41 @@ public sealed class StalledMemberTests
     private const string Cause = "the write-ahead log has not synced for 3s";
 
     private static readonly Metadata _wantsLeader = new() { { "hasleader", "true" } };
-    private static readonly ApiOptions _quick = new() { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(2) };
+    private static readonly ApiOptions _quick = new()
+    {
+        Time = TimeProvider.System,
+        TickInterval = TimeSpan.FromMilliseconds(2),
+    };
     private static readonly Stall _log = new(StallKind.Log, TimeSpan.FromSeconds(3.5)) { HasSoundPeer = true };
 
     [Fact]
     public async Task Stall_IsInChecksStatusAndMetrics_WithoutWaitingForTheNode()
     {
-        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = TimeProvider.System, SweepInterval = Timeout.InfiniteTimeSpan });
+        await using var host = await ApiHost.StartAsync(
+            new ApiOptions { Time = TimeProvider.System, SweepInterval = Timeout.InfiniteTimeSpan }
+        );
         (host.Member.Stall, host.Member.HoldsReplies) = (_log, true);
         var ready = await ChecksAsync(host, isReadiness: true);
-        (ready.StatusCode, ready.Body).Should().Be((503,
-            $"[-]progress failed: {Cause}\n[+]data_corruption ok\n[+]serializable_read ok\n[-]linearizable_read failed: {Cause}\n[+]non_learner ok\n\n"));
-        (await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false)).Body.Should().Contain("STALLED: " + Cause);
-        (await host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest())).Errors.Should().Equal("kvstore: stalled: " + Cause);
+        (ready.StatusCode, ready.Body)
+            .Should()
+            .Be(
+                (
+                    503,
+                    $"[-]progress failed: {Cause}\n[+]data_corruption ok\n[+]serializable_read ok\n[-]linearizable_read failed: {Cause}\n[+]non_learner ok\n\n"
+                )
+            );
+        (await host.Services.HealthEndpoint.AnswerAsync([], isSerializable: false))
+            .Body.Should()
+            .Contain("STALLED: " + Cause);
+        (await host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest()))
+            .Errors.Should()
+            .Equal("kvstore: stalled: " + Cause);
         var metrics = new PrometheusText();
         host.Services.Metrics.WriteTo(metrics);
-        metrics.ToString().Should().ContainAll("kvstore_stalled_seconds{part=\"log\"} 3.5\n", "kvstore_stalled_seconds{part=\"apply\"} 0\n");
+        metrics
+            .ToString()
+            .Should()
+            .ContainAll("kvstore_stalled_seconds{part=\"log\"} 3.5\n", "kvstore_stalled_seconds{part=\"apply\"} 0\n");
     }
 
     [Theory]
@@ -49,7 +68,11 @@ public sealed class StalledMemberTests
     public async Task GrpcHealth_FollowsTheMember()
     {
         await using var host = await ApiHost.StartAsync(_quick);
-        using var watch = host.Channel.ServerStreaming("/grpc.health.v1.Health/Watch", new HealthCheckRequest(), HealthCheckResponse.Parser);
+        using var watch = host.Channel.ServerStreaming(
+            "/grpc.health.v1.Health/Watch",
+            new HealthCheckRequest(),
+            HealthCheckResponse.Parser
+        );
         var sound = host.Member.Status;
         (Action Change, ServingStatus Status)[] steps =
         [
@@ -58,12 +81,17 @@ public sealed class StalledMemberTests
             (() => host.Member.Stall = _log with { HasSoundPeer = false }, ServingStatus.Serving),
             (() => host.Member.Stall = _log, ServingStatus.NotServing),
             (() => host.Member.Stall = _log with { Kind = StallKind.Commit }, ServingStatus.Serving),
-            (() => host.Member.Status = sound with { Leader = MemberId.None, Role = NodeRole.Follower }, ServingStatus.NotServing),
+            (
+                () => host.Member.Status = sound with { Leader = MemberId.None, Role = NodeRole.Follower },
+                ServingStatus.NotServing
+            ),
         ];
         foreach (var (change, status) in steps)
         {
             change();
-            (await host.CallAsync<HealthCheckResponse>("/grpc.health.v1.Health/Check", new HealthCheckRequest())).Status.Should().Be(status);
+            (await host.CallAsync<HealthCheckResponse>("/grpc.health.v1.Health/Check", new HealthCheckRequest()))
+                .Status.Should()
+                .Be(status);
             (await watch.MoveNextAsync()).Should().BeTrue();
             watch.Current.Status.Should().Be(status);
         }
@@ -75,7 +103,10 @@ public sealed class StalledMemberTests
         await using var host = await ApiHost.StartAsync(_quick);
         var range = new RangeRequest { Key = ByteString.CopyFromUtf8("k"), Serializable = true };
         using var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(
-            ApiHost.Path("Watch/Watch"), WatchResponse.Parser, new CallOptions { Headers = _wantsLeader, Timeout = TimeSpan.FromSeconds(30) });
+            ApiHost.Path("Watch/Watch"),
+            WatchResponse.Parser,
+            new CallOptions { Headers = _wantsLeader, Timeout = TimeSpan.FromSeconds(30) }
+        );
         await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = range.Key } });
         (await watch.MoveNextAsync()).Should().BeTrue();
 
@@ -89,7 +120,9 @@ public sealed class StalledMemberTests
         host.Member.Stall = _log;
         (await host.RefusalAsync("KV/Range", range, _wantsLeader)).Should().Be("Unavailable: etcdserver: no leader");
         await host.CallAsync<RangeResponse>("KV/Range", range);
-        var ended = (await Awaiting(async () => await watch.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var ended = (
+            await Awaiting(async () => await watch.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         ended.Status.ToString().Should().Be("Unavailable: etcdserver: no leader");
     }
 
@@ -99,22 +132,36 @@ public sealed class StalledMemberTests
     {
         await using var host = await ApiHost.StartAsync(_quick);
         var options = new CallOptions { Headers = _wantsLeader, Timeout = TimeSpan.FromSeconds(30) };
-        using var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(ApiHost.Path("Watch/Watch"), WatchResponse.Parser, options);
-        await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } });
+        using var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(
+            ApiHost.Path("Watch/Watch"),
+            WatchResponse.Parser,
+            options
+        );
+        await watch.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } }
+        );
         (await watch.MoveNextAsync()).Should().BeTrue();
         host.Member.Stall = _log;
         using var renewals = host.Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            ApiHost.Path("Lease/LeaseKeepAlive"), LeaseKeepAliveResponse.Parser, options);
+            ApiHost.Path("Lease/LeaseKeepAlive"),
+            LeaseKeepAliveResponse.Parser,
+            options
+        );
         await Awaiting(async () => await watch.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>();
         await renewals.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
         (await renewals.MoveNextAsync()).Should().BeTrue();
 
         var status = host.Member.Status;
         host.Member.Status = status with { Role = NodeRole.Follower, CommitIndex = status.AppliedIndex.Next };
-        var ended = (await Awaiting(async () => await renewals.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var ended = (
+            await Awaiting(async () => await renewals.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         ended.Status.ToString().Should().Be("Unavailable: etcdserver: no leader");
     }
 
     private static Task<HttpAnswer> ChecksAsync(ApiHost host, bool isReadiness) =>
-        host.Services.HealthEndpoint.AnswerChecksAsync(isReadiness, only: null, [], isVerbose: false).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
+        host
+            .Services.HealthEndpoint.AnswerChecksAsync(isReadiness, only: null, [], isVerbose: false)
+            .AsTask()
+            .WaitAsync(TimeSpan.FromSeconds(30));
 }

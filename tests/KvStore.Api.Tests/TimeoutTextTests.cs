@@ -27,7 +27,8 @@ public sealed class TimeoutTextTests : IAsyncLifetime
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
 
     [Fact]
-    public async Task Write_WhileNothingChanged_TimedOut() => (await PutAsync()).Should().Be("Unavailable: etcdserver: request timed out");
+    public async Task Write_WhileNothingChanged_TimedOut() =>
+        (await PutAsync()).Should().Be("Unavailable: etcdserver: request timed out");
 
     [Fact]
     public async Task Write_WithoutAConnectionToTheLeader_SaysSo()
@@ -41,7 +42,9 @@ public sealed class TimeoutTextTests : IAsyncLifetime
     {
         var begun = _host.Member.Now - Waited;
         _host.Member.Status = _host.Member.Status with { LeaderSince = begun + _options.ElectionTimeout };
-        (await PutAsync()).Should().Be("Unavailable: etcdserver: request timed out, possibly due to previous leader failure");
+        (await PutAsync())
+            .Should()
+            .Be("Unavailable: etcdserver: request timed out, possibly due to previous leader failure");
     }
 
     [Theory]

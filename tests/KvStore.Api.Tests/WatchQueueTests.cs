@@ -60,7 +60,7 @@ public sealed class WatchQueueTests
                     _queue.Flush();
             }
         });
-        for (var expected = 1L; expected <= Last;)
+        for (var expected = 1L; expected <= Last; )
         {
             await _queue.WaitAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(30));
             while (_queue.TryRead(out var frame))

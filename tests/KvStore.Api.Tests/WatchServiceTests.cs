@@ -23,7 +23,17 @@ public sealed class WatchServiceTests : IAsyncLifetime
         await CreateAsync(watch, "k");
         var created = await NextAsync(watch);
         created.Created.Should().BeTrue();
-        created.Header.Should().Be(new ResponseHeader { ClusterId = 0xC, MemberId = 0xA, RaftTerm = 7, Revision = 1 });
+        created
+            .Header.Should()
+            .Be(
+                new ResponseHeader
+                {
+                    ClusterId = 0xC,
+                    MemberId = 0xA,
+                    RaftTerm = 7,
+                    Revision = 1,
+                }
+            );
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         var response = await NextAsync(watch);
         response.Header.Revision.Should().Be(2);
@@ -70,13 +80,21 @@ public sealed class WatchServiceTests : IAsyncLifetime
         using var watch = Open();
         for (var id = 0; id < Watchers; id++)
         {
-            await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k"), PrevKv = id % 3 == 0 } });
+            await watch.WriteAsync(
+                new WatchRequest
+                {
+                    CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k"), PrevKv = id % 3 == 0 },
+                }
+            );
             (await NextAsync(watch)).Created.Should().BeTrue();
         }
 
         var random = new Prng(1);
         int[] sizes = [0, 300, 4_000, 16_300, 32_700, 70_000];
-        var values = Enumerable.Range(0, 60).Select(i => new string((char)('a' + (i % 26)), sizes[i % sizes.Length] + random.Below(100))).ToList();
+        var values = Enumerable
+            .Range(0, 60)
+            .Select(i => new string((char)('a' + (i % 26)), sizes[i % sizes.Length] + random.Below(100)))
+            .ToList();
         var seen = new int[Watchers];
         for (var written = 1; written <= values.Count; written++)
         {
@@ -93,7 +111,8 @@ public sealed class WatchServiceTests : IAsyncLifetime
                 var at = seen[response.WatchId]++;
                 response.Header.Revision.Should().BeGreaterThanOrEqualTo(change.Kv.ModRevision);
                 (change.Kv.ModRevision, change.Kv.Value.ToStringUtf8(), change.PrevKv?.Value.ToStringUtf8())
-                    .Should().Be((at + 2L, values[at], response.WatchId % 3 == 0 && at > 0 ? values[at - 1] : null));
+                    .Should()
+                    .Be((at + 2L, values[at], response.WatchId % 3 == 0 && at > 0 ? values[at - 1] : null));
             }
         }
     }
@@ -154,7 +173,9 @@ public sealed class WatchServiceTests : IAsyncLifetime
     [Fact]
     public async Task Watch_ThatWantsALeader_EndsWhenThereIsNone()
     {
-        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(5) });
+        await using var host = await ApiHost.StartAsync(
+            new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(5) }
+        );
         var wantsLeader = new Metadata();
         wantsLeader.Add("hasleader", "true");
         using var strict = Open(host, wantsLeader);
@@ -175,10 +196,15 @@ public sealed class WatchServiceTests : IAsyncLifetime
 
     private static DuplexCall<WatchRequest, WatchResponse> Open(ApiHost host, Metadata? headers = null) =>
         host.Channel.Duplex<WatchRequest, WatchResponse>(
-            ApiHost.Path("Watch/Watch"), WatchResponse.Parser, new CallOptions { Headers = headers ?? Metadata.Empty });
+            ApiHost.Path("Watch/Watch"),
+            WatchResponse.Parser,
+            new CallOptions { Headers = headers ?? Metadata.Empty }
+        );
 
     private static Task CreateAsync(DuplexCall<WatchRequest, WatchResponse> watch, string key) =>
-        watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(key) } });
+        watch.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(key) } }
+        );
 
     private static async Task<WatchResponse> NextAsync(DuplexCall<WatchRequest, WatchResponse> watch)
     {
@@ -190,12 +216,14 @@ public sealed class WatchServiceTests : IAsyncLifetime
     private static async Task<string> EndAsync(DuplexCall<WatchRequest, WatchResponse> watch)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
-        var ended = (await Awaiting(async () =>
-        {
-            while (await watch.MoveNextAsync(limit.Token))
-            {
-            }
-        }).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var ended = (
+            await Awaiting(async () =>
+                {
+                    while (await watch.MoveNextAsync(limit.Token)) { }
+                })
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         return ended.Status.ToString();
     }
 }

@@ -4,11 +4,14 @@ namespace KvStore.Architecture.Tests;
 internal static class Assemblies
 {
     public static string PathOf(string project) =>
-        Path.Combine(AppContext.BaseDirectory, project switch
-        {
-            "Server" => "kvstore.dll",
-            "Ctl" => "kvctl.dll",
-            "DevServer" => "kvstore-dev.dll",
-            _ => $"KvStore.{project}.dll",
-        });
+        Path.Combine(
+            AppContext.BaseDirectory,
+            project switch
+            {
+                "Server" => "kvstore.dll",
+                "Ctl" => "kvctl.dll",
+                "DevServer" => "kvstore-dev.dll",
+                _ => $"KvStore.{project}.dll",
+            }
+        );
 }

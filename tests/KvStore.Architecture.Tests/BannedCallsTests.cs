@@ -11,7 +11,11 @@ public sealed class BannedCallsTests
 
     public BannedCallsTests()
     {
-        foreach (var line in File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/banned-in-core.txt")))
+        foreach (
+            var line in File.ReadLines(
+                Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/banned-in-core.txt")
+            )
+        )
         {
             if (line.Length == 0 || line[0] == '#')
                 continue;
@@ -31,11 +35,12 @@ public sealed class BannedCallsTests
     public void CoreAssemblies_UseNothingBanned()
     {
         var graph = ReferenceGraph.Load();
-        var found = from project in graph.Allowed.Keys
-                    where graph.IsCore(project)
-                    from use in Uses(Assemblies.PathOf(project))
-                    where _banned.Exists(pattern => Matches(pattern, use)) && !IsLifted("KvStore." + project, use)
-                    select $"KvStore.{project} uses {use.Type}::{use.Member}";
+        var found =
+            from project in graph.Allowed.Keys
+            where graph.IsCore(project)
+            from use in Uses(Assemblies.PathOf(project))
+            where _banned.Exists(pattern => Matches(pattern, use)) && !IsLifted("KvStore." + project, use)
+            select $"KvStore.{project} uses {use.Type}::{use.Member}";
         found.Distinct().Should().BeEmpty();
     }
 
@@ -53,7 +58,9 @@ public sealed class BannedCallsTests
         Uses(typeof(BannedCallsTests).Assembly.Location).Should().Contain(use => Matches("System.IO.", use));
 
     private bool IsLifted(string assembly, Use use) =>
-        _lifted.Exists(lift => (lift.Assembly == "*" || lift.Assembly == assembly) && (lift.Pattern == "*" || Matches(lift.Pattern, use)));
+        _lifted.Exists(lift =>
+            (lift.Assembly == "*" || lift.Assembly == assembly) && (lift.Pattern == "*" || Matches(lift.Pattern, use))
+        );
 
     private static bool Matches(string pattern, Use use) =>
         pattern.EndsWith('.') ? use.Type.StartsWith(pattern, StringComparison.Ordinal)

@@ -8,9 +8,10 @@ public sealed partial class DocumentTests
     [Fact]
     public void EveryPage_IsLinkedFromAnother()
     {
-        var linked = from document in Documents()
-                     from link in Links(File.ReadAllText(document))
-                     select Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, link));
+        var linked =
+            from document in Documents()
+            from link in Links(File.ReadAllText(document))
+            select Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, link));
         Pages().Except(linked).Should().BeEmpty();
     }
 
@@ -18,36 +19,54 @@ public sealed partial class DocumentTests
     public void SideBar_ListsThePagesForUsers()
     {
         var folder = Path.Combine(Checkout.Root, "docs");
-        var listed = SideBarPattern().Matches(File.ReadAllText(Path.Combine(folder, "toc.yml"))).Select(static entry => entry.Groups[1].Value);
-        listed.Should().BeEquivalentTo(Pages().Select(page => Path.GetRelativePath(folder, page)).Where(static page => !page.StartsWith("internals/", StringComparison.Ordinal)));
+        var listed = SideBarPattern()
+            .Matches(File.ReadAllText(Path.Combine(folder, "toc.yml")))
+            .Select(static entry => entry.Groups[1].Value);
+        listed
+            .Should()
+            .BeEquivalentTo(
+                Pages()
+                    .Select(page => Path.GetRelativePath(folder, page))
+                    .Where(static page => !page.StartsWith("internals/", StringComparison.Ordinal))
+            );
     }
 
     [Fact]
     public void RelativeLinks_LeadToFiles()
     {
-        var broken = from document in Documents()
-                     from link in Links(File.ReadAllText(document))
-                     let target = Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, link))
-                     where !Path.Exists(target)
-                     select $"{Path.GetRelativePath(Checkout.Root, document)}: {link}";
+        var broken =
+            from document in Documents()
+            from link in Links(File.ReadAllText(document))
+            let target = Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, link))
+            where !Path.Exists(target)
+            select $"{Path.GetRelativePath(Checkout.Root, document)}: {link}";
         broken.Should().BeEmpty();
     }
 
     [Fact]
     public void LinksToParts_LeadToHeadings()
     {
-        var headings = Documents().ToDictionary(static document => document, static document => Headings(File.ReadAllText(document)).ToHashSet(StringComparer.Ordinal));
-        var broken = from document in headings.Keys
-                     from Match link in PartLinkPattern().Matches(File.ReadAllText(document))
-                     let target = link.Groups["file"].Value is { Length: > 0 } file ? Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, file)) : document
-                     where headings.TryGetValue(target, out var there) && !there.Contains(link.Groups["part"].Value)
-                     select $"{Path.GetRelativePath(Checkout.Root, document)}: {link.Value}";
+        var headings = Documents()
+            .ToDictionary(
+                static document => document,
+                static document => Headings(File.ReadAllText(document)).ToHashSet(StringComparer.Ordinal)
+            );
+        var broken =
+            from document in headings.Keys
+            from Match link in PartLinkPattern().Matches(File.ReadAllText(document))
+            let target = link.Groups["file"].Value is { Length: > 0 } file
+                ? Path.GetFullPath(Path.Combine(Path.GetDirectoryName(document)!, file))
+                : document
+            where headings.TryGetValue(target, out var there) && !there.Contains(link.Groups["part"].Value)
+            select $"{Path.GetRelativePath(Checkout.Root, document)}: {link.Value}";
         broken.Should().BeEmpty();
     }
 
     [Fact]
     public void Headings_AreNamedAsGitHubNamesThem() =>
-        Headings("# One member\n```sh\n# no heading\n```\ntext\n### Puts, by 1 client: `kvctl`\n").Should().Equal("one-member", "puts-by-1-client-kvctl");
+        Headings("# One member\n```sh\n# no heading\n```\ntext\n### Puts, by 1 client: `kvctl`\n")
+            .Should()
+            .Equal("one-member", "puts-by-1-client-kvctl");
 
     [Fact]
     public void EveryDecision_IsInTheListOfDecisions()
@@ -64,21 +83,36 @@ public sealed partial class DocumentTests
 
     /// <summary>Without the signposts, which only lead on from a path that a release has printed.</summary>
     private static IEnumerable<string> Pages() =>
-        Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories).Where(static page => File.ReadLines(page).First() != "# Moved");
+        Directory
+            .EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories)
+            .Where(static page => File.ReadLines(page).First() != "# Moved");
 
     private static IEnumerable<string> Documents() =>
-        new[] { "docs", "src", "deploy" }.Select(folder => Path.Combine(Checkout.Root, folder)).Where(Directory.Exists)
+        new[] { "docs", "src", "deploy" }
+            .Select(folder => Path.Combine(Checkout.Root, folder))
+            .Where(Directory.Exists)
             .SelectMany(static folder => Directory.EnumerateFiles(folder, "*.md", SearchOption.AllDirectories))
             .Concat(Directory.EnumerateFiles(Checkout.Root, "*.md"));
 
     private static IEnumerable<string> Links(string text) =>
-        LinkPattern().Matches(text).Select(static match => match.Groups[1].Value.Split('#')[0])
+        LinkPattern()
+            .Matches(text)
+            .Select(static match => match.Groups[1].Value.Split('#')[0])
             .Where(static link => link.Length > 0 && !link.Contains("://", StringComparison.Ordinal));
 
     /// <summary>The names that headings have in links: lower case, hyphens for spaces, nothing for punctuation.</summary>
     internal static IEnumerable<string> Headings(string text) =>
-        HeadingPattern().Matches(CodePattern().Replace(text, "")).Select(static match =>
-            string.Concat(match.Groups[1].Value.ToLowerInvariant().Where(static letter => char.IsLetterOrDigit(letter) || letter is ' ' or '-' or '_')).Replace(' ', '-'))
+        HeadingPattern()
+            .Matches(CodePattern().Replace(text, ""))
+            .Select(static match =>
+                string.Concat(
+                        match
+                            .Groups[1]
+                            .Value.ToLowerInvariant()
+                            .Where(static letter => char.IsLetterOrDigit(letter) || letter is ' ' or '-' or '_')
+                    )
+                    .Replace(' ', '-')
+            )
             .Concat(AnchorPattern().Matches(text).Select(static match => match.Groups[1].Value));
 
     [GeneratedRegex(@"\]\(([^)\s]+)\)")]

@@ -11,10 +11,11 @@ public sealed partial class EarlyReturnTests
     [Fact]
     public void Tests_DoNotReturnEarly()
     {
-        var found = from file in Checkout.Sources("tests")
-                    where Path.GetFileName(file) != Explained
-                    from test in Returning(File.ReadAllText(file))
-                    select $"{Path.GetFileName(file)}: {test}";
+        var found =
+            from file in Checkout.Sources("tests")
+            where Path.GetFileName(file) != Explained
+            from test in Returning(File.ReadAllText(file))
+            select $"{Path.GetFileName(file)}: {test}";
         found.Should().BeEmpty();
     }
 
@@ -22,15 +23,24 @@ public sealed partial class EarlyReturnTests
     public void Return_IsFoundInTestsOnly()
     {
         const string Body = "\n    {\n        if (a)\n            return" + ";\n    }\n\n";
-        Returning($"\n    [Fact]\n    public void Short() => Run();\n\n    private void Other(){Body}    [Theory]\n    public async Task Early(){Body}")
-            .Should().Equal("Early");
+        Returning(
+                $"\n    [Fact]\n    public void Short() => Run();\n\n    private void Other(){Body}    [Theory]\n    public async Task Early(){Body}"
+            )
+            .Should()
+            .Equal("Early");
     }
 
     private static IEnumerable<string> Returning(string source) =>
-        TestPattern().Matches(source).Where(static test => ReturnPattern().IsMatch(test.Value)).Select(static test => test.Groups["name"].Value);
+        TestPattern()
+            .Matches(source)
+            .Where(static test => ReturnPattern().IsMatch(test.Value))
+            .Select(static test => test.Groups["name"].Value);
 
     // A test's lines go on until the next one that is indented like a member and does not end its parameters or open its body.
-    [GeneratedRegex(@"^    \[(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    [{)].*|     .*)?\n)*", RegexOptions.Multiline)]
+    [GeneratedRegex(
+        @"^    \[(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    [{)].*|     .*)?\n)*",
+        RegexOptions.Multiline
+    )]
     private static partial Regex TestPattern();
 
     [GeneratedRegex(@"\breturn;")]

@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 using KvStore.Protocol.Health;
 using KvStore.Protocol.Lock;
 using KvStore.Protocol.Memberships;
-using KvStore.Protocol.PrefixLimits;
 using KvStore.Protocol.Mvcc;
+using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Architecture.Tests;
 
@@ -24,11 +24,18 @@ public sealed class ProtocolTests
     }
 
     private static FileDescriptor[] Files() =>
-    [
-        RpcReflection.Descriptor, KvReflection.Descriptor, AuthReflection.Descriptor, ElectionReflection.Descriptor,
-        LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor, Protocol.Tops.TopReflection.Descriptor,
-        Protocol.Archives.ArchiveReflection.Descriptor,
-    ];
+        [
+            RpcReflection.Descriptor,
+            KvReflection.Descriptor,
+            AuthReflection.Descriptor,
+            ElectionReflection.Descriptor,
+            LockReflection.Descriptor,
+            HealthReflection.Descriptor,
+            MembershipReflection.Descriptor,
+            LimitsReflection.Descriptor,
+            Protocol.Tops.TopReflection.Descriptor,
+            Protocol.Archives.ArchiveReflection.Descriptor,
+        ];
 
     private static IEnumerable<string> Describe(FileDescriptor file)
     {

@@ -38,11 +38,17 @@ public sealed class PublicApiTests
 
     [Fact]
     public void EveryFile_HasItsPackage() =>
-        Directory.GetFiles(Folder).Select(Path.GetFileName).Should().BeEquivalentTo(PackedProjects().Select(static project => $"KvStore.{project}.txt"));
+        Directory
+            .GetFiles(Folder)
+            .Select(Path.GetFileName)
+            .Should()
+            .BeEquivalentTo(PackedProjects().Select(static project => $"KvStore.{project}.txt"));
 
     // The messages in Protocol are generated, and ProtocolTests compares their source with wire-contract.txt.
     private static IEnumerable<string> PackedProjects() =>
         from project in ReferenceGraph.Load().ProjectFiles
-        where project.Key != "Protocol" && File.ReadAllText(project.Value).Contains("<IsPackable>true", StringComparison.Ordinal)
+        where
+            project.Key != "Protocol"
+            && File.ReadAllText(project.Value).Contains("<IsPackable>true", StringComparison.Ordinal)
         select project.Key;
 }

@@ -7,7 +7,10 @@ internal sealed class ReferenceGraph
 {
     private const string Prefix = "KvStore.";
 
-    private ReferenceGraph(IReadOnlyDictionary<string, IReadOnlySet<string>> allowed, IReadOnlyDictionary<string, string> files)
+    private ReferenceGraph(
+        IReadOnlyDictionary<string, IReadOnlySet<string>> allowed,
+        IReadOnlyDictionary<string, string> files
+    )
     {
         Allowed = allowed;
         ProjectFiles = files;
@@ -22,7 +25,11 @@ internal sealed class ReferenceGraph
     public static ReferenceGraph Load()
     {
         var allowed = new SortedDictionary<string, IReadOnlySet<string>>(StringComparer.Ordinal);
-        foreach (var line in File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/allowed-references.txt")))
+        foreach (
+            var line in File.ReadLines(
+                Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/allowed-references.txt")
+            )
+        )
         {
             if (line.Length == 0 || line[0] == '#')
                 continue;
@@ -31,16 +38,22 @@ internal sealed class ReferenceGraph
             allowed.Add(line[..colon], targets.ToHashSet(StringComparer.Ordinal));
         }
 
-        var files = Directory.EnumerateFiles(Path.Combine(Checkout.Root, "src"), "*.csproj", SearchOption.AllDirectories)
+        var files = Directory
+            .EnumerateFiles(Path.Combine(Checkout.Root, "src"), "*.csproj", SearchOption.AllDirectories)
             .ToDictionary(file => ShortName(Path.GetFileNameWithoutExtension(file)), StringComparer.Ordinal);
         return new ReferenceGraph(allowed, files);
     }
 
-    public static string ShortName(string name) => name.StartsWith(Prefix, StringComparison.Ordinal) ? name[Prefix.Length..] : name;
+    public static string ShortName(string name) =>
+        name.StartsWith(Prefix, StringComparison.Ordinal) ? name[Prefix.Length..] : name;
 
     public IEnumerable<string> DirectReferences(string project) =>
-        XDocument.Load(ProjectFiles[project]).Descendants("ProjectReference")
-            .Select(reference => ShortName(Path.GetFileNameWithoutExtension(reference.Attribute("Include")!.Value.Replace('\\', '/'))));
+        XDocument
+            .Load(ProjectFiles[project])
+            .Descendants("ProjectReference")
+            .Select(reference =>
+                ShortName(Path.GetFileNameWithoutExtension(reference.Attribute("Include")!.Value.Replace('\\', '/')))
+            );
 
     /// <summary>Everything that a chain of arrows leads to.</summary>
     public IReadOnlySet<string> Reachable(string project)
@@ -58,5 +71,6 @@ internal sealed class ReferenceGraph
         return seen;
     }
 
-    public bool IsCore(string project) => ProjectFiles[project].Replace('\\', '/').Contains("/src/Core/", StringComparison.Ordinal);
+    public bool IsCore(string project) =>
+        ProjectFiles[project].Replace('\\', '/').Contains("/src/Core/", StringComparison.Ordinal);
 }

@@ -10,15 +10,19 @@ public sealed class ReferenceTests
 
     [Fact]
     public void EveryProject_IsOnTheList() =>
-        _graph.ProjectFiles.Keys.Order(StringComparer.Ordinal).Should().Equal(_graph.Allowed.Keys.Order(StringComparer.Ordinal));
+        _graph
+            .ProjectFiles.Keys.Order(StringComparer.Ordinal)
+            .Should()
+            .Equal(_graph.Allowed.Keys.Order(StringComparer.Ordinal));
 
     [Fact]
     public void ProjectFiles_ReferenceOnlyWhatAnArrowNames()
     {
-        var wrong = from project in _graph.Allowed.Keys
-                    from reference in _graph.DirectReferences(project)
-                    where !_graph.Allowed[project].Contains(reference)
-                    select $"{project} -> {reference}";
+        var wrong =
+            from project in _graph.Allowed.Keys
+            from reference in _graph.DirectReferences(project)
+            where !_graph.Allowed[project].Contains(reference)
+            select $"{project} -> {reference}";
         wrong.Should().BeEmpty();
     }
 
@@ -42,11 +46,12 @@ public sealed class ReferenceTests
     [Fact]
     public void Core_NeverReachesEdgeOrApps()
     {
-        var wrong = from project in _graph.Allowed.Keys
-                    where _graph.IsCore(project)
-                    from reference in _graph.Reachable(project)
-                    where !_graph.IsCore(reference)
-                    select $"{project} -> {reference}";
+        var wrong =
+            from project in _graph.Allowed.Keys
+            where _graph.IsCore(project)
+            from reference in _graph.Reachable(project)
+            where !_graph.IsCore(reference)
+            select $"{project} -> {reference}";
         wrong.Should().BeEmpty();
     }
 
@@ -54,18 +59,23 @@ public sealed class ReferenceTests
     [Fact]
     public void Core_ShowsItsInsideToItsTwinTestsAlone()
     {
-        var showing = from project in _graph.Allowed.Keys
-                      where _graph.IsCore(project) && File.ReadAllText(_graph.ProjectFiles[project]).Contains("InternalsVisibleTo", StringComparison.Ordinal)
-                      select project;
+        var showing =
+            from project in _graph.Allowed.Keys
+            where
+                _graph.IsCore(project)
+                && File.ReadAllText(_graph.ProjectFiles[project])
+                    .Contains("InternalsVisibleTo", StringComparison.Ordinal)
+            select project;
         showing.Should().BeEmpty();
     }
 
     [Fact]
     public void UnsafeCode_IsAllowedInRocksDbOnly()
     {
-        var allowing = from entry in _graph.ProjectFiles
-                       where File.ReadAllText(entry.Value).Contains("<AllowUnsafeBlocks>true", StringComparison.Ordinal)
-                       select entry.Key;
+        var allowing =
+            from entry in _graph.ProjectFiles
+            where File.ReadAllText(entry.Value).Contains("<AllowUnsafeBlocks>true", StringComparison.Ordinal)
+            select entry.Key;
         allowing.Should().Equal("RocksDb");
     }
 
@@ -73,8 +83,15 @@ public sealed class ReferenceTests
     {
         using var file = new PEReader(File.OpenRead(path));
         var metadata = file.GetMetadataReader();
-        var names = metadata.AssemblyReferences.Select(handle => metadata.GetString(metadata.GetAssemblyReference(handle).Name));
+        var names = metadata.AssemblyReferences.Select(handle =>
+            metadata.GetString(metadata.GetAssemblyReference(handle).Name)
+        );
         // Microsoft's Aspire.Hosting is not KvStore.Aspire.Hosting.
-        return [.. names.Where(name => name.StartsWith("KvStore.", StringComparison.Ordinal)).Select(ReferenceGraph.ShortName)];
+        return
+        [
+            .. names
+                .Where(name => name.StartsWith("KvStore.", StringComparison.Ordinal))
+                .Select(ReferenceGraph.ShortName),
+        ];
     }
 }

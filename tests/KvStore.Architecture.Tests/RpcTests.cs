@@ -25,15 +25,27 @@ public sealed class RpcTests : IDisposable
         var options = new ApiOptions { Time = new StandingTime() };
         _calls = new PendingCalls(options);
         _tokens = new SimpleTokens(options.Time, TimeSpan.FromMinutes(5));
-        var security = new CallerSecurity { Passwords = DispatchProxy.Create<IPasswordHashes, Nobody>(), Tokens = _tokens };
+        var security = new CallerSecurity
+        {
+            Passwords = DispatchProxy.Create<IPasswordHashes, Nobody>(),
+            Tokens = _tokens,
+        };
         _services = new EtcdServices(
-            DispatchProxy.Create<IKvNode, Nobody>(), _calls, new RequestIds(new MemberId(1), entropy: 1), DispatchProxy.Create<IPeerCalls, Nobody>(), options, security);
+            DispatchProxy.Create<IKvNode, Nobody>(),
+            _calls,
+            new RequestIds(new MemberId(1), entropy: 1),
+            DispatchProxy.Create<IPeerCalls, Nobody>(),
+            options,
+            security
+        );
     }
 
     [Fact]
     public void EveryRpc_HasAHandler()
     {
-        var inProtos = Files().SelectMany(static file => file.Services).SelectMany(static service => service.Methods)
+        var inProtos = Files()
+            .SelectMany(static file => file.Services)
+            .SelectMany(static service => service.Methods)
             .Select(static method => $"/{method.Service.FullName}/{method.Name}");
         var answered = _services.Table.Counters.Select(static counters => counters.Method.Path);
         Sorted(answered).Should().Equal(Sorted(inProtos));
@@ -47,7 +59,15 @@ public sealed class RpcTests : IDisposable
     }
 
     private static FileDescriptor[] Files() =>
-        [RpcReflection.Descriptor, ElectionReflection.Descriptor, LockReflection.Descriptor, HealthReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor, Protocol.Tops.TopReflection.Descriptor];
+        [
+            RpcReflection.Descriptor,
+            ElectionReflection.Descriptor,
+            LockReflection.Descriptor,
+            HealthReflection.Descriptor,
+            MembershipReflection.Descriptor,
+            LimitsReflection.Descriptor,
+            Protocol.Tops.TopReflection.Descriptor,
+        ];
 
     private static List<string> Sorted(IEnumerable<string> paths) => [.. paths.Order(StringComparer.Ordinal)];
 

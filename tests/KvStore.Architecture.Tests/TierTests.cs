@@ -7,7 +7,13 @@ public sealed partial class TierTests
 {
     /// <summary>They name programs and files, or accept new results.</summary>
     private static readonly string[] NotSizes =
-        ["KVSTORE_REWRITE", "KVSTORE_TWIN", "KVSTORE_SUITES", "KVSTORE_HANGING_DISK", "KVSTORE_KUBERNETES_SOURCES"];
+    [
+        "KVSTORE_REWRITE",
+        "KVSTORE_TWIN",
+        "KVSTORE_SUITES",
+        "KVSTORE_HANGING_DISK",
+        "KVSTORE_KUBERNETES_SOURCES",
+    ];
 
     private static readonly string Soak = File.ReadAllText(Path.Combine(Checkout.Root, "eng/soak.sh"));
     private static readonly string[] Sources = [.. Checkout.Sources("tests").Select(File.ReadAllText)];
@@ -15,31 +21,56 @@ public sealed partial class TierTests
     [Fact]
     public void Variables_ThatMakeATestLong_AreSetBySoak()
     {
-        var read = Sources.SelectMany(static text => Variable().Matches(text)).Select(static match => match.Groups[1].Value).Distinct();
-        read.Where(static name => !name.EndsWith("_DIR", StringComparison.Ordinal) && !Soak.Contains(name + "=", StringComparison.Ordinal))
-            .Should().BeSubsetOf(NotSizes);
+        var read = Sources
+            .SelectMany(static text => Variable().Matches(text))
+            .Select(static match => match.Groups[1].Value)
+            .Distinct();
+        read.Where(static name =>
+                !name.EndsWith("_DIR", StringComparison.Ordinal) && !Soak.Contains(name + "=", StringComparison.Ordinal)
+            )
+            .Should()
+            .BeSubsetOf(NotSizes);
     }
 
     [Fact]
     public void Classes_HaveOneKnownTier_AndSoakRunsItsOwn()
     {
-        var classes = (from text in Sources
-                       from match in ClassWithAttributes().Matches(text)
-                       let attributes = match.Groups["attributes"].Value
-                       where !attributes.Contains("CollectionDefinition", StringComparison.Ordinal)
-                       select (Name: match.Groups["name"].Value,
-                           Tier: string.Join('+', Tier().Matches(attributes).Select(static tier => tier.Groups[1].Value)),
-                           IsQuiet: attributes.Contains("WholeMachine", StringComparison.Ordinal) || attributes.Contains("quiet", StringComparison.Ordinal))).ToList();
+        var classes = (
+            from text in Sources
+            from match in ClassWithAttributes().Matches(text)
+            let attributes = match.Groups["attributes"].Value
+            where !attributes.Contains("CollectionDefinition", StringComparison.Ordinal)
+            select (
+                Name: match.Groups["name"].Value,
+                Tier: string.Join('+', Tier().Matches(attributes).Select(static tier => tier.Groups[1].Value)),
+                IsQuiet: attributes.Contains("WholeMachine", StringComparison.Ordinal)
+                    || attributes.Contains("quiet", StringComparison.Ordinal)
+            )
+        ).ToList();
 
-        classes.Select(static one => one.Tier).Distinct().Should().BeSubsetOf(["", "e2e", "soak"]).And.Contain(["e2e", "soak"]);
-        classes.Where(static one => one.IsQuiet && one.Tier == "").Should().BeEmpty("the first tier runs no test alone");
+        classes
+            .Select(static one => one.Tier)
+            .Distinct()
+            .Should()
+            .BeSubsetOf(["", "e2e", "soak"])
+            .And.Contain(["e2e", "soak"]);
+        classes
+            .Where(static one => one.IsQuiet && one.Tier == "")
+            .Should()
+            .BeEmpty("the first tier runs no test alone");
         classes.Where(static one => one.Tier == "soak" && !Regex.IsMatch(Soak, $@"\b{one.Name}\b")).Should().BeEmpty();
     }
 
     [Fact]
     public void Classes_ThatSoakNames_Exist() =>
-        TestClass().Matches(Soak).Select(static match => match.Value)
-            .Where(static name => !Array.Exists(Sources, text => text.Contains("class " + name, StringComparison.Ordinal))).Should().BeEmpty();
+        TestClass()
+            .Matches(Soak)
+            .Select(static match => match.Value)
+            .Where(static name =>
+                !Array.Exists(Sources, text => text.Contains("class " + name, StringComparison.Ordinal))
+            )
+            .Should()
+            .BeEmpty();
 
     [GeneratedRegex("\"(KVSTORE_[A-Z_]+)\"")]
     private static partial Regex Variable();

@@ -7,10 +7,11 @@ public sealed class UnfinishedWorkTests
     public void ProductFiles_CarryNoUnfinishedWork()
     {
         var marks = new[] { "TO" + "DO", "FIX" + "ME", "HA" + "CK", "NotImplemented" + "Exception" };
-        var found = from file in Checkout.Sources("src")
-                    from line in File.ReadLines(file)
-                    where marks.Any(mark => line.Contains(mark, StringComparison.Ordinal))
-                    select $"{Path.GetRelativePath(Checkout.Root, file)}: {line.Trim()}";
+        var found =
+            from file in Checkout.Sources("src")
+            from line in File.ReadLines(file)
+            where marks.Any(mark => line.Contains(mark, StringComparison.Ordinal))
+            select $"{Path.GetRelativePath(Checkout.Root, file)}: {line.Trim()}";
         found.Should().BeEmpty();
     }
 }

@@ -31,9 +31,10 @@ public sealed partial class WallClockTests
     [Fact]
     public void Member_ReadsTheWallClock_OnlyForDates()
     {
-        var readers = from file in Checkout.Sources("src/Edge").Concat(Checkout.Sources("src/Apps/KvStore.Server"))
-                      where ReadPattern().IsMatch(File.ReadAllText(file))
-                      select Path.GetFileName(file);
+        var readers =
+            from file in Checkout.Sources("src/Edge").Concat(Checkout.Sources("src/Apps/KvStore.Server"))
+            where ReadPattern().IsMatch(File.ReadAllText(file))
+            select Path.GetFileName(file);
         readers.Should().BeEquivalentTo(_explained.Keys);
     }
 

@@ -7,7 +7,8 @@ namespace KvStore.Benchmarks;
 /// <summary>The command-line options.</summary>
 internal sealed record BenchmarkOptions
 {
-    private const string Usage = "[compare | large --gigabytes N | release --earlier PATH | tails --minutes N] "
+    private const string Usage =
+        "[compare | large --gigabytes N | release --earlier PATH | tails --minutes N] "
         + "--rounds N --seconds S --warm-up S --only TEXT --etcd PATH --server PATH --output FILE";
 
     public Page Page { get; init; }
@@ -49,25 +50,36 @@ internal sealed record BenchmarkOptions
     public double? DiskGigabytes { get; init; }
 
     /// <summary>The page of this command, from the root of the checkout. The manual has no history, so a comparison of releases is not part of it.</summary>
-    public string PagePath => Page switch
-    {
-        Page.Large => "docs/reference/benchmarks-large.md",
-        Page.Release => ".cache/benchmarks-release.md",
-        Page.Tails => "docs/reference/benchmarks-tails.md",
-        _ => "docs/reference/benchmarks.md",
-    };
+    public string PagePath =>
+        Page switch
+        {
+            Page.Large => "docs/reference/benchmarks-large.md",
+            Page.Release => ".cache/benchmarks-release.md",
+            Page.Tails => "docs/reference/benchmarks-tails.md",
+            _ => "docs/reference/benchmarks.md",
+        };
 
     /// <summary>The arguments that make the same page again with the same programs.</summary>
-    public string Command => Page switch
-    {
-        Page.Tails => string.Create(CultureInfo.InvariantCulture, $"tails --minutes {TailsDuration.TotalMinutes:0.##}"),
-        Page.Large => string.Create(CultureInfo.InvariantCulture, $"large {(DiskGigabytes is { } size ? $"--gigabytes {size} " : "")}{Times}"),
-        Page.Release => $"release --earlier PATH {Times}",
-        _ => Times,
-    };
+    public string Command =>
+        Page switch
+        {
+            Page.Tails => string.Create(
+                CultureInfo.InvariantCulture,
+                $"tails --minutes {TailsDuration.TotalMinutes:0.##}"
+            ),
+            Page.Large => string.Create(
+                CultureInfo.InvariantCulture,
+                $"large {(DiskGigabytes is { } size ? $"--gigabytes {size} " : "")}{Times}"
+            ),
+            Page.Release => $"release --earlier PATH {Times}",
+            _ => Times,
+        };
 
-    private string Times => string.Create(CultureInfo.InvariantCulture,
-        $"{(Only.Length > 0 ? $"--only \"{Only}\" " : "")}--rounds {Rounds} --seconds {Duration.TotalSeconds} --warm-up {WarmUp.TotalSeconds}");
+    private string Times =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{(Only.Length > 0 ? $"--only \"{Only}\" " : "")}--rounds {Rounds} --seconds {Duration.TotalSeconds} --warm-up {WarmUp.TotalSeconds}"
+        );
 
     public static BenchmarkOptions Parse(IReadOnlyList<string> arguments)
     {
@@ -75,10 +87,13 @@ internal sealed record BenchmarkOptions
         for (var i = 0; i < arguments.Count; i++)
         {
             var name = arguments[i];
-            T Number<T>(string text) where T : INumber<T> => T.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number) && number > T.Zero
-                ? number
-                : throw new ArgumentException($"{name} needs a number above zero, not '{text}'");
-            string Next() => i + 1 < arguments.Count ? arguments[++i] : throw new ArgumentException($"{arguments[i]} needs a value");
+            T Number<T>(string text)
+                where T : INumber<T> =>
+                T.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number) && number > T.Zero
+                    ? number
+                    : throw new ArgumentException($"{name} needs a number above zero, not '{text}'");
+            string Next() =>
+                i + 1 < arguments.Count ? arguments[++i] : throw new ArgumentException($"{arguments[i]} needs a value");
             options = arguments[i] switch
             {
                 "compare" => options,
@@ -98,7 +113,10 @@ internal sealed record BenchmarkOptions
             };
         }
 
-        if ((options.Page != Page.Large && arguments.Contains("--gigabytes")) || (options.Page != Page.Tails && arguments.Contains("--minutes")))
+        if (
+            (options.Page != Page.Large && arguments.Contains("--gigabytes"))
+            || (options.Page != Page.Tails && arguments.Contains("--minutes"))
+        )
             throw new ArgumentException("--gigabytes belongs to large, --minutes to tails");
         if (options.Page == Page.Release && options.OtherEtcd is null)
             throw new ArgumentException("release needs --earlier PATH: the program kvstore of an earlier release");

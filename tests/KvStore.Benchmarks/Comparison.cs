@@ -21,11 +21,11 @@ internal sealed class Comparison(BenchmarkOptions options)
                 continue;
             Console.WriteLine($"{Stopwatch.GetElapsedTime(_started):mm\\:ss} {group.Title}");
             await TryAsync(group.Title, () => group.Lifetime switch
-            {
-                ClusterLifetime.Run => FreshAsync(group, rows),
-                ClusterLifetime.Row => RowByRowAsync(group, rows),
-                _ => RoundByRoundAsync(group),
-            });
+                {
+                    ClusterLifetime.Run => FreshAsync(group, rows),
+                    ClusterLifetime.Row => RowByRowAsync(group, rows),
+                    _ => RoundByRoundAsync(group),
+                });
             await WriteAsync();
         }
 
@@ -73,11 +73,18 @@ internal sealed class Comparison(BenchmarkOptions options)
     /// <summary>All rows, since each builds on the one before. A side that fails has no figures from there on in that round.</summary>
     private async Task RoundByRoundAsync(RowGroup group)
     {
-        var measured = group.Rows.ToDictionary(row => row, _ => (Etcd: new List<Measurement>(), Ours: new List<Measurement>()));
+        var measured = group.Rows.ToDictionary(
+            row => row,
+            _ => (Etcd: new List<Measurement>(), Ours: new List<Measurement>())
+        );
         for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
         {
             foreach (var side in Turns(round))
-                await TryAsync(group.Title, () => OnceAsync(group, side, (row, measurement) => (side == Side.Etcd ? measured[row].Etcd : measured[row].Ours).Add(measurement)));
+                await TryAsync(group.Title, () =>
+                    OnceAsync(group, side, (row, measurement) =>
+                        (side == Side.Etcd ? measured[row].Etcd : measured[row].Ours).Add(measurement)
+                    )
+                );
         }
 
         foreach (var (row, runs) in measured)
@@ -89,14 +96,23 @@ internal sealed class Comparison(BenchmarkOptions options)
         using var cluster = await StartAsync(group, side);
         foreach (var row in group.Rows)
         {
-            if (!await TryAsync($"{group.Title}: {row.Name}", async () => add(row, await row.RunAsync(RunOf(cluster, options.WarmUp)))))
+            if (
+                !await TryAsync($"{group.Title}: {row.Name}", async () =>
+                    add(row, await row.RunAsync(RunOf(cluster, options.WarmUp)))
+                )
+            )
                 break;
         }
     }
 
     private async Task<MeasuredCluster> StartAsync(RowGroup group, Side side)
     {
-        var cluster = await MeasuredCluster.StartAsync(side == Side.Etcd ? options.EtcdPath : options.ServerPath, group.Members, group.MemoryBytes, usesTls: group.UsesTls);
+        var cluster = await MeasuredCluster.StartAsync(
+            side == Side.Etcd ? options.EtcdPath : options.ServerPath,
+            group.Members,
+            group.MemoryBytes,
+            usesTls: group.UsesTls
+        );
         try
         {
             await group.PrepareAsync(cluster);
@@ -120,7 +136,15 @@ internal sealed class Comparison(BenchmarkOptions options)
             await measure();
             return true;
         }
-        catch (Exception failed) when (failed is InvalidOperationException or GrpcException or HttpRequestException or TimeoutException or IOException or OperationCanceledException)
+        catch (Exception failed)
+            when (failed
+                    is InvalidOperationException
+                        or GrpcException
+                        or HttpRequestException
+                        or TimeoutException
+                        or IOException
+                        or OperationCanceledException
+            )
         {
             _failed.Add($"{what}: {failed.Message.ReplaceLineEndings(" ").Trim()}");
             return false;
@@ -137,11 +161,13 @@ internal sealed class Comparison(BenchmarkOptions options)
     }
 
     // Called after each row, so that an interrupted run keeps its results.
-    private Task WriteAsync() => MarkdownReport.WriteAsync(options, _results, _failed, Stopwatch.GetElapsedTime(_started));
+    private Task WriteAsync() =>
+        MarkdownReport.WriteAsync(options, _results, _failed, Stopwatch.GetElapsedTime(_started));
 
     private async Task<ComparedRow> RoundsAsync(RowGroup group, Row row, Func<Side, Task<Measurement>> measure)
     {
-        List<Measurement> etcd = [], ours = [];
+        List<Measurement> etcd = [],
+            ours = [];
         for (var round = 0; round < Math.Min(group.RoundsMax, options.Rounds); round++)
         {
             foreach (var side in Turns(round))
@@ -154,15 +180,21 @@ internal sealed class Comparison(BenchmarkOptions options)
     /// <summary>The order changes every round, so that neither side always has the warmer machine.</summary>
     private static Side[] Turns(int round) => round % 2 == 0 ? [Side.Etcd, Side.Ours] : [Side.Ours, Side.Etcd];
 
-    private string Line(ComparedRow compared) => string.Create(CultureInfo.InvariantCulture,
-        $"{compared.Row.Name}: {options.OtherName} {compared.Etcd(run => run.Figure):n1}, kvstore {compared.Ours(run => run.Figure):n1} {MarkdownReport.Name(compared.Row.Unit)}, ratio {compared.Value(Aspect.Ratio):f2}; cpu {compared.Etcd(run => run.CpuMicros):f1} / {compared.Ours(run => run.CpuMicros):f1} us; p99 {compared.Etcd(run => run.P99Micros):n0} / {compared.Ours(run => run.P99Micros):n0} us; own {compared.Etcd(run => run.OwnMegabytes):n0} / {compared.Ours(run => run.OwnMegabytes):n0} MB");
+    private string Line(ComparedRow compared) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{compared.Row.Name}: {options.OtherName} {compared.Etcd(run => run.Figure):n1}, kvstore {compared.Ours(run => run.Figure):n1} {MarkdownReport.Name(compared.Row.Unit)}, ratio {compared.Value(Aspect.Ratio):f2}; cpu {compared.Etcd(run => run.CpuMicros):f1} / {compared.Ours(run => run.CpuMicros):f1} us; p99 {compared.Etcd(run => run.P99Micros):n0} / {compared.Ours(run => run.P99Micros):n0} us; own {compared.Etcd(run => run.OwnMegabytes):n0} / {compared.Ours(run => run.OwnMegabytes):n0} MB"
+        );
 
-    private static string Judged(ComparedRow compared, Target target) => string.Create(CultureInfo.InvariantCulture,
-        $"target {target.Text}: {compared.Value(target.Aspect):0.##}, {(compared.Meets(target) ? "met" : $"missed{(target.Bottleneck is { } cause ? $"; the usual limit is {cause.What}" : "")}")}");
+    private static string Judged(ComparedRow compared, Target target) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"target {target.Text}: {compared.Value(target.Aspect):0.##}, {(compared.Meets(target) ? "met" : $"missed{(target.Bottleneck is { } cause ? $"; the usual limit is {cause.What}" : "")}")}"
+        );
 
     private bool IsWanted(RowGroup group, Row row) =>
-        $"{group.Title}: {row.Name}".Contains(options.Only, StringComparison.Ordinal) &&
-        (!row.Name.Contains("h2load", StringComparison.Ordinal) || H2Load.Program() is not null);
+        $"{group.Title}: {row.Name}".Contains(options.Only, StringComparison.Ordinal)
+        && (!row.Name.Contains("h2load", StringComparison.Ordinal) || H2Load.Program() is not null);
 
     private RowRun RunOf(MeasuredCluster cluster, TimeSpan warmUp) => new(cluster, options with { WarmUp = warmUp });
 }

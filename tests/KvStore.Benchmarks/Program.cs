@@ -8,14 +8,26 @@ try
     {
         ["inner", .. var rest] => InnerRun.Run(rest),
         ["index"] => new MvccFigures(Console.Out).Run(),
-        [StuckWatchers.Command, var endpoint, var prefix, var count] => await StuckWatchers.HoldAsync(endpoint, prefix, int.Parse(count, CultureInfo.InvariantCulture)),
-        ["--server", var server, "breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync(),
-        ["--server", var server, "replicas", .. var rest] => await new ReplicaRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync(),
-        ["--server", var server, "top", .. var rest] => await new TopRun(BenchmarkOptions.Parse(["--server", server, .. rest])).RunAsync(),
+        [StuckWatchers.Command, var endpoint, var prefix, var count] => await StuckWatchers.HoldAsync(
+            endpoint,
+            prefix,
+            int.Parse(count, CultureInfo.InvariantCulture)
+        ),
+        ["--server", var server, "breakdown", .. var rest] => await new BreakdownRun(
+            BenchmarkOptions.Parse(["--server", server, .. rest])
+        ).RunAsync(),
+        ["--server", var server, "replicas", .. var rest] => await new ReplicaRun(
+            BenchmarkOptions.Parse(["--server", server, .. rest])
+        ).RunAsync(),
+        ["--server", var server, "top", .. var rest] => await new TopRun(
+            BenchmarkOptions.Parse(["--server", server, .. rest])
+        ).RunAsync(),
         ["--server", var server, "archive", .. var parts] => await ArchiveBenchmark.RunAsync(server, parts),
         ["--server", var server, "client"] => await ClientRun.RunAsync(server),
         ["--server", var server, "limits", .. var rest] => await LimitsRun.RunAsync(server, rest),
-        ["--server", var server, "kubernetes", .. var rest] => await new KubernetesComparison(KubernetesOptions.Parse(server, rest)).RunAsync(),
+        ["--server", var server, "kubernetes", .. var rest] => await new KubernetesComparison(
+            KubernetesOptions.Parse(server, rest)
+        ).RunAsync(),
         ["breakdown", .. var rest] => await new BreakdownRun(BenchmarkOptions.Parse(rest)).RunAsync(),
         _ => await CompareAsync(BenchmarkOptions.Parse(args)),
     };
@@ -27,4 +39,6 @@ catch (Exception wrong) when (wrong is ArgumentException or InvalidOperationExce
 }
 
 static Task<int> CompareAsync(BenchmarkOptions options) =>
-    options.Page == Page.Tails ? new TailsRun(options).RunAsync() : new Comparison(options).RunAsync(AllRows.Groups(options));
+    options.Page == Page.Tails
+        ? new TailsRun(options).RunAsync()
+        : new Comparison(options).RunAsync(AllRows.Groups(options));

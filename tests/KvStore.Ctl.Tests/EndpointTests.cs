@@ -26,7 +26,13 @@ public sealed class EndpointTests(OneMember member)
             // Each run begins anywhere: some begin with the silent one.
             for (var i = 0; i < 4; i++)
             {
-                var exit = await run.RunAsync(["--endpoints", string.Join(',', endpoints), "--dial-timeout", "1h", .. words]);
+                var exit = await run.RunAsync([
+                    "--endpoints",
+                    string.Join(',', endpoints),
+                    "--dial-timeout",
+                    "1h",
+                    .. words,
+                ]);
                 (exit, run.Errors).Should().Be((0, ""));
             }
         }
@@ -48,7 +54,14 @@ public sealed class EndpointTests(OneMember member)
     {
         var run = new CtlRun();
         (await run.RunAsync(["--endpoints", endpoint, .. flags, "get", "k"])).Should().Be(128);
-        (run.Output, run.Errors).Should().Be(("", $"Error: endpoint \"{endpoint.Replace("user@", "***@", StringComparison.Ordinal)}\" is not a host with a port\n"));
+        (run.Output, run.Errors)
+            .Should()
+            .Be(
+                (
+                    "",
+                    $"Error: endpoint \"{endpoint.Replace("user@", "***@", StringComparison.Ordinal)}\" is not a host with a port\n"
+                )
+            );
     }
 
     [Fact]
@@ -56,7 +69,9 @@ public sealed class EndpointTests(OneMember member)
     {
         var run = new CtlRun();
         (await run.RunAsync("--endpoints", "ftp://x:1", "get", "k")).Should().Be(128);
-        (run.Output, run.Errors).Should().Be(("", "Error: endpoint ftp://x:1: unsupported scheme ftp; use http, https, unix or unixs\n"));
+        (run.Output, run.Errors)
+            .Should()
+            .Be(("", "Error: endpoint ftp://x:1: unsupported scheme ftp; use http, https, unix or unixs\n"));
     }
 
     /// <summary>Members advertise what they listen at, and scripts name no host: it is this machine, as to etcdctl.</summary>
@@ -67,7 +82,9 @@ public sealed class EndpointTests(OneMember member)
     public async Task AnyAddress_IsThisMachine(string host)
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", $"{host}:{member.Server.ClientPort}", "get", "none"), run.Errors).Should().Be((0, ""));
+        (await run.RunAsync("--endpoints", $"{host}:{member.Server.ClientPort}", "get", "none"), run.Errors)
+            .Should()
+            .Be((0, ""));
     }
 
     /// <summary>As etcdctl does; a URL is more than an address anyway.</summary>
@@ -75,20 +92,38 @@ public sealed class EndpointTests(OneMember member)
     public async Task PathOfAUrl_IsOverlooked()
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", $"http://{member.Endpoint}/path", "get", "none"), run.Errors).Should().Be((0, ""));
+        (await run.RunAsync("--endpoints", $"http://{member.Endpoint}/path", "get", "none"), run.Errors)
+            .Should()
+            .Be((0, ""));
     }
 
     /// <summary>As etcdctl: each endpoint is answered for, and the exit code is that of the worst.</summary>
     [Theory]
-    [InlineData("health", "", " is unhealthy: failed to commit proposal: endpoint \"\" is not a host with a port\nError: unhealthy cluster\n")]
-    [InlineData("status", "x y", "Failed to get the status of endpoint x y (endpoint \"x y\" is not a host with a port)\n")]
-    [InlineData("hashkv", "", "Failed to get the hash of endpoint  (endpoint \"\" is not a host with a port)\nError: endpoint \"\" is not a host with a port\n")]
+    [InlineData(
+        "health",
+        "",
+        " is unhealthy: failed to commit proposal: endpoint \"\" is not a host with a port\nError: unhealthy cluster\n"
+    )]
+    [InlineData(
+        "status",
+        "x y",
+        "Failed to get the status of endpoint x y (endpoint \"x y\" is not a host with a port)\n"
+    )]
+    [InlineData(
+        "hashkv",
+        "",
+        "Failed to get the hash of endpoint  (endpoint \"\" is not a host with a port)\nError: endpoint \"\" is not a host with a port\n"
+    )]
     public async Task Malformed_AmongOthers_IsOneThatFails(string command, string wrong, string errors)
     {
         var run = new CtlRun();
         (await run.RunAsync("--endpoints", $"{member.Endpoint},{wrong}", "endpoint", command)).Should().Be(1);
         run.Errors.Should().Be(errors);
-        run.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().ContainSingle().Which.Should().StartWith(member.Endpoint);
+        run.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Should()
+            .ContainSingle()
+            .Which.Should()
+            .StartWith(member.Endpoint);
     }
 
     [Theory]

@@ -10,16 +10,29 @@ public sealed class LimitCommandTests(OneMember member)
     public async Task Limit_IsSetChangedListedAndRemoved()
     {
         await RunAsync("put", "/limited/a", "value");
-        (await RunAsync("limit", "set", "/limited/", "--keys", "1", "--bytes", "512MB")).Should().Be(
-            "0 \"/limited/\": keys 1 of 1 (100%), bytes 15 B of 512 MB (0%), writes per second unlimited\n");
-        (await RunAsync("put", "/limited/b", "value")).Should().StartWith("1 ").And.Contain("key limit exceeded for prefix \"/limited/\": it would have 2 keys, the limit is 1;");
+        (await RunAsync("limit", "set", "/limited/", "--keys", "1", "--bytes", "512MB"))
+            .Should()
+            .Be("0 \"/limited/\": keys 1 of 1 (100%), bytes 15 B of 512 MB (0%), writes per second unlimited\n");
+        (await RunAsync("put", "/limited/b", "value"))
+            .Should()
+            .StartWith("1 ")
+            .And.Contain("key limit exceeded for prefix \"/limited/\": it would have 2 keys, the limit is 1;");
         await RunAsync("limit", "set", "/limited/", "--keys", "0", "--writes-per-second", "500");
-        (await RunAsync("limit", "list")).Should().Contain("\"/limited/\": keys 1 (unlimited), bytes 15 B of 512 MB (0%), writes per second 500\n");
-        (await RunAsync("limit", "list", "-w", "json")).Should().Contain(
-            """{"limit":{"prefix":"L2xpbWl0ZWQv","bytes":512000000,"writes_per_second":500},"used_keys":1,"used_bytes":15}""");
-        (await RunAsync("limit", "list", "-w", "table")).Should().ContainAll("WRITES PER SECOND", "15 B of 512 MB (0%)");
+        (await RunAsync("limit", "list"))
+            .Should()
+            .Contain("\"/limited/\": keys 1 (unlimited), bytes 15 B of 512 MB (0%), writes per second 500\n");
+        (await RunAsync("limit", "list", "-w", "json"))
+            .Should()
+            .Contain(
+                """{"limit":{"prefix":"L2xpbWl0ZWQv","bytes":512000000,"writes_per_second":500},"used_keys":1,"used_bytes":15}"""
+            );
+        (await RunAsync("limit", "list", "-w", "table"))
+            .Should()
+            .ContainAll("WRITES PER SECOND", "15 B of 512 MB (0%)");
         (await RunAsync("limit", "list", "-w", "fields")).Should().Contain("\"UsedBytes\" : 15\n");
-        (await RunAsync("limit", "remove", "/limited/", "-w", "table")).Should().Be("0 Limit of \"/limited/\" removed\n");
+        (await RunAsync("limit", "remove", "/limited/", "-w", "table"))
+            .Should()
+            .Be("0 Limit of \"/limited/\" removed\n");
         (await RunAsync("limit", "remove", "/limited/")).Should().Be("1 Error: kvstore: this prefix has no limit\n");
     }
 
@@ -27,13 +40,19 @@ public sealed class LimitCommandTests(OneMember member)
     [Fact]
     public async Task ByteRate_IsSetShownAndEnforced()
     {
-        (await RunAsync("limit", "set", "/slow/", "--bytes-per-second", "2B")).Should().EndWith("writes per second unlimited, bytes per second 2 B\n");
+        (await RunAsync("limit", "set", "/slow/", "--bytes-per-second", "2B"))
+            .Should()
+            .EndWith("writes per second unlimited, bytes per second 2 B\n");
         (await RunAsync("put", "/slow/a", new string('v', 10_000))).Should().Be("0 OK\n");
-        (await RunAsync("put", "/slow/a", "v")).Should().Contain("byte rate limit exceeded for prefix \"/slow/\": the limit is 2 bytes per second");
+        (await RunAsync("put", "/slow/a", "v"))
+            .Should()
+            .Contain("byte rate limit exceeded for prefix \"/slow/\": the limit is 2 bytes per second");
         (await RunAsync("limit", "list", "-w", "json")).Should().Contain("\"bytes_per_second\":2}");
         (await RunAsync("limit", "list", "-w", "table")).Should().Contain("BYTES PER SECOND");
         (await RunAsync("limit", "list", "-w", "fields")).Should().Contain("\"BytesPerSecond\" : 2\n");
-        (await RunAsync("limit", "set", "/slow/", "--keys=9", "--bytes-per-second=0")).Should().EndWith("writes per second unlimited\n");
+        (await RunAsync("limit", "set", "/slow/", "--keys=9", "--bytes-per-second=0"))
+            .Should()
+            .EndWith("writes per second unlimited\n");
         (await RunAsync("put", "/slow/a", "v")).Should().Be("0 OK\n");
         await RunAsync("limit", "remove", "/slow/");
     }
@@ -68,7 +87,13 @@ public sealed class LimitCommandTests(OneMember member)
     private async Task<string> RunAsync(params string[] words)
     {
         var run = new CtlRun();
-        var code = await run.RunAsync(["--endpoints", member.Endpoint, "--command-timeout=1m", "--dial-timeout=1m", .. words]);
+        var code = await run.RunAsync([
+            "--endpoints",
+            member.Endpoint,
+            "--command-timeout=1m",
+            "--dial-timeout=1m",
+            .. words,
+        ]);
         return $"{code} {run.Output}{run.Errors}";
     }
 }

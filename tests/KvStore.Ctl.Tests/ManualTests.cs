@@ -14,8 +14,12 @@ public sealed class ManualTests(OneMember member)
     {
         var input = Regex.Match(Manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value;
         string[] words = ["--endpoints", member.Endpoint, "--command-timeout=1m", "txn"];
-        (await ChildProcess.RunAsync(Checkout.Ctl, words, input)).Should().Be(new ProcessResult(0, "SUCCESS\n\nOK\n\n0\n", ""));
-        (await ChildProcess.RunAsync(Checkout.Ctl, words, input)).Should().Be(new ProcessResult(0, "FAILURE\n\njob/owner\nworker 1\n", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, words, input))
+            .Should()
+            .Be(new ProcessResult(0, "SUCCESS\n\nOK\n\n0\n", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, words, input))
+            .Should()
+            .Be(new ProcessResult(0, "FAILURE\n\njob/owner\nworker 1\n", ""));
     }
 
     /// <summary>The program fails, which also ends the watch.</summary>
@@ -24,9 +28,25 @@ public sealed class ManualTests(OneMember member)
     [InlineData("ETCD_WATCH_", "watch", "manual", "--rev=1")]
     public async Task Variables_OfAProgram_AreThoseOfTheManual(string prefix, params string[] words)
     {
-        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "manual", "1")).Should().Be(0);
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words, "--", "sh", "-c", $"env | grep ^{prefix}; false"]);
-        IEnumerable<string> Names(string text) => Regex.Matches(text, prefix + "[A-Z_]+").Select(static name => name.Value).Distinct();
+        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "manual", "1"))
+            .Should()
+            .Be(0);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [
+                "--endpoints",
+                member.Endpoint,
+                "--dial-timeout=1m",
+                "--command-timeout=1m",
+                .. words,
+                "--",
+                "sh",
+                "-c",
+                $"env | grep ^{prefix}; false",
+            ]
+        );
+        IEnumerable<string> Names(string text) =>
+            Regex.Matches(text, prefix + "[A-Z_]+").Select(static name => name.Value).Distinct();
         Names(result.Output).Should().NotBeEmpty().And.BeEquivalentTo(Names(Manual));
     }
 
@@ -36,10 +56,19 @@ public sealed class ManualTests(OneMember member)
     {
         using var folder = new TestFolder();
         File.CreateSymbolicLink(folder.Combine("kvctl"), "/bin/echo");
-        var page = (await ChildProcess.RunAsync("bash", [Path.Combine(Checkout.Root, "deploy/package/make-man-page.sh"), folder.Combine("kvctl"), "1"])).Output.Replace(@"\-", "-", StringComparison.Ordinal);
+        var page = (
+            await ChildProcess.RunAsync(
+                "bash",
+                [Path.Combine(Checkout.Root, "deploy/package/make-man-page.sh"), folder.Combine("kvctl"), "1"]
+            )
+        ).Output.Replace(@"\-", "-", StringComparison.Ordinal);
         page.Should().Contain(Regex.Match(Manual, "(?s)kvctl txn <<'END'\n(.*?)END\n").Groups[1].Value);
-        var sections = Regex.Match(Manual, "(?s)## Transactions.*## Scripts").Value.Replace("`", "", StringComparison.Ordinal);
-        var rows = Regex.Matches(sections, @"(?m)^\| (.+) \| (.+) \|\n(?!\|-)").Select(static row => $".B {row.Groups[1]}\n{row.Groups[2]}\n");
+        var sections = Regex
+            .Match(Manual, "(?s)## Transactions.*## Scripts")
+            .Value.Replace("`", "", StringComparison.Ordinal);
+        var rows = Regex
+            .Matches(sections, @"(?m)^\| (.+) \| (.+) \|\n(?!\|-)")
+            .Select(static row => $".B {row.Groups[1]}\n{row.Groups[2]}\n");
         page.Should().ContainAll(rows);
     }
 
@@ -47,7 +76,14 @@ public sealed class ManualTests(OneMember member)
     public async Task SnapshotSave_ToAMissingFolder_HasTheExitCodeOfTheManual()
     {
         using var folder = new TestFolder();
-        var code = await new CtlRun().RunAtAsync(member.Endpoint, "snapshot", "save", folder.Combine("missing/saved.db"));
-        (await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/reference/command-line.md"))).Should().MatchRegex($@"\| {code} \|.*`snapshot save` cannot write");
+        var code = await new CtlRun().RunAtAsync(
+            member.Endpoint,
+            "snapshot",
+            "save",
+            folder.Combine("missing/saved.db")
+        );
+        (await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/reference/command-line.md")))
+            .Should()
+            .MatchRegex($@"\| {code} \|.*`snapshot save` cannot write");
     }
 }

@@ -48,17 +48,27 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await client.Kv.PutAsync("key", "value", new PutOptions { Lease = lease });
         (await watch.ReadAsync()).Events.Should().ContainSingle();
         (await client.Lease.KeepAliveOnceAsync(lease.Value)).TTL.Should().Be(60);
-        (await RunAsync(replica, "get", "key") + await RunAsync(replica, "lock", "name", "true")).Should().Be("key\nvalue\n");
+        (await RunAsync(replica, "get", "key") + await RunAsync(replica, "lock", "name", "true"))
+            .Should()
+            .Be("key\nvalue\n");
         using var http = new HttpClient();
         (await http.GetStringAsync(new Uri($"http://{replica.Endpoint}/readyz"))).Should().Be("ok\n");
         (await RefusalAsync(learner, "get", "key")).Should().Contain("not supported for learner");
         (await RunAsync(replica, "member", "list")).Split(", true, read replica\n").Should().HaveCount(3);
-        (await RunAsync(replica, "endpoint", "status")).Should().EndWith(", zone west, leader priority 1, read replica\n");
-        (await UntilAsync([], replica.Endpoint, Usual)).Output.Should().Contain("1 voter and 1 learner and 2 read replicas");
+        (await RunAsync(replica, "endpoint", "status"))
+            .Should()
+            .EndWith(", zone west, leader priority 1, read replica\n");
+        (await UntilAsync([], replica.Endpoint, Usual))
+            .Output.Should()
+            .Contain("1 voter and 1 learner and 2 read replicas");
 
-        (await RefusalAsync(Voter, "member", "add", "m5", "--learner", "--peer-urls=http://127.0.0.1:1")).Should().Contain("too many learner");
+        (await RefusalAsync(Voter, "member", "add", "m5", "--learner", "--peer-urls=http://127.0.0.1:1"))
+            .Should()
+            .Contain("too many learner");
         (await RefusalAsync(replica, "member", "promote", id)).Should().Contain("a read replica is not promoted");
-        (await RefusalAsync(Voter, "member", "replace", "m1", PeerUrl(replica))).Should().Contain("a read replica is not promoted");
+        (await RefusalAsync(Voter, "member", "replace", "m1", PeerUrl(replica)))
+            .Should()
+            .Contain("a read replica is not promoted");
         await RunAsync(Voter, "member", "update", id, "--read-replica=false");
         await RunAsync(Voter, "member", "update", id, "--read-replica");
         (await RefusalAsync(Voter, "member", "promote", id)).Should().Contain("a read replica is not promoted");
@@ -67,7 +77,10 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         (await RefusalAsync(Voter, "member", "update", id, "--read-replica")).Should().Contain("this member votes");
 
         var zones = await UntilAsync(["EvenVoters", "ZoneHasMajority"], Voter.Endpoint, Usual);
-        zones.TextOf("ZoneHasMajority").Should().Contain("The zone east has 1 of 2 voting members, so writes stop if it is lost.");
+        zones
+            .TextOf("ZoneHasMajority")
+            .Should()
+            .Contain("The zone east has 1 of 2 voting members, so writes stop if it is lost.");
         await RunAsync(Voter, "member", "remove", id);
         await UntilAsync([], Voter.Endpoint, Usual);
     }
@@ -78,7 +91,10 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     {
         var added = await RunAsync(Voter, "member", "add", "m2", "--learner", "--peer-urls", PeerUrl(_members[1]));
         (await RefusalAsync(Voter, "member", "add", "m3", "--read-replica", "--peer-urls", PeerUrl(_members[2])))
-            .Should().Contain($"do not know read replicas, or have not connected: {added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]};");
+            .Should()
+            .Contain(
+                $"do not know read replicas, or have not connected: {added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]};"
+            );
     }
 
     [Fact]
@@ -89,8 +105,14 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         var small = await AddAsync(1, ["--learner", "--auto-promote"], "--memory-bytes=64MiB");
 
         var found = await UntilAsync(["MemberSick", "KeyMemoryLow"], Voter.Endpoint, Usual, "--interval=2s");
-        (found.ExitCode, found.TextOf("MemberSick")).Should().Match<(int Code, string Text)>(
-            static seen => seen.Code == 1 && seen.Text.StartsWith("m2 (learner): it has stopped serving, because the keys do not fit into its memory"));
+        (found.ExitCode, found.TextOf("MemberSick"))
+            .Should()
+            .Match<(int Code, string Text)>(static seen =>
+                seen.Code == 1
+                && seen.Text.StartsWith(
+                    "m2 (learner): it has stopped serving, because the keys do not fit into its memory"
+                )
+            );
         await client.Kv.PutAsync("goes", "on");
         (await client.Maintenance.AlarmsAsync()).Alarms.Should().BeEmpty();
         Voter.Process.Errors.Should().NotContain("changed the limits");
@@ -109,22 +131,33 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         using var small = ClientOf(replica);
         using var http = new HttpClient();
         using var watch = await http.SendAsync(
-            new HttpRequestMessage(HttpMethod.Post, $"http://{replica.Endpoint}/v3/watch") { Content = new StringContent("""{"create_request":{"key":"a2V5"}}""") },
-            HttpCompletionOption.ResponseHeadersRead);
+            new HttpRequestMessage(HttpMethod.Post, $"http://{replica.Endpoint}/v3/watch")
+            {
+                Content = new StringContent("""{"create_request":{"key":"a2V5"}}"""),
+            },
+            HttpCompletionOption.ResponseHeadersRead
+        );
         for (var batch = 0; (await small.Maintenance.StatusAsync()).Errors.Count == 0; batch++)
         {
             await FillAsync(client, thousands: 1, first: batch);
             // So that it is found full before it is too full to follow.
             var written = (await client.Maintenance.StatusAsync()).RaftAppliedIndex;
-            while ((await small.Maintenance.StatusAsync()).RaftAppliedIndex < written || new MetricsPage(await small.Maintenance.MetricsAsync()).Value(HealthChecks.KeysRatio) > 1)
+            while (
+                (await small.Maintenance.StatusAsync()).RaftAppliedIndex < written
+                || new MetricsPage(await small.Maintenance.MetricsAsync()).Value(HealthChecks.KeysRatio) > 1
+            )
             {
                 if ((await small.Maintenance.StatusAsync()).Errors.Count > 0)
                     break;
             }
         }
 
-        (await Awaiting(() => small.Kv.PutAsync("key", "value")).Should().ThrowAsync<GrpcException>()).Which.Message.Should().Contain("this member has stopped serving");
-        (await watch.Content.ReadAsStringAsync().WaitAsync(TimeSpan.FromSeconds(30))).Should().Contain("this member has stopped serving");
+        (await Awaiting(() => small.Kv.PutAsync("key", "value")).Should().ThrowAsync<GrpcException>())
+            .Which.Message.Should()
+            .Contain("this member has stopped serving");
+        (await watch.Content.ReadAsStringAsync().WaitAsync(TimeSpan.FromSeconds(30)))
+            .Should()
+            .Contain("this member has stopped serving");
         await client.Kv.DeleteAsync(KeyRange.Prefix("/registry/"));
         await RunAsync(Voter, "compaction", $"{(await client.Kv.PutAsync("last", "")).Revision.Value}");
         await UntilAsync([], Voter.Endpoint, Usual);
@@ -144,7 +177,10 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         var again = Start(replica.With());
         await again.UntilReadyAsync();
         var found = await UntilAsync(["MemberSick"], Voter.Endpoint, Usual);
-        found.TextOf("MemberSick").Should().StartWith("m2 (read replica): it has stopped serving, because its data differs");
+        found
+            .TextOf("MemberSick")
+            .Should()
+            .StartWith("m2 (read replica): it has stopped serving, because its data differs");
         found.Unchecked.Should().Contain("the hash of the keys of m2 (it has stopped serving)");
         await RunAsync(Voter, "put", "goes", "on");
 
@@ -160,7 +196,13 @@ public sealed class ReadReplicaTests : IAsyncLifetime
     {
         foreach (var keys in Enumerable.Range(first * 1000, thousands * 1000).Chunk(125))
         {
-            var puts = keys.Select(static n => new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"/registry/configmaps/default/cm-{n:d8}") } });
+            var puts = keys.Select(static n => new RequestOp
+            {
+                RequestPut = new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8($"/registry/configmaps/default/cm-{n:d8}"),
+                },
+            });
             await client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
         }
     }
@@ -181,8 +223,13 @@ public sealed class ReadReplicaTests : IAsyncLifetime
 
     private async Task<ServerProcess> AddAsync(int index, string[] kind, params string[] flags)
     {
-        var printed = await RunAsync(Voter, ["member", "add", _members[index].Name, "--peer-urls", PeerUrl(_members[index]), .. kind]);
-        var settings = Regex.Matches(printed, "ETCD_(\\w+)=\"(.*)\"").Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
+        var printed = await RunAsync(
+            Voter,
+            ["member", "add", _members[index].Name, "--peer-urls", PeerUrl(_members[index]), .. kind]
+        );
+        var settings = Regex
+            .Matches(printed, "ETCD_(\\w+)=\"(.*)\"")
+            .Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
         var member = Start(_members[index].With([.. settings, .. flags]));
         await member.UntilReadyAsync();
         return member;

@@ -24,7 +24,14 @@ public sealed class SnapshotSaveTests(OneMember member)
         using var notListening = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         notListening.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         var run = new CtlRun();
-        var saving = run.RunAsync("--endpoints", notListening.LocalEndPoint!.ToString()!, "--dial-timeout=1m", "snapshot", "save", folder.Combine("saved.db"));
+        var saving = run.RunAsync(
+            "--endpoints",
+            notListening.LocalEndPoint!.ToString()!,
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            folder.Combine("saved.db")
+        );
         (await saving.WaitAsync(TimeSpan.FromMinutes(1))).Should().NotBe(0);
         run.Errors.Should().ContainEquivalentOf("connection refused");
         Directory.EnumerateFiles(folder.Path).Should().BeEmpty();

@@ -17,14 +17,28 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
     [InlineData("other/ca.crt", "certificate signed by unknown authority")]
     public async Task EndpointHealth_NamesTheCause_BeforeEtcdctlsLines(string authority, string cause)
     {
-        var errors = await UntilErrorsHaveAsync(cause, "--endpoints", Url, "--cacert", member.Folder.Combine(authority), "endpoint", "health");
+        var errors = await UntilErrorsHaveAsync(
+            cause,
+            "--endpoints",
+            Url,
+            "--cacert",
+            member.Folder.Combine(authority),
+            "endpoint",
+            "health"
+        );
         errors.Split('\n')[0].Should().ContainAll(member.Server.Endpoint, cause);
-        errors.Should().EndWith($"}}\n{Url} is unhealthy: failed to commit proposal: context deadline exceeded\nError: unhealthy cluster\n");
+        errors
+            .Should()
+            .EndWith(
+                $"}}\n{Url} is unhealthy: failed to commit proposal: context deadline exceeded\nError: unhealthy cluster\n"
+            );
     }
 
     [Fact]
     public async Task EndpointHealth_WithoutTls_SaysThatTheServerUsesIt() =>
-        (await UntilErrorsHaveAsync("use https://", "--endpoints", member.Server.Endpoint, "endpoint", "health")).Should().Contain("the server uses TLS; use https://");
+        (await UntilErrorsHaveAsync("use https://", "--endpoints", member.Server.Endpoint, "endpoint", "health"))
+            .Should()
+            .Contain("the server uses TLS; use https://");
 
     /// <summary>A slow machine only makes fewer attempts.</summary>
     [Fact]
@@ -38,15 +52,22 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
         var run = new CtlRun();
         (await run.RunAsync(["--dial-timeout=1m", .. get])).Should().Be(1);
         run.Errors.Should().EndWith("Error: context deadline exceeded\n");
-        (member.Server.Process.Errors.Split(Rejected).Length - before).Should().BeLessThan(10, "pauses that double from 0.25 s allow five attempts in 5 s");
+        (member.Server.Process.Errors.Split(Rejected).Length - before)
+            .Should()
+            .BeLessThan(10, "pauses that double from 0.25 s allow five attempts in 5 s");
     }
 
     [Fact]
     public async Task ClientInClearText_IsNamedInTheMembersLog()
     {
-        using var client = ChildProcess.Start(Checkout.Ctl, ["--endpoints", "http://" + member.Server.Endpoint, "--command-timeout=1m", "get", "k"]);
+        using var client = ChildProcess.Start(
+            Checkout.Ctl,
+            ["--endpoints", "http://" + member.Server.Endpoint, "--command-timeout=1m", "get", "k"]
+        );
         await member.Server.Process.UntilPrintedAsync("tls: first record does not look like a TLS handshake");
-        member.Server.Process.Errors.Should().MatchRegex("rejected connection on client endpoint.*clear text to a TLS port and must use https://");
+        member
+            .Server.Process.Errors.Should()
+            .MatchRegex("rejected connection on client endpoint.*clear text to a TLS port and must use https://");
     }
 
     /// <summary>Method: a member of its own, which no other client reaches. The line about a second client shows that the log is complete.</summary>
@@ -56,8 +77,30 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
         await using var own = new TlsMember();
         await own.InitializeAsync();
         await TestCertificates.MakeAsync(own.Folder.Combine("other"), "client", "stranger");
-        string[] get = ["--endpoints", "https://" + own.Server.Endpoint, "--cacert", own.Folder.Combine("ca.crt"), "--dial-timeout=1m", "--command-timeout=1m", "--debug", "get", "k"];
-        using (var client = ChildProcess.Start(Checkout.Ctl, [.. get, "--cert", own.Folder.Combine("other/stranger.crt"), "--key", own.Folder.Combine("other/stranger.key")]))
+        string[] get =
+        [
+            "--endpoints",
+            "https://" + own.Server.Endpoint,
+            "--cacert",
+            own.Folder.Combine("ca.crt"),
+            "--dial-timeout=1m",
+            "--command-timeout=1m",
+            "--debug",
+            "get",
+            "k",
+        ];
+        using (
+            var client = ChildProcess.Start(
+                Checkout.Ctl,
+                [
+                    .. get,
+                    "--cert",
+                    own.Folder.Combine("other/stranger.crt"),
+                    "--key",
+                    own.Folder.Combine("other/stranger.key"),
+                ]
+            )
+        )
             await client.UntilPrintedAsync("not connected");
         using (ChildProcess.Start(Checkout.Ctl, get))
             await own.Server.Process.UntilPrintedAsync("client didn't provide a certificate");
@@ -73,8 +116,14 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
             using var socket = new TcpClient();
             await socket.ConnectAsync(IPAddress.Loopback, member.Server.ClientPort);
             await using var tls = new SslStream(socket.GetStream());
-            var old = new SslClientAuthenticationOptions { TargetHost = "127.0.0.1", EnabledSslProtocols = SslProtocols.Tls12 };
-            var refused = await Awaiting(() => tls.AuthenticateAsClientAsync(old)).Should().ThrowAsync<AuthenticationException>();
+            var old = new SslClientAuthenticationOptions
+            {
+                TargetHost = "127.0.0.1",
+                EnabledSslProtocols = SslProtocols.Tls12,
+            };
+            var refused = await Awaiting(() => tls.AuthenticateAsClientAsync(old))
+                .Should()
+                .ThrowAsync<AuthenticationException>();
             refused.Which.ToString().Should().Contain("alert protocol version");
         }
     }
@@ -93,8 +142,19 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
 
     public sealed class TlsMember : IAsyncLifetime
     {
-        public TlsMember() => Server = ServerProcess.Cluster(Checkout.Server, Folder.Path, 1, "https", _ =>
-            ["--cert-file", Folder.Combine("m1.crt"), "--key-file", Folder.Combine("m1.key"), "--trusted-ca-file", Folder.Combine("ca.crt"), "--peer-auto-tls", "--tls-min-version=TLS1.3"])[0];
+        public TlsMember() =>
+            Server = ServerProcess.Cluster(Checkout.Server, Folder.Path, 1, "https", _ =>
+                [
+                    "--cert-file",
+                    Folder.Combine("m1.crt"),
+                    "--key-file",
+                    Folder.Combine("m1.key"),
+                    "--trusted-ca-file",
+                    Folder.Combine("ca.crt"),
+                    "--peer-auto-tls",
+                    "--tls-min-version=TLS1.3",
+                ]
+            )[0];
 
         public TestFolder Folder { get; } = new();
 

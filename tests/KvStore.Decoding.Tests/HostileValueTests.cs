@@ -10,13 +10,53 @@ namespace KvStore.Decoding.Tests;
 /// <summary>Seeded properties: no value makes the decoder throw, or gets a control character to the terminal, or out of its quotes.</summary>
 public sealed partial class HostileValueTests
 {
-    private static readonly int Seeds = int.TryParse(Environment.GetEnvironmentVariable("KVSTORE_DECODER_SEEDS"), out var seeds) ? seeds : 1500;
-    private static readonly int First = int.TryParse(Environment.GetEnvironmentVariable("KVSTORE_SEED"), out var first) ? first : 0;
+    private static readonly int Seeds = int.TryParse(
+        Environment.GetEnvironmentVariable("KVSTORE_DECODER_SEEDS"),
+        out var seeds
+    )
+        ? seeds
+        : 1500;
+    private static readonly int First = int.TryParse(Environment.GetEnvironmentVariable("KVSTORE_SEED"), out var first)
+        ? first
+        : 0;
 
     private static readonly string[] Pieces =
     [
-        " ", "  ", "\n", "\r", "\t", "\e[2J", "\a", "\u007f", "\u009b", "\u0085", "\u2028", "\u202e", "\u2066", "\ufeff", "😀", "é", "'", "\"", "\\", ": ", "#", "-",
-        "---", "?", "|", "{", "<b>", "null", "1", "0", ".", "e", "kind: Pod", "a long run of words that makes a line fold", new('k', 130),
+        " ",
+        "  ",
+        "\n",
+        "\r",
+        "\t",
+        "\e[2J",
+        "\a",
+        "\u007f",
+        "\u009b",
+        "\u0085",
+        "\u2028",
+        "\u202e",
+        "\u2066",
+        "\ufeff",
+        "😀",
+        "é",
+        "'",
+        "\"",
+        "\\",
+        ": ",
+        "#",
+        "-",
+        "---",
+        "?",
+        "|",
+        "{",
+        "<b>",
+        "null",
+        "1",
+        "0",
+        ".",
+        "e",
+        "kind: Pod",
+        "a long run of words that makes a line fold",
+        new('k', 130),
     ];
 
     [Fact]
@@ -25,13 +65,25 @@ public sealed partial class HostileValueTests
         // The last four bytes are two empty fields of the envelope.
         var pod = Pod();
         for (var length = 4; length < pod.Length - 4; length++)
-            Decode(pod[..length]).Should().Match<DecodedValue>(static value => value.Kind == ValueKind.Bytes && value.Problem == "damaged protobuf");
+            Decode(pod[..length])
+                .Should()
+                .Match<DecodedValue>(static value =>
+                    value.Kind == ValueKind.Bytes && value.Problem == "damaged protobuf"
+                );
     }
 
     [Fact]
     public void DamagedValues_AreShownSafely()
     {
-        byte[][] samples = [Pod(), Secret(), JsonSecret(), Cbor("Widget", "spec", "ab"), Stored("x/v1", "New", Pod()[4..]), Utf8("k8s:enc:kms:v2:name:data")];
+        byte[][] samples =
+        [
+            Pod(),
+            Secret(),
+            JsonSecret(),
+            Cbor("Widget", "spec", "ab"),
+            Stored("x/v1", "New", Pod()[4..]),
+            Utf8("k8s:enc:kms:v2:name:data"),
+        ];
         var kinds = new HashSet<ValueKind>();
         for (var seed = First; seed < First + Seeds; seed++)
         {
@@ -53,7 +105,8 @@ public sealed partial class HostileValueTests
         for (var seed = First; seed < First + Seeds; seed++)
         {
             var random = new Prng((ulong)seed);
-            string Text() => string.Concat(Enumerable.Range(0, random.Below(7)).Select(_ => Pieces[random.Below(Pieces.Length)]));
+            string Text() =>
+                string.Concat(Enumerable.Range(0, random.Below(7)).Select(_ => Pieces[random.Below(Pieces.Length)]));
             var (key, text) = (Text(), Text());
             var value = Decode(ConfigMap(key, text));
 
@@ -63,7 +116,10 @@ public sealed partial class HostileValueTests
             var yaml = new YamlStream();
             yaml.Load(new StringReader(value.ToYaml()!));
             var read = Assert.Single((YamlMappingNode)Assert.Single(yaml.Documents).RootNode["data"]);
-            Assert.Equal((seed, key, text), (seed, ((YamlScalarNode)read.Key).Value, ((YamlScalarNode)read.Value).Value));
+            Assert.Equal(
+                (seed, key, text),
+                (seed, ((YamlScalarNode)read.Key).Value, ((YamlScalarNode)read.Value).Value)
+            );
             Assert.Equal(text, JsonElement.Parse(value.ToJson()!).GetProperty("data").GetProperty(key).GetString());
         }
     }
@@ -81,7 +137,9 @@ public sealed partial class HostileValueTests
         foreach (var levels in new[] { limit + 1, limit + 2 + new Prng(1).Below(1000), 50_000 })
         {
             var value = Decode(Nested(format, levels));
-            (value.Kind, value.Problem).Should().Be((format == "json" ? ValueKind.Text : ValueKind.Bytes, $"nested deeper than {limit} levels"));
+            (value.Kind, value.Problem)
+                .Should()
+                .Be((format == "json" ? ValueKind.Text : ValueKind.Bytes, $"nested deeper than {limit} levels"));
         }
     }
 
@@ -94,13 +152,16 @@ public sealed partial class HostileValueTests
         Decode(Letters((16 << 20) + 1)).Summary.Should().Be("16777217 bytes (larger than 16 MiB)");
         Decode(List(499_999)).Kind.Should().Be(ValueKind.Json);
         Decode(List(500_000)).Problem.Should().Be("more than 500000 fields");
-        Decode([0xD9, 0xD9, 0xF7, .. Enumerable.Repeat((byte)0x81, 60), .. List(140_000)[3..]]).Problem.Should().Be("too large to format");
+        Decode([0xD9, 0xD9, 0xF7, .. Enumerable.Repeat((byte)0x81, 60), .. List(140_000)[3..]])
+            .Problem.Should()
+            .Be("too large to format");
     }
 
     [Theory]
     [InlineData("""{"kind":"Wid""", "text, 12 bytes (*JSON*)")]
     [InlineData("[section]", "text, 9 bytes")]
-    public void DamagedJsonObject_IsTextWithTheReason(string text, string summary) => Decode(Utf8(text)).Summary.Should().Match(summary);
+    public void DamagedJsonObject_IsTextWithTheReason(string text, string summary) =>
+        Decode(Utf8(text)).Summary.Should().Match(summary);
 
     private static byte[] Nested(string format, int levels)
     {
@@ -117,7 +178,13 @@ public sealed partial class HostileValueTests
         }
 
         byte[] chain = [.. heads.SelectMany(static head => head), .. Field(1, "a")];
-        return isKnown ? Stored("apiextensions.k8s.io/v1", "CustomResourceDefinition", Field(2, Field(7, Field(4, Field(1, chain))))) : Stored("x/v1", "New", chain);
+        return isKnown
+            ? Stored(
+                "apiextensions.k8s.io/v1",
+                "CustomResourceDefinition",
+                Field(2, Field(7, Field(4, Field(1, chain))))
+            )
+            : Stored("x/v1", "New", chain);
     }
 
     private static byte[] Damaged(byte[] whole, Prng random)

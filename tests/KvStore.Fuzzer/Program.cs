@@ -19,7 +19,12 @@ internal static class Program
                 ServeFuzzer(assembly, name);
                 return 0;
             case [var assembly, var name, var folder, var minutes]:
-                return Fuzz(assembly, name, folder, TimeSpan.FromMinutes(double.Parse(minutes, CultureInfo.InvariantCulture)));
+                return Fuzz(
+                    assembly,
+                    name,
+                    folder,
+                    TimeSpan.FromMinutes(double.Parse(minutes, CultureInfo.InvariantCulture))
+                );
             default:
                 Console.Error.WriteLine("usage: kvstore-fuzz TEST_ASSEMBLY CLASS EMPTY_FOLDER MINUTES");
                 return 2;
@@ -32,9 +37,15 @@ internal static class Program
         var run = new AflRun(folder);
         run.Prepare(target, Path.GetDirectoryName(assembly)!);
         var end = run.Run(Path.GetFileName(assembly), name, time);
-        List<string> findings = [.. Finding.Among(run.FailedInputs, target, folder), .. end.Problem is null ? [] : new[] { end.Problem }];
+        List<string> findings =
+        [
+            .. Finding.Among(run.FailedInputs, target, folder),
+            .. end.Problem is null ? [] : new[] { end.Problem },
+        ];
         // One write, because several targets share the output.
-        Console.Write($"{Path.GetFileName(folder),-14} {end.Figures}, findings: {findings.Count}\n{string.Concat(findings.Select(static finding => $"{finding}\n\n"))}");
+        Console.Write(
+            $"{Path.GetFileName(folder), -14} {end.Figures}, findings: {findings.Count}\n{string.Concat(findings.Select(static finding => $"{finding}\n\n"))}"
+        );
         return findings.Count == 0 ? 0 : 1;
     }
 
@@ -44,14 +55,17 @@ internal static class Program
         FuzzTarget? target = null;
         // Standard input is a file. SharpFuzz may copy it before afl-fuzz has written the first input, so its stream is not used.
         using var file = new SafeFileHandle(0, ownsHandle: false);
-        SharpFuzz.Fuzzer.Run((Stream _) =>
-        {
-            var input = new byte[RandomAccess.GetLength(file)];
-            RandomAccess.Read(file, input, 0);
-            (target ??= Load(assembly, name)).Run(input);
-        });
+        SharpFuzz.Fuzzer.Run(
+            (Stream _) =>
+            {
+                var input = new byte[RandomAccess.GetLength(file)];
+                RandomAccess.Read(file, input, 0);
+                (target ??= Load(assembly, name)).Run(input);
+            }
+        );
     }
 
     private static FuzzTarget Load(string assembly, string name) =>
-        (FuzzTarget)Activator.CreateInstance(Assembly.LoadFrom(assembly).ExportedTypes.Single(type => type.Name == name))!;
+        (FuzzTarget)
+            Activator.CreateInstance(Assembly.LoadFrom(assembly).ExportedTypes.Single(type => type.Name == name))!;
 }

@@ -9,19 +9,27 @@ public sealed class BackgroundReadTests
     {
         using var began = new SemaphoreSlim(0);
         using var mayEnd = new SemaphoreSlim(0);
-        var reading = new BackgroundRead<string>(last =>
-        {
-            began.Release();
-            mayEnd.Wait();
-            return last + "x";
-        }, Patience);
+        var reading = new BackgroundRead<string>(
+            last =>
+            {
+                began.Release();
+                mayEnd.Wait();
+                return last + "x";
+            },
+            Patience
+        );
         var first = reading.RefreshAsync(default).AsTask();
         await began.WaitAsync();
 
         var later = Enumerable.Range(0, 50).Select(_ => reading.RefreshAsync(default).AsTask()).ToArray();
         mayEnd.Release();
         (await first).Should().BeTrue();
-        later.Should().NotContain(static call => call.IsCompleted, "the first read may have missed a change that these callers know");
+        later
+            .Should()
+            .NotContain(
+                static call => call.IsCompleted,
+                "the first read may have missed a change that these callers know"
+            );
         mayEnd.Release();
 
         (await Task.WhenAll(later)).Should().AllSatisfy(static isFresh => isFresh.Should().BeTrue());
@@ -33,7 +41,10 @@ public sealed class BackgroundReadTests
     {
         var never = new TaskCompletionSource<string>();
         var (reads, reports) = (0, 0);
-        var reading = new BackgroundRead<string>(_ => Interlocked.Increment(ref reads) == 1 ? never.Task.Result : "new", TimeSpan.FromMilliseconds(50))
+        var reading = new BackgroundRead<string>(
+            _ => Interlocked.Increment(ref reads) == 1 ? never.Task.Result : "new",
+            TimeSpan.FromMilliseconds(50)
+        )
         {
             Last = "old",
             OnHanging = () => reports++,
@@ -56,7 +67,10 @@ public sealed class BackgroundReadTests
         var reads = 0;
         var reading = new BackgroundRead<string>(_ => ++reads == 1 ? throw new IOException("gone") : "there", Patience);
 
-        await Awaiting(() => reading.RefreshAsync(default).AsTask()).Should().ThrowExactlyAsync<IOException>().WithMessage("gone");
+        await Awaiting(() => reading.RefreshAsync(default).AsTask())
+            .Should()
+            .ThrowExactlyAsync<IOException>()
+            .WithMessage("gone");
 
         (await reading.RefreshAsync(default), reading.Last).Should().Be((true, "there"));
     }

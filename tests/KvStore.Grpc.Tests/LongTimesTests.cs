@@ -5,7 +5,14 @@ namespace KvStore.Grpc.Tests;
 /// <summary>Durations that people write for "for ever" end neither in a timer's limit nor in a socket's.</summary>
 public sealed class LongTimesTests
 {
-    public static TheoryData<TimeSpan> Times => [TimeSpan.FromSeconds(128), TimeSpan.FromHours(10), TimeSpan.FromDays(1), TimeSpan.FromDays(365), TimeSpan.MaxValue];
+    public static TheoryData<TimeSpan> Times =>
+        [
+            TimeSpan.FromSeconds(128),
+            TimeSpan.FromHours(10),
+            TimeSpan.FromDays(1),
+            TimeSpan.FromDays(365),
+            TimeSpan.MaxValue,
+        ];
 
     [Theory]
     [MemberData(nameof(Times))]
@@ -19,7 +26,12 @@ public sealed class LongTimesTests
         var probes = (int)socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount)!;
         var interval = (int)socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval)!;
         // As long as asked for, or as long as the system can: 48 days.
-        ((long)probes * interval).Should().BeInRange((long)Math.Min(time.TotalSeconds, 32767 * 127), (long)Math.Min(time.TotalSeconds, 32767 * 127) + interval);
+        ((long)probes * interval)
+            .Should()
+            .BeInRange(
+                (long)Math.Min(time.TotalSeconds, 32767 * 127),
+                (long)Math.Min(time.TotalSeconds, 32767 * 127) + interval
+            );
     }
 
     [Fact]
@@ -33,5 +45,6 @@ public sealed class LongTimesTests
     }
 
     [Fact]
-    public void TimeoutHeader_OfTheLongestTime_HasEightDigits() => TimeoutGrammar.Format(TimeSpan.MaxValue).Should().Be("99999999H");
+    public void TimeoutHeader_OfTheLongestTime_HasEightDigits() =>
+        TimeoutGrammar.Format(TimeSpan.MaxValue).Should().Be("99999999H");
 }

@@ -18,7 +18,8 @@ public abstract class ApplicationFixture : IAsyncLifetime
 
     protected KvClient Client => field ??= NewInstance(_ => { }).GetRequiredService<KvClient>();
 
-    public async ValueTask InitializeAsync() => Server = await KvStoreTestServer.StartAsync(new KvStoreTestServerOptions { IsClockFrozen = true });
+    public async ValueTask InitializeAsync() =>
+        Server = await KvStoreTestServer.StartAsync(new KvStoreTestServerOptions { IsClockFrozen = true });
 
     public async ValueTask DisposeAsync()
     {
@@ -30,13 +31,21 @@ public abstract class ApplicationFixture : IAsyncLifetime
 
     protected IServiceProvider NewInstance(Action<IServiceCollection> add, TimeSpan? callTimeout = null)
     {
-        var services = new ServiceCollection().AddKvClient(new KvClientOptions { Endpoints = [Server.Endpoint], CallTimeout = callTimeout ?? Patience });
+        var services = new ServiceCollection().AddKvClient(
+            new KvClientOptions { Endpoints = [Server.Endpoint], CallTimeout = callTimeout ?? Patience }
+        );
         add(services);
         _instances.Add(services.BuildServiceProvider());
         return _instances[^1];
     }
 
     /// <summary>Waits until the keys with a prefix have been written this many times since the server's start.</summary>
-    protected Task UntilWrittenAsync(string prefix, int times) => Client.Watch.WatchAsync(KeyRange.Prefix(prefix), new WatchOptions { From = new(1) })
-        .SelectMany(batch => batch.Events).Where(change => change.Kind == WatchEventKind.Put).ElementAtAsync(times - 1).AsTask().WaitAsync(Patience);
+    protected Task UntilWrittenAsync(string prefix, int times) =>
+        Client
+            .Watch.WatchAsync(KeyRange.Prefix(prefix), new WatchOptions { From = new(1) })
+            .SelectMany(batch => batch.Events)
+            .Where(change => change.Kind == WatchEventKind.Put)
+            .ElementAtAsync(times - 1)
+            .AsTask()
+            .WaitAsync(Patience);
 }

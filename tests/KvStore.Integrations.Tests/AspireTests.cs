@@ -12,21 +12,32 @@ namespace KvStore.Integrations.Tests;
 
 public sealed class AspireTests : ApplicationFixture
 {
-    private readonly HostApplicationBuilder _service = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
+    private readonly HostApplicationBuilder _service = Host.CreateEmptyApplicationBuilder(
+        new HostApplicationBuilderSettings()
+    );
 
     /// <summary>The test server stands in for the container. A test in tests/machines runs the real one.</summary>
     [Fact]
     public async Task Resource_ItsConnectionString_GivesTheServiceAHealthyClient()
     {
-        var kv = DistributedApplication.CreateBuilder(new DistributedApplicationOptions { DisableDashboard = true }).AddKvStore("kv").WithDataVolume("data").Resource;
+        var kv = DistributedApplication
+            .CreateBuilder(new DistributedApplicationOptions { DisableDashboard = true })
+            .AddKvStore("kv")
+            .WithDataVolume("data")
+            .Resource;
         var endpoint = kv.Annotations.OfType<EndpointAnnotation>().Single();
         endpoint.AllocatedEndpoint = new AllocatedEndpoint(endpoint, "127.0.0.1", new Uri(Server.Endpoint).Port);
         _service.Configuration["ConnectionStrings:kv"] = await kv.ConnectionStringExpression.GetValueAsync(default);
         _service.AddKvStoreClient("kv").AddKvStoreClient("kv");
-        _service.Services.PostConfigure<HealthCheckServiceOptions>(checks => checks.Registrations.Single().Timeout = Patience);
+        _service.Services.PostConfigure<HealthCheckServiceOptions>(checks =>
+            checks.Registrations.Single().Timeout = Patience
+        );
         using var host = _service.Build();
 
-        (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["KvStore.Client"].Status.Should().Be(HealthStatus.Healthy);
+        (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync())
+            .Entries["KvStore.Client"]
+            .Status.Should()
+            .Be(HealthStatus.Healthy);
         endpoint.TargetPort.Should().Be(2379);
         kv.Annotations.OfType<ContainerMountAnnotation>().Single().Target.Should().Be("/var/lib/kvstore");
     }
@@ -43,13 +54,18 @@ public sealed class AspireTests : ApplicationFixture
         using var host = _service.Build();
 
         var options = host.Services.GetRequiredKeyedService<IKvClient>("kv").Options;
-        (options.Endpoints.Count, options.User, options.Password, options.CallTimeout).Should().Be((2, "own", "secret", TimeSpan.FromSeconds(3)));
+        (options.Endpoints.Count, options.User, options.Password, options.CallTimeout)
+            .Should()
+            .Be((2, "own", "secret", TimeSpan.FromSeconds(3)));
         host.Services.GetService<HealthCheckService>().Should().BeNull();
     }
 
     [Fact]
     public void Client_NoConnectionString_SaysWhatToSet() =>
-        Invoking(() => _service.AddKvStoreClient("kv")).Should().Throw<InvalidOperationException>().WithMessage("*ConnectionStrings:kv*");
+        Invoking(() => _service.AddKvStoreClient("kv"))
+            .Should()
+            .Throw<InvalidOperationException>()
+            .WithMessage("*ConnectionStrings:kv*");
 
     [Theory]
     [InlineData(false)]
@@ -57,9 +73,13 @@ public sealed class AspireTests : ApplicationFixture
     public async Task Client_TracesAndMetrics_ReachOpenTelemetryUnlessDisabled(bool isDisabled)
     {
         _service.Configuration["ConnectionStrings:kv"] = Server.Endpoint;
-        _service.Configuration["Aspire:KvStore:Client:DisableTracing"] = _service.Configuration["Aspire:KvStore:Client:DisableMetrics"] = $"{isDisabled}";
+        _service.Configuration["Aspire:KvStore:Client:DisableTracing"] = _service.Configuration[
+            "Aspire:KvStore:Client:DisableMetrics"
+        ] = $"{isDisabled}";
         var (spans, metrics) = (new Exporter<System.Diagnostics.Activity>(), new Exporter<Metric>());
-        _service.AddKvStoreClient("kv").Services.AddOpenTelemetry()
+        _service
+            .AddKvStoreClient("kv")
+            .Services.AddOpenTelemetry()
             .WithTracing(tracing => tracing.AddProcessor(new SimpleActivityExportProcessor(spans)))
             .WithMetrics(meters => meters.AddReader(new BaseExportingMetricReader(metrics)));
         using var host = _service.Build();

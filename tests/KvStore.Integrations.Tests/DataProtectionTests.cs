@@ -30,7 +30,10 @@ public sealed class DataProtectionTests : ApplicationFixture
         running.Unprotect(cookie);
         await Server.StopAsync();
         running.Unprotect(cookie).Should().Be("user");
-        Invoking(() => Protector(Impatience).Protect("user")).Should().Throw<CryptographicException>().WithInnerException<GrpcException>();
+        Invoking(() => Protector(Impatience).Protect("user"))
+            .Should()
+            .Throw<CryptographicException>()
+            .WithInnerException<GrpcException>();
         await Server.RestartAsync();
         Protector().Unprotect(cookie).Should().Be("user");
     }
@@ -40,7 +43,10 @@ public sealed class DataProtectionTests : ApplicationFixture
     {
         await Server.StopAsync();
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
-        builder.Services.AddKvClient(new KvClientOptions { Endpoints = [Server.Endpoint], CallTimeout = null }).AddDataProtection().PersistKeysToKvStore();
+        builder
+            .Services.AddKvClient(new KvClientOptions { Endpoints = [Server.Endpoint], CallTimeout = null })
+            .AddDataProtection()
+            .PersistKeysToKvStore();
         using var host = builder.Build();
 
         await Task.Run(() => host.StartAsync()).WaitAsync(Patience);
@@ -56,7 +62,11 @@ public sealed class DataProtectionTests : ApplicationFixture
         var now = DateTimeOffset.UtcNow;
         var (old, kept) = (Keys.CreateNewKey(now, now.AddDays(1)), Keys.CreateNewKey(now, now.AddDays(2)));
         Keys.DeleteKeys(key => key.KeyId == old.KeyId).Should().BeTrue();
-        (await Client.Kv.GetRangeAsync(KeyRange.All)).Entries.Single().Key.ToString().Should().StartWith($"data-protection/key-{kept.KeyId}");
+        (await Client.Kv.GetRangeAsync(KeyRange.All))
+            .Entries.Single()
+            .Key.ToString()
+            .Should()
+            .StartWith($"data-protection/key-{kept.KeyId}");
     }
 
     [Theory]
@@ -65,11 +75,15 @@ public sealed class DataProtectionTests : ApplicationFixture
     [InlineData("<a>", "</a>", 10_000)]
     public async Task DamagedElement_IsAnErrorThatNamesItsKey(string open, string close, int depth)
     {
-        await Client.Kv.PutAsync("data-protection/bad", string.Concat(Enumerable.Repeat(open, depth).Concat(Enumerable.Repeat(close, depth))));
+        await Client.Kv.PutAsync(
+            "data-protection/bad",
+            string.Concat(Enumerable.Repeat(open, depth).Concat(Enumerable.Repeat(close, depth)))
+        );
         Invoking(() => Keys.GetAllKeys()).Should().Throw<InvalidDataException>().WithMessage("*data-protection/bad*");
     }
 
     private IDataProtector Protector(TimeSpan? callTimeout = null) => Instance(callTimeout).GetDataProtector("cookies");
 
-    private IServiceProvider Instance(TimeSpan? callTimeout = null) => NewInstance(services => services.AddDataProtection().PersistKeysToKvStore(), callTimeout);
+    private IServiceProvider Instance(TimeSpan? callTimeout = null) =>
+        NewInstance(services => services.AddDataProtection().PersistKeysToKvStore(), callTimeout);
 }

@@ -11,7 +11,9 @@ public sealed class KvStoreCacheTests : ApplicationFixture
 {
     private static DistributedCacheEntryOptions Sliding => new() { SlidingExpiration = TimeSpan.FromSeconds(60) };
 
-    private IDistributedCache Cache => field ??= NewInstance(services => services.AddSingleton(Server.Clock).AddKvStoreCache()).GetRequiredService<IDistributedCache>();
+    private IDistributedCache Cache =>
+        field ??= NewInstance(services => services.AddSingleton(Server.Clock).AddKvStoreCache())
+            .GetRequiredService<IDistributedCache>();
 
     [Fact]
     public async Task Sliding_ReadOrRefreshed_LivesOnWithoutNewRevisions()
@@ -28,8 +30,14 @@ public sealed class KvStoreCacheTests : ApplicationFixture
     [Fact]
     public async Task Sliding_WithDeadline_EndsThereAndIsDeletedLater()
     {
-        await Cache.SetStringAsync("key", "value", Sliding.SetAbsoluteExpiration(Server.Clock.GetUtcNow().AddSeconds(100)));
-        (await ReadAfterAsync(50), await ReadAfterAsync(49), await ReadAfterAsync(1), await ReadAfterAsync(59)).Should().Be(("value", "value", null, null));
+        await Cache.SetStringAsync(
+            "key",
+            "value",
+            Sliding.SetAbsoluteExpiration(Server.Clock.GetUtcNow().AddSeconds(100))
+        );
+        (await ReadAfterAsync(50), await ReadAfterAsync(49), await ReadAfterAsync(1), await ReadAfterAsync(59))
+            .Should()
+            .Be(("value", "value", null, null));
         (await Client.Kv.CountAsync(KeyRange.All)).Should().Be(0);
     }
 
@@ -38,16 +46,29 @@ public sealed class KvStoreCacheTests : ApplicationFixture
     [InlineData(100)]
     public async Task Absolute_AcrossARestart_EndsOnTime(double seconds)
     {
-        await Cache.SetStringAsync("key", "value", new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = TimeSpan.FromSeconds(seconds) });
+        await Cache.SetStringAsync(
+            "key",
+            "value",
+            new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = TimeSpan.FromSeconds(seconds) }
+        );
         await Server.RestartAsync();
-        (await ReadAfterAsync(seconds - 0.25), await ReadAfterAsync(0.25), await ReadAfterAsync(3)).Should().Be(("value", null, null));
+        (await ReadAfterAsync(seconds - 0.25), await ReadAfterAsync(0.25), await ReadAfterAsync(3))
+            .Should()
+            .Be(("value", null, null));
         (await Client.Kv.CountAsync(KeyRange.All)).Should().Be(0);
     }
 
     [Fact]
     public async Task Set_NoOrEndlessExpiry_ReplacesTheOldExpiry()
     {
-        foreach (var options in new DistributedCacheEntryOptions[] { new(), new() { SlidingExpiration = TimeSpan.MaxValue }, new() { AbsoluteExpirationRelativeToNow = TimeSpan.MaxValue } })
+        foreach (
+            var options in new DistributedCacheEntryOptions[]
+            {
+                new(),
+                new() { SlidingExpiration = TimeSpan.MaxValue },
+                new() { AbsoluteExpirationRelativeToNow = TimeSpan.MaxValue },
+            }
+        )
         {
             await Cache.SetStringAsync("key", "old", Sliding);
             await Cache.SetStringAsync("key", "", options);
@@ -59,11 +80,15 @@ public sealed class KvStoreCacheTests : ApplicationFixture
     public async Task Set_ManyAtOnce_NeverMissesAndLeavesNoLease()
     {
         var cache = Cache;
-        var read = await Task.WhenAll(Enumerable.Range(0, 30).Select(async _ =>
-        {
-            await cache.SetStringAsync("key", "value", Sliding);
-            return await cache.GetStringAsync("key");
-        }));
+        var read = await Task.WhenAll(
+            Enumerable
+                .Range(0, 30)
+                .Select(async _ =>
+                {
+                    await cache.SetStringAsync("key", "value", Sliding);
+                    return await cache.GetStringAsync("key");
+                })
+        );
         read.Should().AllBe("value");
         (await Client.Lease.ListAsync()).Leases.Should().ContainSingle();
         await cache.RemoveAsync("key");
@@ -79,17 +104,22 @@ public sealed class KvStoreCacheTests : ApplicationFixture
         for (var i = 0; i < 300; i++)
         {
             using var stop = new CancellationTokenSource();
-            var writing = i % 10 == 9 ? Cache.RemoveAsync("key", stop.Token) : Cache.SetAsync("key", [], month, stop.Token);
+            var writing =
+                i % 10 == 9 ? Cache.RemoveAsync("key", stop.Token) : Cache.SetAsync("key", [], month, stop.Token);
             for (var calls = 0; calls < i % 4; calls++)
                 await Client.Kv.GetAsync("any");
             await stop.CancelAsync();
-            await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            await writing.ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+            );
         }
 
         using var patience = new CancellationTokenSource(Patience);
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
         while ((await Client.Lease.ListAsync()).Leases.Count != await Client.Kv.CountAsync(KeyRange.All))
-            await Awaiting(() => pace.WaitForNextTickAsync(patience.Token).AsTask()).Should().NotThrowAsync("each lease must have its key");
+            await Awaiting(() => pace.WaitForNextTickAsync(patience.Token).AsTask())
+                .Should()
+                .NotThrowAsync("each lease must have its key");
     }
 
     [Fact]
@@ -105,10 +135,17 @@ public sealed class KvStoreCacheTests : ApplicationFixture
     public async Task Set_BadInput_IsRefusedAndChangesNothing()
     {
         await Cache.SetStringAsync("key", "old");
-        await Awaiting(() => Cache.SetAsync("key", new byte[1_600_000], Sliding)).Should().ThrowAsync<GrpcException>().WithMessage("*too large*");
-        await Awaiting(() => Cache.SetAsync("key", [], Sliding.SetAbsoluteExpiration(Server.Clock.GetUtcNow()))).Should().ThrowAsync<ArgumentOutOfRangeException>();
+        await Awaiting(() => Cache.SetAsync("key", new byte[1_600_000], Sliding))
+            .Should()
+            .ThrowAsync<GrpcException>()
+            .WithMessage("*too large*");
+        await Awaiting(() => Cache.SetAsync("key", [], Sliding.SetAbsoluteExpiration(Server.Clock.GetUtcNow())))
+            .Should()
+            .ThrowAsync<ArgumentOutOfRangeException>();
         await Awaiting(() => Cache.SetAsync("\ud800", [], Sliding)).Should().ThrowAsync<ArgumentException>();
-        await Awaiting(() => Cache.SetAsync("key", [], Sliding, new CancellationToken(canceled: true))).Should().ThrowAsync<OperationCanceledException>();
+        await Awaiting(() => Cache.SetAsync("key", [], Sliding, new CancellationToken(canceled: true)))
+            .Should()
+            .ThrowAsync<OperationCanceledException>();
         (await Cache.GetStringAsync("key")).Should().Be("old");
         (await Client.Lease.ListAsync()).Leases.Should().BeEmpty();
     }
@@ -126,7 +163,10 @@ public sealed class KvStoreCacheTests : ApplicationFixture
     [Fact]
     public void SynchronousMethods_KeyedClientAndPrefix_Work()
     {
-        using var instance = new ServiceCollection().AddKeyedKvClient("second", Client.Options).AddKvStoreCache("other/", "second").BuildServiceProvider();
+        using var instance = new ServiceCollection()
+            .AddKeyedKvClient("second", Client.Options)
+            .AddKvStoreCache("other/", "second")
+            .BuildServiceProvider();
         var cache = (IBufferDistributedCache)instance.GetRequiredService<IDistributedCache>();
         var read = new ArrayBufferWriter<byte>();
         cache.Set("key", new ReadOnlySequence<byte>([0, 255]), Sliding);
@@ -157,13 +197,15 @@ public sealed class KvStoreCacheTests : ApplicationFixture
     public async Task Outage_TheCacheThrowsAndTheHybridCacheCallsItsFactory()
     {
         await Server.StopAsync();
-        var cache = NewInstance(services => services.AddKvStoreCache(), Impatience).GetRequiredService<IDistributedCache>();
+        var cache = NewInstance(services => services.AddKvStoreCache(), Impatience)
+            .GetRequiredService<IDistributedCache>();
         await Awaiting(() => cache.GetAsync("key")).Should().ThrowAsync<GrpcException>();
         (await Hybrid(Impatience).GetOrCreateAsync("key", _ => ValueTask.FromResult("made"))).Should().Be("made");
     }
 
     private HybridCache Hybrid(TimeSpan? callTimeout = null) =>
-        NewInstance(services => services.AddSingleton(Server.Clock).AddKvStoreCache().AddHybridCache(), callTimeout).GetRequiredService<HybridCache>();
+        NewInstance(services => services.AddSingleton(Server.Clock).AddKvStoreCache().AddHybridCache(), callTimeout)
+            .GetRequiredService<HybridCache>();
 
     private async Task<string?> ReadAfterAsync(double seconds)
     {

@@ -89,7 +89,9 @@ public sealed class LeaderServiceTests : ApplicationFixture
 
     private async Task<Candidate> StartAsync(string name)
     {
-        var instance = NewInstance(services => services.AddKeyedKvClient(name, Client.Options with { Time = new SessionTime(Server.Clock) }));
+        var instance = NewInstance(services =>
+            services.AddKeyedKvClient(name, Client.Options with { Time = new SessionTime(Server.Clock) })
+        );
         var candidate = new Candidate(instance.GetRequiredKeyedService<IKvClient>(name), name, _terms);
         await candidate.StartAsync(default);
         return candidate;
@@ -104,7 +106,8 @@ public sealed class LeaderServiceTests : ApplicationFixture
         public TaskCompletionSource Work { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 
-    private sealed class Candidate(IKvClient client, string name, ChannelWriter<Term> terms) : LeaderService(client, "jobs", NullLogger.Instance)
+    private sealed class Candidate(IKvClient client, string name, ChannelWriter<Term> terms)
+        : LeaderService(client, "jobs", NullLogger.Instance)
     {
         public IKvCalls Kv { get; } = client.Kv;
 
@@ -132,7 +135,14 @@ public sealed class LeaderServiceTests : ApplicationFixture
         public override long GetTimestamp() => (System.GetElapsedTime(0) + added.GetElapsedTime(0)).Ticks;
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            System.CreateTimer(callback, state, IsOfRenewal(dueTime) ? Impatience : state is CancellationTokenSource && dueTime > TimeSpan.Zero ? dueTime + Patience : dueTime, period);
+            System.CreateTimer(
+                callback,
+                state,
+                IsOfRenewal(dueTime) ? Impatience
+                    : state is CancellationTokenSource && dueTime > TimeSpan.Zero ? dueTime + Patience
+                    : dueTime,
+                period
+            );
 
         /// <summary>The first renewal is earlier by the time that the grant took.</summary>
         private static bool IsOfRenewal(TimeSpan dueTime) => dueTime > Hour / 4 && dueTime <= Hour / 3;

@@ -36,7 +36,13 @@ internal sealed class Judge
         if (sound.Failure is not null)
             throw new UnsoundCodeException($"without any mutation, there is a failure; mend it first: {sound.Failure}");
         // Processor time does not depend on what else the machine does. The clock is only for a mutant that waits.
-        return (await RunAsync(mutant, (2 * sound.ProcessorTime) + TimeSpan.FromSeconds(3), (10 * sound.Time) + TimeSpan.FromMinutes(2))).Failure;
+        return (
+            await RunAsync(
+                mutant,
+                (2 * sound.ProcessorTime) + TimeSpan.FromSeconds(3),
+                (10 * sound.Time) + TimeSpan.FromMinutes(2)
+            )
+        ).Failure;
     }
 
     private static void Abandon(Process program)
@@ -54,7 +60,9 @@ internal sealed class Judge
         }
 
         await program.WaitForExitAsync();
-        return program.ExitCode == 0 ? null : $"{Path.GetFileName(program.StartInfo.FileName)} exits with {program.ExitCode}";
+        return program.ExitCode == 0
+            ? null
+            : $"{Path.GetFileName(program.StartInfo.FileName)} exits with {program.ExitCode}";
     }
 
     private static TimeSpan? ProcessorTimeOf(Process program)
@@ -83,7 +91,11 @@ internal sealed class Judge
 
         await File.WriteAllBytesAsync(Path.Combine(folder.FullName, _assembly), assembly);
 
-        var start = new ProcessStartInfo(Path.Combine(folder.FullName, _project), _arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(Path.Combine(folder.FullName, _project), _arguments)
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         // A mutant may allocate without end, and a killed program leaves its files behind.
         start.Environment["DOTNET_GCHeapHardLimit"] = "0x100000000";
         start.Environment["TMPDIR"] = folder.FullName;
@@ -96,7 +108,12 @@ internal sealed class Judge
         var (clock, used, failure) = (Stopwatch.StartNew(), TimeSpan.Zero, FirstFailureAsync(program));
         using (var looks = new PeriodicTimer(_look))
         {
-            while (!failure.IsCompleted && used < processorTimeMax && clock.Elapsed < timeMax && await looks.WaitForNextTickAsync())
+            while (
+                !failure.IsCompleted
+                && used < processorTimeMax
+                && clock.Elapsed < timeMax
+                && await looks.WaitForNextTickAsync()
+            )
                 used = ProcessorTimeOf(program) ?? used;
         }
 

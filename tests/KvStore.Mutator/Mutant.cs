@@ -12,12 +12,31 @@ internal sealed record Mutant(string Name, SyntaxTree File, TextChange Change)
 
     private static readonly Dictionary<string, string[]> _swaps = new()
     {
-        ["<"] = ["<=", ">="], ["<="] = ["<", ">"], [">"] = [">=", "<="], [">="] = [">", "<"], ["=="] = ["!="], ["!="] = ["=="],
-        ["&&"] = ["||"], ["||"] = ["&&"], ["+"] = ["-"], ["-"] = ["+"], ["+="] = ["-="], ["-="] = ["+="], ["*"] = ["/"], ["/"] = ["*"],
-        ["++"] = ["--"], ["--"] = ["++"], ["!"] = [""], ["true"] = ["false"], ["false"] = ["true"], ["Min"] = ["Max"], ["Max"] = ["Min"],
+        ["<"] = ["<=", ">="],
+        ["<="] = ["<", ">"],
+        [">"] = [">=", "<="],
+        [">="] = [">", "<"],
+        ["=="] = ["!="],
+        ["!="] = ["=="],
+        ["&&"] = ["||"],
+        ["||"] = ["&&"],
+        ["+"] = ["-"],
+        ["-"] = ["+"],
+        ["+="] = ["-="],
+        ["-="] = ["+="],
+        ["*"] = ["/"],
+        ["/"] = ["*"],
+        ["++"] = ["--"],
+        ["--"] = ["++"],
+        ["!"] = [""],
+        ["true"] = ["false"],
+        ["false"] = ["true"],
+        ["Min"] = ["Max"],
+        ["Max"] = ["Min"],
     };
 
-    public string Place => $"{Path.GetRelativePath(".", File.FilePath)}:{File.GetLineSpan(Change.Span).StartLinePosition.Line + 1}";
+    public string Place =>
+        $"{Path.GetRelativePath(".", File.FilePath)}:{File.GetLineSpan(Change.Span).StartLinePosition.Line + 1}";
 
     /// <summary>Some of them will not compile.</summary>
     public static IEnumerable<Mutant> AllOf(SyntaxTree file) =>
@@ -29,12 +48,16 @@ internal sealed record Mutant(string Name, SyntaxTree File, TextChange Change)
         select new Mutant(one.Index == 0 ? namesakes.Key : $"{namesakes.Key} #{one.Index + 1}", file, one.Item);
 
     /// <summary>Assertions hold in every sound run, so no test can miss them. Constants are mostly limits that were chosen by measuring.</summary>
-    private static bool IsLeftAlone(SyntaxNode node) => node switch
-    {
-        ExpressionStatementSyntax { Expression: InvocationExpressionSyntax call } => call.Expression.ToString() is "Check.That" or "Check.Broken" or "ArgumentNullException.ThrowIfNull",
-        FieldDeclarationSyntax field => field.Modifiers.Any(SyntaxKind.ConstKeyword),
-        _ => node is AttributeListSyntax or EnumDeclarationSyntax,
-    };
+    private static bool IsLeftAlone(SyntaxNode node) =>
+        node switch
+        {
+            ExpressionStatementSyntax { Expression: InvocationExpressionSyntax call } => call.Expression.ToString()
+                is "Check.That"
+                    or "Check.Broken"
+                    or "ArgumentNullException.ThrowIfNull",
+            FieldDeclarationSyntax field => field.Modifiers.Any(SyntaxKind.ConstKeyword),
+            _ => node is AttributeListSyntax or EnumDeclarationSyntax,
+        };
 
     private static IEnumerable<(SyntaxNode Around, string Result, TextChange Change)> ChangesOf(SyntaxNode node)
     {
@@ -44,9 +67,15 @@ internal sealed record Mutant(string Name, SyntaxTree File, TextChange Change)
             AssignmentExpressionSyntax assignment => (assignment.OperatorToken, node),
             RelationalPatternSyntax pattern => (pattern.OperatorToken, node),
             PrefixUnaryExpressionSyntax prefix => (prefix.OperatorToken, node),
-            PostfixUnaryExpressionSyntax postfix when !postfix.IsKind(SyntaxKind.SuppressNullableWarningExpression) => (postfix.OperatorToken, node),
+            PostfixUnaryExpressionSyntax postfix when !postfix.IsKind(SyntaxKind.SuppressNullableWarningExpression) => (
+                postfix.OperatorToken,
+                node
+            ),
             LiteralExpressionSyntax literal => (literal.Token, node.Parent!),
-            InvocationExpressionSyntax { Expression: MemberAccessExpressionSyntax member } => (member.Name.Identifier, node),
+            InvocationExpressionSyntax { Expression: MemberAccessExpressionSyntax member } => (
+                member.Name.Identifier,
+                node
+            ),
             _ => (default, node),
         };
         foreach (var text in _swaps.GetValueOrDefault(token.Text, []))
@@ -54,16 +83,21 @@ internal sealed record Mutant(string Name, SyntaxTree File, TextChange Change)
         if (node is ExpressionStatementSyntax)
             yield return (node, "left out", new TextChange(node.Span, "{ }"));
         // A condition with an operator has its mutants already.
-        if (((node as IfStatementSyntax)?.Condition ?? (node as ConditionalExpressionSyntax)?.Condition) is { } condition and not (BinaryExpressionSyntax or PrefixUnaryExpressionSyntax))
+        if (
+            ((node as IfStatementSyntax)?.Condition ?? (node as ConditionalExpressionSyntax)?.Condition)
+            is { } condition
+                and not (BinaryExpressionSyntax or PrefixUnaryExpressionSyntax)
+        )
             yield return (condition, "negated", new TextChange(condition.Span, $"!({condition})"));
     }
 
-    private static string MemberOf(SyntaxNode node) => node.FirstAncestorOrSelf<MemberDeclarationSyntax>() switch
-    {
-        MethodDeclarationSyntax method => method.Identifier.Text,
-        PropertyDeclarationSyntax property => property.Identifier.Text,
-        _ => "new",
-    };
+    private static string MemberOf(SyntaxNode node) =>
+        node.FirstAncestorOrSelf<MemberDeclarationSyntax>() switch
+        {
+            MethodDeclarationSyntax method => method.Identifier.Text,
+            PropertyDeclarationSyntax property => property.Identifier.Text,
+            _ => "new",
+        };
 
     private static string Quote(SyntaxNode node)
     {

@@ -15,7 +15,18 @@ internal sealed class MutationRun(string project, MutationOptions options)
     private const string Killed = "killed by ";
 
     // With several threads, a test that hangs does not keep another one from failing.
-    private static readonly string[] _firstTier = ["-noLogo", "-noColor", "-noAutoReporters", "-maxThreads", "4", "-trait-", "Tier=e2e", "-trait-", "Tier=soak"];
+    private static readonly string[] _firstTier =
+    [
+        "-noLogo",
+        "-noColor",
+        "-noAutoReporters",
+        "-maxThreads",
+        "4",
+        "-trait-",
+        "Tier=e2e",
+        "-trait-",
+        "Tier=soak",
+    ];
 
     private readonly string _assembly = $"KvStore.{project}.dll";
     private readonly string _report = $"{Folder}/{project}.tsv";
@@ -28,8 +39,13 @@ internal sealed class MutationRun(string project, MutationOptions options)
         var code = new CoreProject($"{Judge.FolderOf($"KvStore.{project}.Tests")}/{_assembly}");
         var (judges, all) = (JudgesOf(code.CompileSound()), code.Mutants.ToList());
         // A mutant's place in this order depends on nothing but its name. So a change of the code leaves most of the sample as it was.
-        var sample = all.OrderBy(mutant => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes($"{options.Seed} {mutant.Name}"))), StringComparer.Ordinal)
-            .Where(code.Compiles).Take(options.Mutants).ToList();
+        var sample = all.OrderBy(
+                mutant => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes($"{options.Seed} {mutant.Name}"))),
+                StringComparer.Ordinal
+            )
+            .Where(code.Compiles)
+            .Take(options.Mutants)
+            .ToList();
         Console.WriteLine($"{project}: {sample.Count} of about {all.Count} mutants, with --seed {options.Seed}");
 
         var verdicts = KnownVerdicts();
@@ -42,8 +58,13 @@ internal sealed class MutationRun(string project, MutationOptions options)
         });
 
         Save(sample, verdicts);
-        var (harmless, survived) = (sample.Count(mutant => verdicts[mutant.Name] == Harmless), sample.Count(mutant => verdicts[mutant.Name] == Survived));
-        Console.WriteLine($"{project}: {sample.Count - harmless - survived} killed, {harmless} listed as harmless, {survived} survived; all are in {_report}");
+        var (harmless, survived) = (
+            sample.Count(mutant => verdicts[mutant.Name] == Harmless),
+            sample.Count(mutant => verdicts[mutant.Name] == Survived)
+        );
+        Console.WriteLine(
+            $"{project}: {sample.Count - harmless - survived} killed, {harmless} listed as harmless, {survived} survived; all are in {_report}"
+        );
         return (sample.Count - survived, survived);
     }
 
@@ -62,13 +83,25 @@ internal sealed class MutationRun(string project, MutationOptions options)
     private void Save(List<Mutant> sample, ConcurrentDictionary<string, string> verdicts)
     {
         lock (verdicts)
-            File.WriteAllLines(_report, sample.Select(mutant => $"{mutant.Name}\t{mutant.Place}\t{verdicts.GetValueOrDefault(mutant.Name, "not tried")}"));
+            File.WriteAllLines(
+                _report,
+                sample.Select(mutant =>
+                    $"{mutant.Name}\t{mutant.Place}\t{verdicts.GetValueOrDefault(mutant.Name, "not tried")}"
+                )
+            );
     }
 
     private List<Judge> JudgesOf(byte[] sound)
     {
         var own = new Judge($"KvStore.{project}.Tests", _firstTier, _assembly, sound);
-        return options.HasOnlyOwnTests ? [own] : [own, new("KvStore.Simulation", ["--seeds", "1..100"], _assembly, sound), new("KvStore.Node.Tests", _firstTier, _assembly, sound)];
+        return options.HasOnlyOwnTests
+            ? [own]
+            :
+            [
+                own,
+                new("KvStore.Simulation", ["--seeds", "1..100"], _assembly, sound),
+                new("KvStore.Node.Tests", _firstTier, _assembly, sound),
+            ];
     }
 
     private ConcurrentDictionary<string, string> KnownVerdicts()
@@ -76,7 +109,10 @@ internal sealed class MutationRun(string project, MutationOptions options)
         var verdicts = new ConcurrentDictionary<string, string>();
         foreach (var line in options.HasOnlySurvivors && File.Exists(_report) ? File.ReadAllLines(_report) : [])
         {
-            if (line.Split('\t') is [var name, _, var verdict, ..] && verdict.StartsWith(Killed, StringComparison.Ordinal))
+            if (
+                line.Split('\t') is [var name, _, var verdict, ..]
+                && verdict.StartsWith(Killed, StringComparison.Ordinal)
+            )
                 verdicts[name] = verdict;
         }
 

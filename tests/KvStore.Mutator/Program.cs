@@ -11,7 +11,9 @@ internal static class Program
     {
         if (Read(args, new MutationOptions(), []) is not var (options, projects))
         {
-            await Console.Error.WriteLineAsync($"usage: ./build.sh mutate [{string.Join('|', _projects)}]... [--mutants N] [--seed N] [--own-tests] [--survivors]");
+            await Console.Error.WriteLineAsync(
+                $"usage: ./build.sh mutate [{string.Join('|', _projects)}]... [--mutants N] [--seed N] [--own-tests] [--survivors]"
+            );
             return 2;
         }
 
@@ -36,17 +38,35 @@ internal static class Program
         return failed == 0 ? 0 : 1;
     }
 
-    private static (MutationOptions, string[])? Read(string[] args, MutationOptions options, string[] projects) => args switch
-    {
-        [] => (options, projects),
-        ["--mutants", var text, .. var rest] when Number(text) is > 0 and var count => Read(rest, options with { Mutants = count }, projects),
-        ["--seed", var text, .. var rest] when Number(text) is { } seed => Read(rest, options with { Seed = seed }, projects),
-        ["--check-arguments", .. var rest] => Read(rest, options with { OnlyChecksArguments = true }, projects),
-        ["--own-tests", .. var rest] => Read(rest, options with { HasOnlyOwnTests = true }, projects),
-        ["--survivors", .. var rest] => Read(rest, options with { HasOnlySurvivors = true }, projects),
-        [var name, .. var rest] when Array.Find(_projects, known => known.Equals(name, StringComparison.OrdinalIgnoreCase)) is { } project => Read(rest, options, [.. projects, project]),
-        _ => null,
-    };
+    private static (MutationOptions, string[])? Read(string[] args, MutationOptions options, string[] projects) =>
+        args switch
+        {
+            [] => (options, projects),
+            ["--mutants", var text, .. var rest] when Number(text) is > 0 and var count => Read(
+                rest,
+                options with
+                {
+                    Mutants = count,
+                },
+                projects
+            ),
+            ["--seed", var text, .. var rest] when Number(text) is { } seed => Read(
+                rest,
+                options with
+                {
+                    Seed = seed,
+                },
+                projects
+            ),
+            ["--check-arguments", .. var rest] => Read(rest, options with { OnlyChecksArguments = true }, projects),
+            ["--own-tests", .. var rest] => Read(rest, options with { HasOnlyOwnTests = true }, projects),
+            ["--survivors", .. var rest] => Read(rest, options with { HasOnlySurvivors = true }, projects),
+            [var name, .. var rest]
+                when Array.Find(_projects, known => known.Equals(name, StringComparison.OrdinalIgnoreCase))
+                    is { } project => Read(rest, options, [.. projects, project]),
+            _ => null,
+        };
 
-    private static int? Number(string text) => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
+    private static int? Number(string text) =>
+        int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
 }

@@ -17,11 +17,24 @@ public sealed class ConcurrentReadersTests
     [Fact]
     public async Task Views_ReadWhileTheWriterRuns_SeeOneWholeTransaction()
     {
-        var store = MvccStore.Open(new SimulatedStoreProvider(new Prng(5), new SimulatedStoreOptions()).Open("db"), new MvccOptions(), new SilentTrace());
+        var store = MvccStore.Open(
+            new SimulatedStoreProvider(new Prng(5), new SimulatedStoreOptions()).Open("db"),
+            new MvccOptions(),
+            new SilentTrace()
+        );
         WriteRound(store, round: 0);
         var done = new ManualResetEventSlim();
-        var readers = Enumerable.Range(0, 3).Select(i => Task.Factory.StartNew(
-            () => ReadUntil(store, done, new Prng((ulong)i)), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)).ToArray();
+        var readers = Enumerable
+            .Range(0, 3)
+            .Select(i =>
+                Task.Factory.StartNew(
+                    () => ReadUntil(store, done, new Prng((ulong)i)),
+                    CancellationToken.None,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                )
+            )
+            .ToArray();
         var prng = new Prng(99);
         for (var round = 1; round <= Rounds && !readers.Any(reader => reader.IsFaulted); round++)
         {
@@ -72,9 +85,7 @@ public sealed class ConcurrentReadersTests
 
     private static void SweepToEnd(MvccStore store)
     {
-        while (store.Sweep.Next(10_000) != SweepProgress.Idle)
-        {
-        }
+        while (store.Sweep.Next(10_000) != SweepProgress.Idle) { }
     }
 
     private static int ReadUntil(MvccStore store, ManualResetEventSlim done, Prng prng)

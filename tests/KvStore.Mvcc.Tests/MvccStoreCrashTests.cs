@@ -45,14 +45,18 @@ public sealed class MvccStoreCrashTests
     private static bool RunUntilWriteFails(int failing)
     {
         var writes = 0;
-        var script = new StoreScript(seed: 77, keys: 12, new SimulatedStoreOptions
-        {
-            BeforeCall = call =>
+        var script = new StoreScript(
+            seed: 77,
+            keys: 12,
+            new SimulatedStoreOptions
             {
-                if (call == StoreCall.Write && ++writes == failing)
-                    throw new StorageException(StorageFailure.Io, "this write fails");
-            },
-        });
+                BeforeCall = call =>
+                {
+                    if (call == StoreCall.Write && ++writes == failing)
+                        throw new StorageException(StorageFailure.Io, "this write fails");
+                },
+            }
+        );
         try
         {
             for (var step = 0; step < 120; step++)

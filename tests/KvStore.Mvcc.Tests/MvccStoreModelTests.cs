@@ -9,7 +9,12 @@ public sealed class MvccStoreModelTests
     {
         var seeds = new TheoryData<ulong, int>();
         for (ulong seed = 1; seed <= 6; seed++)
-            seeds.Add(seed, seed % 3 == 0 ? 6 : seed % 3 == 1 ? 60 : 400);
+            seeds.Add(
+                seed,
+                seed % 3 == 0 ? 6
+                    : seed % 3 == 1 ? 60
+                    : 400
+            );
         return seeds;
     }
 
@@ -64,7 +69,12 @@ public sealed class MvccStoreModelTests
         var directory = Directory.CreateTempSubdirectory("kvstore-mvcc-");
         try
         {
-            var script = new StoreScript(seed, keys, new RocksOrderedStoreProvider(new RocksStoreOptions()), directory.FullName);
+            var script = new StoreScript(
+                seed,
+                keys,
+                new RocksOrderedStoreProvider(new RocksStoreOptions()),
+                directory.FullName
+            );
             for (var round = 0; round < 5; round++)
             {
                 for (var step = 0; step < 60; step++)

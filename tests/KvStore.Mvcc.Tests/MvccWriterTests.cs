@@ -34,7 +34,10 @@ public sealed class MvccWriterTests
         batch.Put("r-revision"u8, "value"u8);
         _rows.Write(batch);
 
-        var refusal = Invoking(() => MvccStore.Open(_rows, new MvccOptions(), new SilentTrace())).Should().ThrowExactly<StorageException>().Which;
+        var refusal = Invoking(() => MvccStore.Open(_rows, new MvccOptions(), new SilentTrace()))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which;
         refusal.Message.Should().Contain("save a snapshot with 0.1.0");
     }
 
@@ -125,7 +128,9 @@ public sealed class MvccWriterTests
         _disk.Crash();
         // All of it or nothing: the crash keeps or loses the one write.
         var survived = MvccStore.Open(_disk.Open("db"), new MvccOptions(), new SilentTrace());
-        survived.Writer.Current.Should().Be(survived.ConsistentIndex == new LogIndex(5) ? new Revision(3) : new Revision(1));
+        survived
+            .Writer.Current.Should()
+            .Be(survived.ConsistentIndex == new LogIndex(5) ? new Revision(3) : new Revision(1));
     }
 
     /// <summary>M5: when the write fails, nothing of the batch is stored, no view sees it, and a restart is at the state before.</summary>
@@ -234,7 +239,13 @@ public sealed class MvccWriterTests
     [Fact]
     public void Open_RowsOfAKeyAmongThoseOfALongerOne_BuildsTheSameIndex()
     {
-        byte[][] keys = ["a"u8.ToArray(), [(byte)'a', 0], [(byte)'a', 0, 0, 0, 0, 0, 0, 0], [(byte)'a', 0, 0, 0, 0, 0, 0, 0, 0, 9]];
+        byte[][] keys =
+        [
+            "a"u8.ToArray(),
+            [(byte)'a', 0],
+            [(byte)'a', 0, 0, 0, 0, 0, 0, 0],
+            [(byte)'a', 0, 0, 0, 0, 0, 0, 0, 0, 9],
+        ];
         for (var round = 0; round < 40; round++)
         {
             foreach (var key in keys)
@@ -257,7 +268,7 @@ public sealed class MvccWriterTests
         using var view = store.OpenView();
         for (var at = 2; at <= view.Current.Value; at++)
         {
-            for (var cursor = view.Seek([0], [0], new Revision(at)); cursor.MoveNext();)
+            for (var cursor = view.Seek([0], [0], new Revision(at)); cursor.MoveNext(); )
                 picture.Add($"{at} {Convert.ToHexString(cursor.Key)} {cursor.Version}");
         }
 

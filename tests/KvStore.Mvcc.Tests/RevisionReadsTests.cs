@@ -8,7 +8,9 @@ namespace KvStore.Mvcc.Tests;
 /// <summary>Stored pairs in the order of their writing are stepped to, others searched for: each read gives the pair that was asked for.</summary>
 public sealed class RevisionReadsTests : IDisposable
 {
-    private readonly CountingStore _rows = new(new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"));
+    private readonly CountingStore _rows = new(
+        new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db")
+    );
     private readonly MvccStore _store;
 
     public RevisionReadsTests() => _store = MvccStore.Open(_rows, new MvccOptions(), new SilentTrace());
@@ -81,7 +83,12 @@ public sealed class RevisionReadsTests : IDisposable
     {
         InTxn(writer => writer.Put(Key(1), new byte[FrequentPairs.PairBytesMax], LeaseId.None));
         _rows.Reset();
-        Enumerable.Range(0, 5).Select(_ => ValueOf(_store, Key(1)).Length).ToList().Should().AllBeEquivalentTo(FrequentPairs.PairBytesMax);
+        Enumerable
+            .Range(0, 5)
+            .Select(_ => ValueOf(_store, Key(1)).Length)
+            .ToList()
+            .Should()
+            .AllBeEquivalentTo(FrequentPairs.PairBytesMax);
         _rows.Gets.Should().Be(5);
     }
 
@@ -136,9 +143,11 @@ public sealed class RevisionReadsTests : IDisposable
         var (found, missing, at) = (0, 0, new ItemRevision(new Revision(2), 0));
         for (var i = 0; i < 20_000; i++)
         {
-            at = prng.Below(20) == 0
-                ? new ItemRevision(new Revision(2 + prng.Below((int)view.Current.Value - 2)), prng.Below(22))
-                : at.Sub < 19 && prng.Below(10) > 0 ? new ItemRevision(at.Main, at.Sub + 1) : new ItemRevision(at.Main.Next, 0);
+            at =
+                prng.Below(20) == 0
+                    ? new ItemRevision(new Revision(2 + prng.Below((int)view.Current.Value - 2)), prng.Below(22))
+                : at.Sub < 19 && prng.Below(10) > 0 ? new ItemRevision(at.Main, at.Sub + 1)
+                : new ItemRevision(at.Main.Next, 0);
             if (at.Main > view.Current)
                 at = new ItemRevision(new Revision(2), 0);
             if (prng.Below(50) == 0)
@@ -201,7 +210,17 @@ public sealed class RevisionReadsTests : IDisposable
     {
         using var view = _store.OpenView();
         var events = new List<KeyEvent>();
-        view.ReadEvents(new WantedKeys([range]), new Revision(1), view.Current, 1000, 1 << 20, withPrevious: true, events).Should().Be(view.Current.Next);
+        view.ReadEvents(
+                new WantedKeys([range]),
+                new Revision(1),
+                view.Current,
+                1000,
+                1 << 20,
+                withPrevious: true,
+                events
+            )
+            .Should()
+            .Be(view.Current.Next);
         return events.ConvertAll(static change => Protocol(change.KeyValue.Span));
     }
 

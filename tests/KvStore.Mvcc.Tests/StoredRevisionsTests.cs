@@ -27,7 +27,9 @@ public sealed class StoredRevisionsTests
         using var view = MvccStore.Open(_script.Disk, new MvccOptions(), new SilentTrace()).OpenView();
         var (ofEtcd, ofMembers) = (view.BeginHash(Revision.Zero), view.BeginHash(Revision.Zero, isForMembers: true));
         (ofEtcd.Next(1), ofMembers.Next(1)).Should().Be((true, true));
-        (ofEtcd.Value, ofMembers.Value).Should().Be((Crc32C.Of([.. "key"u8, .. new byte[7], 9, (byte)'_', .. new byte[8]]), Crc32C.Of("key"u8)));
+        (ofEtcd.Value, ofMembers.Value)
+            .Should()
+            .Be((Crc32C.Of([.. "key"u8, .. new byte[7], 9, (byte)'_', .. new byte[8]]), Crc32C.Of("key"u8)));
     }
 
     [Fact]
@@ -42,7 +44,15 @@ public sealed class StoredRevisionsTests
             StoredRevisions.TryBalance(scan.Key, scan.Value, out var balance, out var revision).Should().BeTrue();
             balances.Add(balance);
             if (revision > Revision.Zero)
-                StoredRevisions.TryBalance([.. scan.Key[..^StoreKeys.RevisionBytes], .. new byte[StoreKeys.RevisionBytes]], scan.Value, out _, out _).Should().BeFalse();
+                StoredRevisions
+                    .TryBalance(
+                        [.. scan.Key[..^StoreKeys.RevisionBytes], .. new byte[StoreKeys.RevisionBytes]],
+                        scan.Value,
+                        out _,
+                        out _
+                    )
+                    .Should()
+                    .BeFalse();
         }
 
         balances.Should().Contain(static balance => balance > 0);

@@ -78,21 +78,35 @@ public sealed class CallBackTests : IAsyncDisposable
     {
         await StartAsync();
         await UntilConnectedAsync();
-        var (begun, cancelled) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
-        Closed.Network.Handle("echo", (from, request, _) => ValueTask.FromResult<ReadOnlyMemory<byte>>((byte[])[(byte)from.Value, .. request.Span]));
-        Closed.Network.Handle("refuse", (_, _, _) => throw new GrpcException(StatusCode.FailedPrecondition, "not a learner"));
+        var (begun, cancelled) = (
+            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
+            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+        );
+        Closed.Network.Handle("echo", (from, request, _) =>
+            ValueTask.FromResult<ReadOnlyMemory<byte>>((byte[])[(byte)from.Value, .. request.Span])
+        );
+        Closed.Network.Handle("refuse", (_, _, _) =>
+            throw new GrpcException(StatusCode.FailedPrecondition, "not a learner")
+        );
         Closed.Network.Handle("hang", async (_, _, ended) =>
         {
             begun.TrySetResult();
-            await new TaskCompletionSource().Task.WaitAsync(ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await new TaskCompletionSource()
+                .Task.WaitAsync(ended)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancelled.TrySetResult();
             return default;
         });
 
         using var giveUp = new CancellationTokenSource();
         var hanging = FailureOfAsync("hang", 0, Patience, giveUp.Token);
-        var answers = await Task.WhenAll(Enumerable.Range(0, 200).Select(i => Open.Network.CallAsync(Closed.Id, "echo", new[] { (byte)i }, Patience)));
-        answers.Select(static answer => (answer.Span[0], answer.Span[1])).Should().Equal(Enumerable.Range(0, 200).Select(static i => ((byte)1, (byte)i)));
+        var answers = await Task.WhenAll(
+            Enumerable.Range(0, 200).Select(i => Open.Network.CallAsync(Closed.Id, "echo", new[] { (byte)i }, Patience))
+        );
+        answers
+            .Select(static answer => (answer.Span[0], answer.Span[1]))
+            .Should()
+            .Equal(Enumerable.Range(0, 200).Select(static i => ((byte)1, (byte)i)));
         await begun.Task.WaitAsync(Patience);
         await giveUp.CancelAsync();
         (await hanging).Code.Should().Be(StatusCode.Canceled);
@@ -101,8 +115,12 @@ public sealed class CallBackTests : IAsyncDisposable
         var max = Open.Network.Options.CallBytesMax;
         (await Open.Network.CallAsync(Closed.Id, "echo", new byte[max], Patience)).Length.Should().Be(max + 1);
         (await FailureOfAsync("echo", max + 1, Patience)).Should().Be(GrpcTexts.TooLarge(max + 1, max));
-        (await FailureOfAsync("refuse", 0, Patience)).Should().Be(new GrpcStatus(StatusCode.FailedPrecondition, "not a learner"));
-        (await FailureOfAsync("nothing", 0, Patience)).Should().Be(new GrpcStatus(StatusCode.Unimplemented, "unknown peer method nothing"));
+        (await FailureOfAsync("refuse", 0, Patience))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.FailedPrecondition, "not a learner"));
+        (await FailureOfAsync("nothing", 0, Patience))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.Unimplemented, "unknown peer method nothing"));
         (await FailureOfAsync("hang", 0, TimeSpan.FromMilliseconds(50))).Code.Should().Be(StatusCode.DeadlineExceeded);
         _gateOfClosed.Refuses = true;
         (await FailureOfAsync("echo", 0, Patience)).Should().Be(Gate.Refusal);
@@ -123,7 +141,9 @@ public sealed class CallBackTests : IAsyncDisposable
         await begun.Task.WaitAsync(Patience);
         await Closed.Network.DisposeAsync();
         (await hanging.WaitAsync(Patience)).Code.Should().Be(StatusCode.Unavailable);
-        await UntilAsync(() => Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay);
+        await UntilAsync(() =>
+            Open.Network.ConnectedFor(Closed.Id) is null && !Open.Network.Counters.Single().IsOneWay
+        );
     }
 
     /// <summary>The receiver is slow, so the called-back connection is full of frames when the port opens.</summary>
@@ -150,8 +170,13 @@ public sealed class CallBackTests : IAsyncDisposable
         });
         Send(20);
         for (var expected = 0; expected < sent; expected++)
-            BitConverter.ToInt32((await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame).Should().Be(expected);
-        (Closed.Inbox.IsEmpty(PeerChannel.Log), _disconnections, Open.Network.Counters.Single().IsOneWay).Should().Be((true, 0, false));
+            BitConverter
+                .ToInt32((await Closed.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame)
+                .Should()
+                .Be(expected);
+        (Closed.Inbox.IsEmpty(PeerChannel.Log), _disconnections, Open.Network.Counters.Single().IsOneWay)
+            .Should()
+            .Be((true, 0, false));
     }
 
     [Fact]
@@ -164,7 +189,9 @@ public sealed class CallBackTests : IAsyncDisposable
             Open.Network.TrySend(Closed.Id, PeerChannel.Log, new byte[1]);
             return _gateOfClosed.Refusals > 10;
         });
-        (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), _oneWay.Task.IsCompleted).Should().Be((null, true, false));
+        (Open.Network.ConnectedFor(Closed.Id), Closed.Inbox.IsEmpty(PeerChannel.Log), _oneWay.Task.IsCompleted)
+            .Should()
+            .Be((null, true, false));
     }
 
     [Fact]
@@ -188,10 +215,15 @@ public sealed class CallBackTests : IAsyncDisposable
         open.Start();
         using var older = new TcpClient();
         await older.ConnectAsync(IPAddress.Loopback, new Uri(open.Urls[0]).Port);
-        await older.GetStream().WriteAsync(Encoding.ASCII.GetBytes(
-            $"GET {PeerMethods.StreamPath} HTTP/1.1\r\nHost: m1\r\nConnection: Upgrade\r\nUpgrade: {PeerMethods.StreamProtocol}\r\n"
-            + "kv-version: 2\r\nkv-cluster: c1\r\nkv-from: 2\r\nkv-to: 1\r\nkv-features: 31\r\nkv-channel: control\r\n\r\n"));
-        for (var head = ""; !head.EndsWith("\r\n\r\n", StringComparison.Ordinal);)
+        await older
+            .GetStream()
+            .WriteAsync(
+                Encoding.ASCII.GetBytes(
+                    $"GET {PeerMethods.StreamPath} HTTP/1.1\r\nHost: m1\r\nConnection: Upgrade\r\nUpgrade: {PeerMethods.StreamProtocol}\r\n"
+                        + "kv-version: 2\r\nkv-cluster: c1\r\nkv-from: 2\r\nkv-to: 1\r\nkv-features: 31\r\nkv-channel: control\r\n\r\n"
+                )
+            );
+        for (var head = ""; !head.EndsWith("\r\n\r\n", StringComparison.Ordinal); )
             head += (char)older.GetStream().ReadByte();
 
         var failures = open.Network.Counters.Single().SendFailures;
@@ -216,18 +248,49 @@ public sealed class CallBackTests : IAsyncDisposable
             OnDisconnected = (_, _, _) => Interlocked.Increment(ref _disconnections),
         };
         var interval = TimeSpan.FromMilliseconds(100);
-        _members.Add(await Member.StartAsync(1, events, options => options with { Gate = _gateOfOpen, ProbeInterval = interval, ConnectTimeout = connectTimeout }));
-        _members.Add(await Member.StartAsync(2, new PeerEvents { OnOwnUrlUnreachable = peer => _told.TrySetResult(peer) }, options => options with { Gate = _gateOfClosed, ConnectTimeout = Patience }));
+        _members.Add(
+            await Member.StartAsync(1, events, options =>
+                options with
+                {
+                    Gate = _gateOfOpen,
+                    ProbeInterval = interval,
+                    ConnectTimeout = connectTimeout,
+                }
+            )
+        );
+        _members.Add(
+            await Member.StartAsync(
+                2,
+                new PeerEvents { OnOwnUrlUnreachable = peer => _told.TrySetResult(peer) },
+                options => options with { Gate = _gateOfClosed, ConnectTimeout = Patience }
+            )
+        );
         Open.Network.SetPeer(Closed.Id, [$"http://127.0.0.1:{_closedPort}"]);
         Closed.Meet(Open);
         Closed.Start();
         Open.Start();
     }
 
-    private Task UntilConnectedAsync() => UntilAsync(() => _oneWay.Task.IsCompleted && Open.CalledBackStreams == 2 && Open.Network.ConnectedFor(Closed.Id) is not null);
+    private Task UntilConnectedAsync() =>
+        UntilAsync(() =>
+            _oneWay.Task.IsCompleted && Open.CalledBackStreams == 2 && Open.Network.ConnectedFor(Closed.Id) is not null
+        );
 
-    private async Task<GrpcStatus> FailureOfAsync(string method, int length, TimeSpan timeout, CancellationToken cancellationToken = default) =>
-        (await Awaiting(() => Open.Network.CallAsync(Closed.Id, method, new byte[length], timeout, cancellationToken)).Should().ThrowExactlyAsync<GrpcException>()).Which.Status;
+    private async Task<GrpcStatus> FailureOfAsync(
+        string method,
+        int length,
+        TimeSpan timeout,
+        CancellationToken cancellationToken = default
+    ) =>
+        (
+            await Awaiting(() =>
+                    Open.Network.CallAsync(Closed.Id, method, new byte[length], timeout, cancellationToken)
+                )
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        )
+            .Which
+            .Status;
 
     private static async Task UntilAsync(Func<bool> isReached)
     {
@@ -257,7 +320,11 @@ public sealed class CallBackTests : IAsyncDisposable
 
         public GrpcStatus Check(MemberId from, string? introduction) => Refuses ? Refusal : GrpcStatus.OK;
 
-        public ValueTask<GrpcStatus> AdmitAsync(MemberId from, string? introduction, CancellationToken cancellationToken)
+        public ValueTask<GrpcStatus> AdmitAsync(
+            MemberId from,
+            string? introduction,
+            CancellationToken cancellationToken
+        )
         {
             if (Refuses)
                 Interlocked.Increment(ref _refusals);

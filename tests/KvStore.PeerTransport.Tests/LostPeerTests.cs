@@ -27,24 +27,35 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
     [Fact]
     public async Task Stream_OfAPeerThatTimesOut_EndsWithoutAWarning()
     {
-        await using var network = new PeerNetwork(new PeerTransportOptions { Cluster = Member.Cluster, Self = new MemberId(2), Seed = 1 });
+        await using var network = new PeerNetwork(
+            new PeerTransportOptions
+            {
+                Cluster = Member.Cluster,
+                Self = new MemberId(2),
+                Seed = 1,
+            }
+        );
         network.Start(new RecordingInbox());
         var limits = new GrpcKestrelOptions();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(this);
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
-        {
-            GrpcKestrel.Configure(kestrel, limits);
-            kestrel.Listen(IPAddress.Loopback, 0, listen =>
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
             {
-                listen.Use(next => connection =>
+                GrpcKestrel.Configure(kestrel, limits);
+                kestrel.Listen(IPAddress.Loopback, 0, listen =>
                 {
-                    connection.Transport = new Cable(connection.Transport, _lost.Task);
-                    return next(connection);
+                    listen.Use(next =>
+                        connection =>
+                        {
+                            connection.Transport = new Cable(connection.Transport, _lost.Task);
+                            return next(connection);
+                        }
+                    );
+                    listen.UseClearText(limits);
                 });
-                listen.UseClearText(limits);
             });
-        });
         await using var app = builder.Build();
         var streamEnded = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         app.Run(async http =>
@@ -61,10 +72,19 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
         await app.StartAsync();
         _warnings.Clear(); // of the endpoint's protocols
         using var peer = new TcpClient();
-        await peer.ConnectAsync(IPAddress.Loopback, new Uri(app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single()).Port);
-        await peer.GetStream().WriteAsync(Encoding.ASCII.GetBytes(
-            $"GET {PeerMethods.StreamPath} HTTP/1.1\r\nHost: m2\r\nConnection: Upgrade\r\nUpgrade: {PeerMethods.StreamProtocol}\r\n"
-            + $"kv-version: {PeerHandshake.ProtocolVersion}\r\nkv-cluster: c1\r\nkv-from: 1\r\nkv-to: 2\r\nkv-channel: log\r\n\r\n"));
+        await peer.ConnectAsync(
+            IPAddress.Loopback,
+            new Uri(
+                app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single()
+            ).Port
+        );
+        await peer.GetStream()
+            .WriteAsync(
+                Encoding.ASCII.GetBytes(
+                    $"GET {PeerMethods.StreamPath} HTTP/1.1\r\nHost: m2\r\nConnection: Upgrade\r\nUpgrade: {PeerMethods.StreamProtocol}\r\n"
+                        + $"kv-version: {PeerHandshake.ProtocolVersion}\r\nkv-cluster: c1\r\nkv-from: 1\r\nkv-to: 2\r\nkv-channel: log\r\n\r\n"
+                )
+            );
         var answer = new byte[12];
         await peer.GetStream().ReadExactlyAsync(answer).AsTask().WaitAsync(Patience);
         Encoding.ASCII.GetString(answer).Should().Be("HTTP/1.1 101");
@@ -82,15 +102,19 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
 
     bool ILogger.IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
 
-    void ILogger.Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+    void ILogger.Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         if (logLevel >= LogLevel.Warning)
             _warnings.Enqueue($"{formatter(state, exception)}\n{exception}");
     }
 
-    void IDisposable.Dispose()
-    {
-    }
+    void IDisposable.Dispose() { }
 
     /// <summary>Hands on what comes, until it is cut.</summary>
     private sealed class Cable : IDuplexPipe
@@ -122,7 +146,9 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
                     break;
             }
 
-            await _arriving.Writer.CompleteAsync(cut.IsCompleted ? new SocketException((int)SocketError.TimedOut) : null);
+            await _arriving.Writer.CompleteAsync(
+                cut.IsCompleted ? new SocketException((int)SocketError.TimedOut) : null
+            );
         }
     }
 }

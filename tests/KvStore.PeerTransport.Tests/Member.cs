@@ -27,7 +27,12 @@ internal sealed class Member : IAsyncDisposable
     public IReadOnlyList<string> Urls => [Network.Options.Tls is null ? Host.Endpoint : Host.TlsEndpoint];
 
     public static async Task<Member> StartAsync(
-        ulong id, PeerEvents? events = null, Func<PeerTransportOptions, PeerTransportOptions>? change = null, TlsServerOptions? tls = null, int port = 0)
+        ulong id,
+        PeerEvents? events = null,
+        Func<PeerTransportOptions, PeerTransportOptions>? change = null,
+        TlsServerOptions? tls = null,
+        int port = 0
+    )
     {
         var options = new PeerTransportOptions
         {
@@ -43,13 +48,21 @@ internal sealed class Member : IAsyncDisposable
     }
 
     public Task<GrpcHost> ListenAtAsync(int port, TlsServerOptions? tls = null) =>
-        GrpcHost.StartAsync(Network.Register, Network.MiddlewareOptions(new GrpcMiddlewareOptions()), tls: tls, port: port, rest: async http =>
-        {
-            var counted = PeerHandshake.TryReadChannel(http.Request.Headers[PeerHandshake.CallBackHeader], out _) ? 1 : 0;
-            Interlocked.Add(ref _calledBackStreams, counted);
-            await Network.ReceiveAsync(http, CancellationToken.None);
-            Interlocked.Add(ref _calledBackStreams, -counted);
-        });
+        GrpcHost.StartAsync(
+            Network.Register,
+            Network.MiddlewareOptions(new GrpcMiddlewareOptions()),
+            tls: tls,
+            port: port,
+            rest: async http =>
+            {
+                var counted = PeerHandshake.TryReadChannel(http.Request.Headers[PeerHandshake.CallBackHeader], out _)
+                    ? 1
+                    : 0;
+                Interlocked.Add(ref _calledBackStreams, counted);
+                await Network.ReceiveAsync(http, CancellationToken.None);
+                Interlocked.Add(ref _calledBackStreams, -counted);
+            }
+        );
 
     public void Meet(Member other) => Network.SetPeer(other.Id, other.Urls);
 

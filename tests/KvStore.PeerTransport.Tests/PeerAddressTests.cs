@@ -20,7 +20,10 @@ public sealed class PeerAddressTests
     public async Task Stored_ThatCannotBeDialled_IsAMemberThatIsNotReachable(string url)
     {
         var reason = new TaskCompletionSource<(MemberId, string)>();
-        await using var a = await Member.StartAsync(1, new PeerEvents { OnUnreachable = (member, why) => reason.TrySetResult((member, why)) });
+        await using var a = await Member.StartAsync(
+            1,
+            new PeerEvents { OnUnreachable = (member, why) => reason.TrySetResult((member, why)) }
+        );
         await using var b = await Member.StartAsync(Lost.Value);
         a.Network.SetPeer(Lost, [url]);
         a.Start();
@@ -39,13 +42,24 @@ public sealed class PeerAddressTests
     [Fact]
     public async Task Handshake_WithAddressesThatCannotBeDialled_IsAccepted()
     {
-        await using var a = await Member.StartAsync(1, change: static options => options with { SelfUrls = ["http://:2380", "unix:///tmp/é"] });
+        await using var a = await Member.StartAsync(1, change: static options =>
+            options with
+            {
+                SelfUrls = ["http://:2380", "unix:///tmp/é"],
+            }
+        );
         await using var b = await Member.StartAsync(2);
         a.Meet(b);
         a.Start();
         b.Start();
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Patience);
-        ((await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)) is var (from, frame) ? (from, frame.Length) : default).Should().Be((a.Id, 1));
+        (
+            (await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)) is var (from, frame)
+                ? (from, frame.Length)
+                : default
+        )
+            .Should()
+            .Be((a.Id, 1));
     }
 
     /// <summary>The transports are not started: those of the addresses that can be dialled would be.</summary>
@@ -75,7 +89,9 @@ public sealed class PeerAddressTests
     [Fact]
     public async Task ThousandsOfAddresses_CostNoMoreThanAFew()
     {
-        await using var network = new PeerNetwork(new PeerTransportOptions { Cluster = new ClusterId(0xC1), Self = new MemberId(1) });
+        await using var network = new PeerNetwork(
+            new PeerTransportOptions { Cluster = new ClusterId(0xC1), Self = new MemberId(1) }
+        );
         string[] urls = [.. Enumerable.Range(1, 20_000).Select(static port => $"http://127.0.0.1:{port}")];
         network.SetPeer(new MemberId(2), ["http://127.0.0.1:1"]);
         var before = GC.GetAllocatedBytesForCurrentThread();
@@ -85,7 +101,14 @@ public sealed class PeerAddressTests
 
     private static PeerHandshake HandshakeOf(MemberId from, string urls)
     {
-        var headers = new Dictionary<string, string?> { ["kv-version"] = "2", ["kv-cluster"] = "c1", ["kv-from"] = from.ToString(), ["kv-to"] = "1", ["kv-urls"] = urls };
+        var headers = new Dictionary<string, string?>
+        {
+            ["kv-version"] = "2",
+            ["kv-cluster"] = "c1",
+            ["kv-from"] = from.ToString(),
+            ["kv-to"] = "1",
+            ["kv-urls"] = urls,
+        };
         return PeerHandshake.Read(name => headers.GetValueOrDefault(name))!;
     }
 }

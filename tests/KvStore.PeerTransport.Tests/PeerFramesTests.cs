@@ -12,7 +12,10 @@ public sealed class PeerFramesTests
         for (ulong seed = 1; seed <= 8; seed++)
         {
             var random = new Prng(seed);
-            var sent = Enumerable.Range(0, 30).Select(_ => Frame(random, random.Chance(1, 8) ? 6_000_000 : 20_000)).ToList();
+            var sent = Enumerable
+                .Range(0, 30)
+                .Select(_ => Frame(random, random.Chance(1, 8) ? 6_000_000 : 20_000))
+                .ToList();
             var frames = new PeerFrames(new Pieces(FramesOf(sent), random), LengthMax);
             foreach (var expected in sent)
             {
@@ -30,7 +33,11 @@ public sealed class PeerFramesTests
         var body = new Pieces([0, 0x30, 0, 0, 0, 1, 2, 3], new Prng(1));
         var frames = new PeerFrames(body, LengthMax);
 
-        var refused = (await Awaiting(async () => await frames.MoveNextAsync(CancellationToken.None)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(async () => await frames.MoveNextAsync(CancellationToken.None))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
 
         refused.Code.Should().Be(StatusCode.Internal);
         body.LargestRead.Should().BeLessThanOrEqualTo(1 << 20, $"{body.LargestRead} bytes were asked for");

@@ -16,12 +16,20 @@ public sealed class PeerHandshakeTests
         var said = new TaskCompletionSource<(EndPoint?, MemberId, string)>();
         var own = IPAddress.Parse("127.0.0.2");
         await using var a = await Member.StartAsync(
-            1, new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) }, options => options with { Cluster = new ClusterId(0xBAD), LocalAddress = own });
-        await using var b = await Member.StartAsync(2, new PeerEvents { OnRefused = (remote, from, why) => said.TrySetResult((remote, from, why)) });
+            1,
+            new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) },
+            options => options with { Cluster = new ClusterId(0xBAD), LocalAddress = own }
+        );
+        await using var b = await Member.StartAsync(
+            2,
+            new PeerEvents { OnRefused = (remote, from, why) => said.TrySetResult((remote, from, why)) }
+        );
         a.Meet(b);
         a.Start();
         b.Start();
-        (await heard.Task.WaitAsync(Patience)).Should().Be(new GrpcStatus(StatusCode.FailedPrecondition, "cluster ID mismatch: remote bad, local c1"));
+        (await heard.Task.WaitAsync(Patience))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.FailedPrecondition, "cluster ID mismatch: remote bad, local c1"));
         var (remote, from, why) = await said.Task.WaitAsync(Patience);
         ((IPEndPoint)remote!).Address.Should().Be(own);
         (from, why).Should().Be((a.Id, "cluster ID mismatch: remote bad, local c1"));
@@ -32,7 +40,10 @@ public sealed class PeerHandshakeTests
     public async Task Member_Wrong_IsRefused()
     {
         var heard = new TaskCompletionSource<GrpcStatus>();
-        await using var a = await Member.StartAsync(1, new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) });
+        await using var a = await Member.StartAsync(
+            1,
+            new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) }
+        );
         await using var b = await Member.StartAsync(2);
         a.Network.SetPeer(new MemberId(3), b.Urls);
         a.Start();
@@ -45,7 +56,10 @@ public sealed class PeerHandshakeTests
     public async Task Member_RemovedAndReplacedAtItsAddress_IsNoLongerDialled()
     {
         var refusals = 0;
-        await using var a = await Member.StartAsync(1, new PeerEvents { OnRefusedByPeer = (_, _) => Interlocked.Increment(ref refusals) });
+        await using var a = await Member.StartAsync(
+            1,
+            new PeerEvents { OnRefusedByPeer = (_, _) => Interlocked.Increment(ref refusals) }
+        );
         await using var successor = await Member.StartAsync(2);
         var removed = new MemberId(3);
         a.Network.RefuseStreamsOf(member => member == removed);
@@ -61,7 +75,10 @@ public sealed class PeerHandshakeTests
     {
         // C1: a removed member gets an explicit "permanently removed".
         var heard = new TaskCompletionSource<GrpcStatus>();
-        await using var a = await Member.StartAsync(1, new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) });
+        await using var a = await Member.StartAsync(
+            1,
+            new PeerEvents { OnRefusedByPeer = (_, status) => heard.TrySetResult(status) }
+        );
         await using var b = await Member.StartAsync(2);
         a.Meet(b);
         a.Start();
@@ -69,7 +86,9 @@ public sealed class PeerHandshakeTests
         await a.SendUntilTakenAsync(b, PeerChannel.Log, [1]).WaitAsync(Patience);
         await b.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience);
         b.Network.RemovePeer(a.Id);
-        (await heard.Task.WaitAsync(Patience)).Should().Be(new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText));
+        (await heard.Task.WaitAsync(Patience))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText));
         b.Network.TrySend(a.Id, PeerChannel.Log, new byte[1]).Should().BeFalse();
     }
 
@@ -80,9 +99,21 @@ public sealed class PeerHandshakeTests
     [InlineData("2", "c1", "0", "2", "member ID 0 cannot be a peer of 2")]
     [InlineData("2", "11112222333344445", "1", "2", "the peer handshake is missing or invalid")]
     [InlineData("2", "-1", "1", "2", "the peer handshake is missing or invalid")]
-    public void Headers_Malformed_AreNoHandshakeOrRefused(string? version, string cluster, string from, string to, string expected)
+    public void Headers_Malformed_AreNoHandshakeOrRefused(
+        string? version,
+        string cluster,
+        string from,
+        string to,
+        string expected
+    )
     {
-        var headers = new Dictionary<string, string?> { ["kv-version"] = version, ["kv-cluster"] = cluster, ["kv-from"] = from, ["kv-to"] = to };
+        var headers = new Dictionary<string, string?>
+        {
+            ["kv-version"] = version,
+            ["kv-cluster"] = cluster,
+            ["kv-from"] = from,
+            ["kv-to"] = to,
+        };
         var us = new PeerTransportOptions { Cluster = new ClusterId(0xC1), Self = new MemberId(2) };
         var read = PeerHandshake.Read(name => headers.GetValueOrDefault(name));
         (read is null ? "the peer handshake is missing or invalid" : read.Check(us).Message).Should().Be(expected);

@@ -35,7 +35,9 @@ public sealed class PeerNetworkTests
         await using var pair = await Pair.StartAsync();
         int[] sizes = [0, 1, 65_530, 65_531, 65_532, 65_536, 3, 1_500_000, 0, 12];
         foreach (var size in sizes)
-            pair.A.Network.TrySend(pair.B.Id, PeerChannel.Log, Enumerable.Repeat((byte)size, size).ToArray()).Should().BeTrue();
+            pair.A.Network.TrySend(pair.B.Id, PeerChannel.Log, Enumerable.Repeat((byte)size, size).ToArray())
+                .Should()
+                .BeTrue();
         foreach (var size in sizes)
         {
             var (_, frame) = await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience);
@@ -59,7 +61,9 @@ public sealed class PeerNetworkTests
 
         Volatile.Write(ref open, true);
         for (var i = 0; i < 20; i++)
-            (await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Length.Should().Be(100_000 + i);
+            (await pair.B.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience))
+                .Frame.Length.Should()
+                .Be(100_000 + i);
     }
 
     /// <summary>Votes and heartbeats do not wait. If the inbox is full, they are dropped and counted in etcd_network_peer_received_failures_total.</summary>
@@ -79,7 +83,14 @@ public sealed class PeerNetworkTests
     [Fact]
     public async Task Queue_Full_RefusesAndCounts()
     {
-        await using var a = await Member.StartAsync(1, change: options => options with { ControlQueueBytesMax = 1000, ReconnectFirst = TimeSpan.FromHours(1), ReconnectMax = TimeSpan.FromHours(1) });
+        await using var a = await Member.StartAsync(1, change: options =>
+            options with
+            {
+                ControlQueueBytesMax = 1000,
+                ReconnectFirst = TimeSpan.FromHours(1),
+                ReconnectMax = TimeSpan.FromHours(1),
+            }
+        );
         // Nobody listens there, and the link is not started: what is sent waits.
         a.Network.SetPeer(new MemberId(2), ["http://127.0.0.1:1"]);
         a.Network.TrySend(new MemberId(2), PeerChannel.Control, new byte[600]).Should().BeTrue();
@@ -94,11 +105,14 @@ public sealed class PeerNetworkTests
     {
         var down = new TaskCompletionSource();
         var reason = new TaskCompletionSource<(MemberId, string)>();
-        await using var a = await Member.StartAsync(1, new PeerEvents
-        {
-            OnDisconnected = (_, _, _) => down.TrySetResult(),
-            OnUnreachable = (member, why) => reason.TrySetResult((member, why)),
-        });
+        await using var a = await Member.StartAsync(
+            1,
+            new PeerEvents
+            {
+                OnDisconnected = (_, _, _) => down.TrySetResult(),
+                OnUnreachable = (member, why) => reason.TrySetResult((member, why)),
+            }
+        );
         var b = await Member.StartAsync(2);
         var port = b.Host.Port;
         a.Meet(b);
@@ -112,7 +126,9 @@ public sealed class PeerNetworkTests
         await using var again = await Member.StartAsync(2, port: port);
         again.Start();
         await a.SendUntilTakenAsync(again, PeerChannel.Log, [1]).WaitAsync(Patience);
-        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(new byte[] { 1 });
+        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience))
+            .Frame.Should()
+            .Equal(new byte[] { 1 });
         down.Task.IsCompleted.Should().BeFalse();
     }
 
@@ -121,14 +137,17 @@ public sealed class PeerNetworkTests
     {
         var lost = new TaskCompletionSource<string>();
         // The log stream's own loss: what is sent before it has noticed goes down with it.
-        await using var a = await Member.StartAsync(1, new PeerEvents
-        {
-            OnDisconnected = (_, channel, reason) =>
+        await using var a = await Member.StartAsync(
+            1,
+            new PeerEvents
             {
-                if (channel == PeerChannel.Log)
-                    lost.TrySetResult(reason);
-            },
-        });
+                OnDisconnected = (_, channel, reason) =>
+                {
+                    if (channel == PeerChannel.Log)
+                        lost.TrySetResult(reason);
+                },
+            }
+        );
         var b = await Member.StartAsync(2);
         var port = b.Host.Port;
         a.Meet(b);
@@ -143,14 +162,19 @@ public sealed class PeerNetworkTests
         await using var again = await Member.StartAsync(2, port: port);
         again.Start();
         await a.SendUntilTakenAsync(again, PeerChannel.Log, [2]).WaitAsync(Patience);
-        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience)).Frame.Should().Equal(new byte[] { 2 });
+        (await again.Inbox.NextAsync(PeerChannel.Log).AsTask().WaitAsync(Patience))
+            .Frame.Should()
+            .Equal(new byte[] { 2 });
     }
 
     [Fact]
     public async Task SnapshotStream_Lost_DoesNotMakeThePeerUnreachable()
     {
         var lost = new TaskCompletionSource<PeerChannel>();
-        await using var a = await Member.StartAsync(1, new PeerEvents { OnDisconnected = (_, channel, _) => lost.TrySetResult(channel) });
+        await using var a = await Member.StartAsync(
+            1,
+            new PeerEvents { OnDisconnected = (_, channel, _) => lost.TrySetResult(channel) }
+        );
         // The receiver takes smaller frames than the sender sends, and ends the stream that carries one.
         await using var b = await Member.StartAsync(2, change: options => options with { FrameBytesMax = 1_000 });
         a.Meet(b);
@@ -170,7 +194,12 @@ public sealed class PeerNetworkTests
     {
         await using var a = await Member.StartAsync(1);
         var port = a.Host.Port;
-        await using var b = await Member.StartAsync(2, change: options => options with { SelfUrls = ["http://127.0.0.1:1"] });
+        await using var b = await Member.StartAsync(2, change: options =>
+            options with
+            {
+                SelfUrls = ["http://127.0.0.1:1"],
+            }
+        );
         a.Start();
         b.Start();
         b.Meet(a);

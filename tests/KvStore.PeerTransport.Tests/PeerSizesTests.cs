@@ -11,7 +11,12 @@ public sealed class PeerSizesTests
     public async Task Member_SaysWhatItTakes_LargerFramesAreNotSent()
     {
         const int said = RequestSizes.FormerFrameBytesMax + 100;
-        await using var small = await Member.StartAsync(1, change: static options => options with { FrameBytesMax = said });
+        await using var small = await Member.StartAsync(1, change: static options =>
+            options with
+            {
+                FrameBytesMax = said,
+            }
+        );
         await using var other = await Member.StartAsync(2);
         other.Network.FrameBytesMax(small.Id).Should().Be(RequestSizes.FrameBytesMax);
         small.Meet(other);
@@ -34,7 +39,14 @@ public sealed class PeerSizesTests
     [InlineData("20000000", 20_000_000)]
     public void Handshake_WithoutASize_IsOfAFormerMember(string? header, int expected)
     {
-        var headers = new Dictionary<string, string?> { ["kv-version"] = "2", ["kv-cluster"] = "c1", ["kv-from"] = "1", ["kv-to"] = "2", ["kv-frame-bytes"] = header };
+        var headers = new Dictionary<string, string?>
+        {
+            ["kv-version"] = "2",
+            ["kv-cluster"] = "c1",
+            ["kv-from"] = "1",
+            ["kv-to"] = "2",
+            ["kv-frame-bytes"] = header,
+        };
         PeerHandshake.Read(name => headers.GetValueOrDefault(name))!.FrameBytesMax.Should().Be(expected);
     }
 

@@ -13,7 +13,9 @@ public sealed partial class ProcessEndTests
     [Fact]
     public async Task Now_BesideALibraryAndALogThatHang_EndsWithItsCode()
     {
-        var dotnet = Environment.ProcessPath!.EndsWith("dotnet", StringComparison.Ordinal) ? Environment.ProcessPath : "dotnet";
+        var dotnet = Environment.ProcessPath!.EndsWith("dotnet", StringComparison.Ordinal)
+            ? Environment.ProcessPath
+            : "dotnet";
         using var child = ChildProcess.Start(dotnet, ["exec", typeof(Program).Assembly.Location, EndVerb]);
         await child.WaitForExitAsync(TimeSpan.FromMinutes(1));
         (child.ExitCode, child.Errors).Should().Be((Code, ""));

@@ -27,7 +27,10 @@ public sealed class ProxyCacheTests(Members members)
     [Theory, InlineData(Ours), InlineData(Etcd)]
     public async Task Writes_ThroughTheProxy_AreReadAtOnce(string server)
     {
-        await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(server), "--namespace=writes/");
+        await using var proxy = await RunningProxy.GrpcAsync(
+            await members.EndpointAsync(server),
+            "--namespace=writes/"
+        );
         var client = proxy.Client;
         Task<string> ReadAsync() => client.GetAsync("a", "\0", serializable: true);
         var lease = await client.GrantAsync();
@@ -35,7 +38,19 @@ public sealed class ProxyCacheTests(Members members)
         (await ReadAsync()).Should().BeEmpty();
         await client.PutAsync("a", "1", lease);
         (await ReadAsync()).Should().Be("a=1");
-        await client.CallAsync(Paths.Txn, new TxnRequest { Success = { new RequestOp { RequestTxn = new() { Success = { new RequestOp { RequestPut = new() { Key = Bytes("b") } } } } } } });
+        await client.CallAsync(
+            Paths.Txn,
+            new TxnRequest
+            {
+                Success =
+                {
+                    new RequestOp
+                    {
+                        RequestTxn = new() { Success = { new RequestOp { RequestPut = new() { Key = Bytes("b") } } } },
+                    },
+                },
+            }
+        );
         (await ReadAsync()).Should().Be("a=1 b=");
         await client.CallAsync(Paths.LeaseRevoke, new LeaseRevokeRequest { ID = lease });
         (await ReadAsync()).Should().Be("b=");
@@ -49,7 +64,10 @@ public sealed class ProxyCacheTests(Members members)
     {
         var member = await members.EndpointAsync(Ours);
         await using var behind = await RunningProxy.GrpcAsync(member);
-        await using var proxy = await RunningProxy.GrpcAsync(behind.Address, $"--experimental-serializable-ordering={orders}");
+        await using var proxy = await RunningProxy.GrpcAsync(
+            behind.Address,
+            $"--experimental-serializable-ordering={orders}"
+        );
         using var direct = new TestClient(member);
         await direct.PutAsync("ordered", "old");
         await behind.Client.GetAsync("ordered", serializable: true);
@@ -89,7 +107,18 @@ public sealed class ProxyCacheTests(Members members)
     }
 
     private static RangeCache Cache() =>
-        new(new GrpcProxyOptions { Endpoints = [], Channel = new(), OnWarning = (_, _) => { }, CacheEntriesMax = 20, CacheBytesMax = 1600, Time = new MovedTime() });
+        new(
+            new GrpcProxyOptions
+            {
+                Endpoints = [],
+                Channel = new(),
+                OnWarning = (_, _) => { },
+                CacheEntriesMax = 20,
+                CacheBytesMax = 1600,
+                Time = new MovedTime(),
+            }
+        );
 
-    private static byte[]? Find(RangeCache cache, string key, out RangeCache.Entry entry) => cache.FindOrReserve(new(null, Bytes(key)), new KeySpan(Bytes(key), Bytes("")), 0, out entry);
+    private static byte[]? Find(RangeCache cache, string key, out RangeCache.Entry entry) =>
+        cache.FindOrReserve(new(null, Bytes(key)), new KeySpan(Bytes(key), Bytes("")), 0, out entry);
 }

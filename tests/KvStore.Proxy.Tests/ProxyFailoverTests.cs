@@ -10,12 +10,21 @@ public sealed class ProxyFailoverTests
     public async Task Streams_OutliveAMember_AndEndWithoutAQuorumIfTheyRequireALeader(string server)
     {
         using var folder = new TestFolder();
-        var cluster = ServerProcess.Cluster(Members.ProgramOf(server), folder.Path, 3, "http", _ => ["--unsafe-no-fsync"]);
-        using ServerProcess first = cluster[0], second = cluster[1], third = cluster[2];
+        var cluster = ServerProcess.Cluster(Members.ProgramOf(server), folder.Path, 3, "http", _ =>
+            ["--unsafe-no-fsync"]
+        );
+        using ServerProcess first = cluster[0],
+            second = cluster[1],
+            third = cluster[2];
         Array.ForEach(cluster, member => member.Start());
         await Task.WhenAll(cluster.Select(member => UntilAsync(member.IsHealthyAsync)));
-        await using var proxy = await RunningProxy.GrpcAsync(first.Endpoint, options => options with { LeaderSearchTime = TimeSpan.Zero }, "--endpoints-auto-sync-interval=1s");
-        using TestWatches one = proxy.Client.Watches(), two = proxy.Client.Watches();
+        await using var proxy = await RunningProxy.GrpcAsync(
+            first.Endpoint,
+            options => options with { LeaderSearchTime = TimeSpan.Zero },
+            "--endpoints-auto-sync-interval=1s"
+        );
+        using TestWatches one = proxy.Client.Watches(),
+            two = proxy.Client.Watches();
         // Keeps the shared stream to the first member open.
         using var keepAlives = proxy.Client.KeepAlives();
         await one.CreateAsync("key");
@@ -30,8 +39,14 @@ public sealed class ProxyFailoverTests
         await UntilAsync(async () =>
         {
             // A member is unavailable during an election, which a busy machine may cause.
-            var status = proxy.Client.CallAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
-            return (await StatusOfAsync(status)).Code != StatusCode.Unavailable && answering.Add((await status).Header.MemberId) && answering.Count == 3;
+            var status = proxy.Client.CallAsync(
+                "/etcdserverpb.Maintenance/Status",
+                new StatusRequest(),
+                StatusResponse.Parser
+            );
+            return (await StatusOfAsync(status)).Code != StatusCode.Unavailable
+                && answering.Add((await status).Header.MemberId)
+                && answering.Count == 3;
         });
 
         var writing = StatusOfAsync(Task.WhenAll(Enumerable.Range(0, 20).Select(_ => proxy.Client.PutAsync("key"))));
@@ -41,7 +56,9 @@ public sealed class ProxyFailoverTests
         await UntilDoneAsync(async () => last = await proxy.Client.PutAsync("key"));
 
         foreach (var stream in new[] { one, two })
-            (await stream.ReadUpToAsync(last)).Should().StartWith(Enumerable.Range(2, (int)last - 1).Select(revision => (long)revision));
+            (await stream.ReadUpToAsync(last))
+                .Should()
+                .StartWith(Enumerable.Range(2, (int)last - 1).Select(revision => (long)revision));
         await UntilRenewedAsync(proxy, 600);
         await LoseQuorumAsync(proxy, second);
         await writing;
@@ -52,7 +69,8 @@ public sealed class ProxyFailoverTests
     public async Task KeepAlives_AtAMemberThatHangs_MoveToAnother()
     {
         using var folder = new TestFolder();
-        using ServerProcess first = await Members.StartAsync(Ours, folder.Combine("first")), second = await Members.StartAsync(Ours, folder.Combine("second"));
+        using ServerProcess first = await Members.StartAsync(Ours, folder.Combine("first")),
+            second = await Members.StartAsync(Ours, folder.Combine("second"));
         foreach (var (member, ttl) in new[] { (first, 600), (second, 700) })
         {
             using var direct = new TestClient(member.Endpoint);
@@ -60,7 +78,13 @@ public sealed class ProxyFailoverTests
         }
 
         var limit = TimeSpan.FromMilliseconds(500);
-        await using var proxy = await RunningProxy.GrpcAsync($"{first.Endpoint},{second.Endpoint}", options => options with { RenewalTimeMax = limit, AnswerTimeMax = limit });
+        await using var proxy = await RunningProxy.GrpcAsync($"{first.Endpoint},{second.Endpoint}", options =>
+            options with
+            {
+                RenewalTimeMax = limit,
+                AnswerTimeMax = limit,
+            }
+        );
         using var idle = proxy.Client.KeepAlives();
         await proxy.UntilMetricAsync("kvstore_proxy_keep_alive_streams", 1);
         var isAtFirst = await UntilRenewedAsync(proxy, 600, 700) == 600;
@@ -93,7 +117,9 @@ public sealed class ProxyFailoverTests
         await victim.KillAsync();
 
         using (open)
-            (await StatusOfAsync(open!.NextAsync())).Should().Be(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"));
+            (await StatusOfAsync(open!.NextAsync()))
+                .Should()
+                .Be(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"));
         await proxy.UntilMetricAsync("kvstore_proxy_watchers", 2);
         (await PageAsync(proxy.Address, "/health")).Status.Should().Be(HttpStatusCode.ServiceUnavailable);
     }

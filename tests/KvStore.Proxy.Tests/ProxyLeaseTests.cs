@@ -10,12 +10,19 @@ public sealed class ProxyLeaseTests(Members members)
     {
         var member = await members.EndpointAsync(server);
         await using var proxy = await RunningProxy.GrpcAsync(member);
-        Task<double> StreamsAsync() => MetricAsync(member, "/metrics", "grpc_server_started_total{grpc_method=\"LeaseKeepAlive\",grpc_service=\"etcdserverpb.Lease\",grpc_type=\"bidi_stream\"}");
+        Task<double> StreamsAsync() =>
+            MetricAsync(
+                member,
+                "/metrics",
+                "grpc_server_started_total{grpc_method=\"LeaseKeepAlive\",grpc_service=\"etcdserverpb.Lease\",grpc_type=\"bidi_stream\"}"
+            );
         var before = await StreamsAsync();
         long[] leases = [await proxy.Client.GrantAsync(600), await proxy.Client.GrantAsync(LongestTtl), 404];
         var streams = Enumerable.Range(0, 6).Select(_ => proxy.Client.KeepAlives()).ToList();
 
-        (await Task.WhenAll(streams.Select((stream, i) => stream.RenewAsync(leases[i % 3])))).Should().Equal(600, LongestTtl, 0, 600, LongestTtl, 0);
+        (await Task.WhenAll(streams.Select((stream, i) => stream.RenewAsync(leases[i % 3]))))
+            .Should()
+            .Equal(600, LongestTtl, 0, 600, LongestTtl, 0);
 
         (await StreamsAsync()).Should().Be(before + 1);
         streams.ForEach(stream => stream.Dispose());
@@ -46,7 +53,11 @@ public sealed class ProxyLeaseTests(Members members)
     {
         var member = await members.EndpointAsync(server);
         await using var first = await RunningProxy.GrpcAsync(member, "--resolver-prefix=proxies", "--resolver-ttl=600");
-        await using var second = await RunningProxy.GrpcAsync(member, "--resolver-prefix=proxies", $"--resolver-ttl={LongestTtl}");
+        await using var second = await RunningProxy.GrpcAsync(
+            member,
+            "--resolver-prefix=proxies",
+            $"--resolver-ttl={LongestTtl}"
+        );
         await first.Client.PutAsync("proxies/not-json", "{");
         await first.Client.PutAsync("proxies/other-json", "[1]");
 
@@ -61,20 +72,58 @@ public sealed class ProxyLeaseTests(Members members)
     {
         using var folder = new TestFolder();
         using var member = await Members.StartAsync(Ours, folder.Combine("data"));
-        await using var proxy = await RunningProxy.GrpcAsync(member.Endpoint, "--resolver-prefix=mixed", "--resolver-ttl=2");
+        await using var proxy = await RunningProxy.GrpcAsync(
+            member.Endpoint,
+            "--resolver-prefix=mixed",
+            "--resolver-ttl=2"
+        );
         async Task<long> LeaseAsync() =>
-            (await proxy.Client.CallAsync(Paths.Range, new RangeRequest { Key = Bytes($"mixed/{proxy.Address}") }, RangeResponse.Parser)).Kvs.SingleOrDefault()?.Lease ?? 0;
-        await UntilAsync(async () => (await StatusOfAsync(proxy.Client.CallAsync(Paths.LeaseRevoke, new LeaseRevokeRequest { ID = await LeaseAsync() }))).IsOK);
+            (
+                await proxy.Client.CallAsync(
+                    Paths.Range,
+                    new RangeRequest { Key = Bytes($"mixed/{proxy.Address}") },
+                    RangeResponse.Parser
+                )
+            )
+                .Kvs.SingleOrDefault()
+                ?.Lease
+            ?? 0;
+        await UntilAsync(async () =>
+            (
+                await StatusOfAsync(
+                    proxy.Client.CallAsync(Paths.LeaseRevoke, new LeaseRevokeRequest { ID = await LeaseAsync() })
+                )
+            ).IsOK
+        );
         await UntilAsync(async () => await LeaseAsync() != 0);
 
         var theirs = FreeAddress();
-        using var etcd = ChildProcess.Start(Checkout.Etcd,
-            ["grpc-proxy", "start", "--endpoints", member.Endpoint, "--listen-addr", theirs, "--advertise-client-url", theirs, "--resolver-prefix=mixed", "--resolver-ttl=600"]);
+        using var etcd = ChildProcess.Start(
+            Checkout.Etcd,
+            [
+                "grpc-proxy",
+                "start",
+                "--endpoints",
+                member.Endpoint,
+                "--listen-addr",
+                theirs,
+                "--advertise-client-url",
+                theirs,
+                "--resolver-prefix=mixed",
+                "--resolver-ttl=600",
+            ]
+        );
 
         await UntilAsync(async () => (await ListAsync(proxy)).Contains(theirs));
-        await UntilAsync(async () => (await EtcdctlAsync(theirs, "member", "list")).Contains(proxy.Address, StringComparison.Ordinal));
+        await UntilAsync(async () =>
+            (await EtcdctlAsync(theirs, "member", "list")).Contains(proxy.Address, StringComparison.Ordinal)
+        );
     }
 
     private static async Task<HashSet<string>> ListAsync(RunningProxy proxy) =>
-        [.. (await proxy.Client.CallAsync(Paths.MemberList, new MemberListRequest(), MemberListResponse.Parser)).Members.SelectMany(member => member.ClientURLs)];
+        [
+            .. (
+                await proxy.Client.CallAsync(Paths.MemberList, new MemberListRequest(), MemberListResponse.Parser)
+            ).Members.SelectMany(member => member.ClientURLs),
+        ];
 }

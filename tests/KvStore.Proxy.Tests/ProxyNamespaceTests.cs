@@ -22,14 +22,60 @@ public sealed class ProxyNamespaceTests(Members members)
         (await direct.GetAsync("app/k")).Should().Be("app/k=1");
         (await client.GetAsync("\0", "\0")).Should().Be("k=1");
         (await stream.NextAsync()).Events.Single().Kv.Key.ToStringUtf8().Should().Be("k");
-        (await client.CallAsync(Paths.LeaseTimeToLive, new LeaseTimeToLiveRequest { ID = lease, Keys = true }, LeaseTimeToLiveResponse.Parser)).Keys.Should().Equal(Bytes("k"));
+        (
+            await client.CallAsync(
+                Paths.LeaseTimeToLive,
+                new LeaseTimeToLiveRequest { ID = lease, Keys = true },
+                LeaseTimeToLiveResponse.Parser
+            )
+        )
+            .Keys.Should()
+            .Equal(Bytes("k"));
         (await StatusOfAsync(client.GetAsync("", "\0"))).Message.Should().Be("etcdserver: key is not provided");
-        var txn = await client.CallAsync(Paths.Txn, new TxnRequest
-        {
-            Compare = { new Compare { Key = all, RangeEnd = all, Target = Compare.Types.CompareTarget.Value, Value = Bytes("1") } },
-            Success = { new RequestOp { RequestTxn = new() { Success = { new RequestOp { RequestDeleteRange = new() { Key = all, RangeEnd = all, PrevKv = true } } } } } },
-        }, TxnResponse.Parser);
-        txn.Responses.Single().ResponseTxn.Responses.Single().ResponseDeleteRange.PrevKvs.Single().Key.ToStringUtf8().Should().Be("k");
+        var txn = await client.CallAsync(
+            Paths.Txn,
+            new TxnRequest
+            {
+                Compare =
+                {
+                    new Compare
+                    {
+                        Key = all,
+                        RangeEnd = all,
+                        Target = Compare.Types.CompareTarget.Value,
+                        Value = Bytes("1"),
+                    },
+                },
+                Success =
+                {
+                    new RequestOp
+                    {
+                        RequestTxn = new()
+                        {
+                            Success =
+                            {
+                                new RequestOp
+                                {
+                                    RequestDeleteRange = new()
+                                    {
+                                        Key = all,
+                                        RangeEnd = all,
+                                        PrevKv = true,
+                                    },
+                                },
+                            },
+                        },
+                    },
+                },
+            },
+            TxnResponse.Parser
+        );
+        txn.Responses.Single()
+            .ResponseTxn.Responses.Single()
+            .ResponseDeleteRange.PrevKvs.Single()
+            .Key.ToStringUtf8()
+            .Should()
+            .Be("k");
         (await stream.NextAsync()).Events.Single().PrevKv.Key.ToStringUtf8().Should().Be("k");
         (await direct.GetAsync("app", "apq")).Should().Be("app.=before app0=after");
     }
@@ -40,10 +86,22 @@ public sealed class ProxyNamespaceTests(Members members)
         await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(server), "--namespace=team/");
         var (client, lease) = (proxy.Client, await proxy.Client.GrantAsync());
 
-        var held = await client.CallAsync(Paths.Lock, new LockRequest { Name = Bytes("lock"), Lease = lease }, LockResponse.Parser);
-        var won = await client.CallAsync(Paths.Campaign, new CampaignRequest { Name = Bytes("vote"), Lease = lease }, CampaignResponse.Parser);
+        var held = await client.CallAsync(
+            Paths.Lock,
+            new LockRequest { Name = Bytes("lock"), Lease = lease },
+            LockResponse.Parser
+        );
+        var won = await client.CallAsync(
+            Paths.Campaign,
+            new CampaignRequest { Name = Bytes("vote"), Lease = lease },
+            CampaignResponse.Parser
+        );
         await client.CallAsync(Paths.Proclaim, new ProclaimRequest { Leader = won.Leader, Value = Bytes("me") });
-        using var observer = client.Channel.ServerStreaming(Paths.Observe, new LeaderRequest { Name = Bytes("vote") }, LeaderResponse.Parser);
+        using var observer = client.Channel.ServerStreaming(
+            Paths.Observe,
+            new LeaderRequest { Name = Bytes("vote") },
+            LeaderResponse.Parser
+        );
 
         (await observer.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeTrue();
         observer.Current.Kv.Key.ToStringUtf8().Should().Be($"vote/{lease:x}");
@@ -59,7 +117,11 @@ public sealed class ProxyNamespaceTests(Members members)
         await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(Ours), "--namespace=stream/");
         await proxy.Client.PutAsync("k");
 
-        using var range = proxy.Client.Channel.ServerStreaming(Paths.RangeStream, new RangeRequest { Key = Bytes("\0"), RangeEnd = Bytes("\0") }, RangeStreamResponse.Parser);
+        using var range = proxy.Client.Channel.ServerStreaming(
+            Paths.RangeStream,
+            new RangeRequest { Key = Bytes("\0"), RangeEnd = Bytes("\0") },
+            RangeStreamResponse.Parser
+        );
 
         (await range.MoveNextAsync().AsTask().WaitAsync(Patience)).Should().BeTrue();
         range.Current.RangeResponse.Kvs.Single().Key.ToStringUtf8().Should().Be("k");

@@ -20,11 +20,18 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
+                kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)
+            );
         _member = builder.Build();
         _member.Run(AnswerAsync);
         await _member.StartAsync();
-        _proxy = await RunningProxy.GrpcAsync(new Uri(_member.Urls.Single()).Authority, "--experimental-serializable-ordering");
+        _proxy = await RunningProxy.GrpcAsync(
+            new Uri(_member.Urls.Single()).Authority,
+            "--experimental-serializable-ordering"
+        );
         (await RevisionAsync(Paths.Range, _serializable)).Should().Be(1);
         _revision = 2;
     }
@@ -35,8 +42,21 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
         await _member.DisposeAsync();
     }
 
-    [Theory, InlineData(Paths.Put), InlineData(Paths.LeaseRevoke), InlineData(Paths.Lock), InlineData(Paths.Unlock), InlineData(Paths.Campaign)]
-    [InlineData(Paths.Proclaim), InlineData(Paths.Resign), InlineData(Paths.Leader), InlineData(Paths.Observe), InlineData(Paths.RangeStream)]
+    [
+        Theory,
+        InlineData(Paths.Put),
+        InlineData(Paths.LeaseRevoke),
+        InlineData(Paths.Lock),
+        InlineData(Paths.Unlock),
+        InlineData(Paths.Campaign)
+    ]
+    [
+        InlineData(Paths.Proclaim),
+        InlineData(Paths.Resign),
+        InlineData(Paths.Leader),
+        InlineData(Paths.Observe),
+        InlineData(Paths.RangeStream)
+    ]
     public async Task SerializableRead_IsNeverOlderThanAnEarlierCall(string path)
     {
         (await RevisionAsync(path, new RangeRequest())).Should().Be(2);
@@ -48,14 +68,30 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
     {
         await _proxy.Client.PutAsync("k");
         (await RevisionAsync(Paths.RangeStream, _serializable)).Should().Be(2);
-        (await RevisionAsync(Paths.Txn, new TxnRequest { Success = { new RequestOp { RequestRange = _serializable } } })).Should().Be(2);
-        (await RevisionAsync(Paths.Txn, new TxnRequest { Compare = { new Compare { Key = Bytes("k") } } })).Should().Be(2);
+        (
+            await RevisionAsync(
+                Paths.Txn,
+                new TxnRequest { Success = { new RequestOp { RequestRange = _serializable } } }
+            )
+        )
+            .Should()
+            .Be(2);
+        (await RevisionAsync(Paths.Txn, new TxnRequest { Compare = { new Compare { Key = Bytes("k") } } }))
+            .Should()
+            .Be(2);
     }
 
     private async Task<long> RevisionAsync(string path, IMessage request)
     {
-        var answer = await _proxy.Client.Channel.UnaryAsync(path, request.ToByteArray(), new Grpc.Client.CallOptions { Timeout = Patience });
-        var response = path == Paths.RangeStream ? RangeStreamResponse.Parser.ParseFrom(answer.Span).RangeResponse : RangeResponse.Parser.ParseFrom(answer.Span);
+        var answer = await _proxy.Client.Channel.UnaryAsync(
+            path,
+            request.ToByteArray(),
+            new Grpc.Client.CallOptions { Timeout = Patience }
+        );
+        var response =
+            path == Paths.RangeStream
+                ? RangeStreamResponse.Parser.ParseFrom(answer.Span).RangeResponse
+                : RangeResponse.Parser.ParseFrom(answer.Span);
         return response.Header.Revision;
     }
 
@@ -69,11 +105,16 @@ public sealed class ProxyOrderingTests : IAsyncLifetime
         var isSerializable = path switch
         {
             Paths.Range or Paths.RangeStream => RangeRequest.Parser.ParseFrom(request).Serializable,
-            Paths.Txn => TxnRequest.Parser.ParseFrom(request).Success.All(static operation => operation.RequestRange.Serializable),
+            Paths.Txn => TxnRequest
+                .Parser.ParseFrom(request)
+                .Success.All(static operation => operation.RequestRange.Serializable),
             _ => false,
         };
         var response = new RangeResponse { Header = new ResponseHeader { Revision = isSerializable ? 1 : _revision } };
-        var message = path == Paths.RangeStream ? new RangeStreamResponse { RangeResponse = response }.ToByteArray() : response.ToByteArray();
+        var message =
+            path == Paths.RangeStream
+                ? new RangeStreamResponse { RangeResponse = response }.ToByteArray()
+                : response.ToByteArray();
         http.Response.ContentType = "application/grpc";
         await http.Response.Body.WriteAsync((byte[])[0, 0, 0, 0, (byte)message.Length, .. message]);
         http.Response.AppendTrailer("grpc-status", "0");

@@ -6,13 +6,23 @@ public sealed class ProxyOutcomeTests(Members members)
     [Fact]
     public async Task Write_WhoseAnswerExceedsTheProxysLimit_IsNoRefusal()
     {
-        await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(Ours), "--max-recv-bytes=1000");
+        await using var proxy = await RunningProxy.GrpcAsync(
+            await members.EndpointAsync(Ours),
+            "--max-recv-bytes=1000"
+        );
         await proxy.Client.PutAsync("outcome", new string('v', 2000));
         var read = await Awaiting(() => proxy.Client.GetAsync("outcome")).Should().ThrowAsync<GrpcException>();
         read.Which.Code.Should().Be(StatusCode.ResourceExhausted);
 
-        var replace = new PutRequest { Key = Bytes("outcome"), Value = Bytes("new"), PrevKv = true };
-        var write = await Awaiting(() => proxy.Client.CallAsync(Paths.Put, replace)).Should().ThrowAsync<GrpcException>();
+        var replace = new PutRequest
+        {
+            Key = Bytes("outcome"),
+            Value = Bytes("new"),
+            PrevKv = true,
+        };
+        var write = await Awaiting(() => proxy.Client.CallAsync(Paths.Put, replace))
+            .Should()
+            .ThrowAsync<GrpcException>();
 
         write.Which.Code.Should().Be(StatusCode.Unavailable);
         (await proxy.Client.GetAsync("outcome")).Should().Be("outcome=new");

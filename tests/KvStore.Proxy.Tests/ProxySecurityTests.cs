@@ -26,8 +26,11 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         await proxy.Client.PutAsync("secret", "1");
         await proxy.Client.GetAsync("secret", serializable: true);
         await EnableUsersAsync(proxy.Client);
-        using TestClient root = await LogInAsync(proxy, "root"), reader = await LogInAsync(proxy, "reader"), guest = await LogInAsync(proxy, "guest");
-        using TestWatches ofRoot = root.Watches(), ofReader = reader.Watches();
+        using TestClient root = await LogInAsync(proxy, "root"),
+            reader = await LogInAsync(proxy, "reader"),
+            guest = await LogInAsync(proxy, "guest");
+        using TestWatches ofRoot = root.Watches(),
+            ofReader = reader.Watches();
         (await reader.GetAsync("secret", serializable: true)).Should().Be("secret=1");
         await ofRoot.CreateAsync("secret");
         await ofReader.CreateAsync("secret");
@@ -60,12 +63,18 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         var (free, guarded) = (await proxy.Client.GrantAsync(), await proxy.Client.GrantAsync());
         await proxy.Client.PutAsync("secret", lease: guarded);
         await EnableUsersAsync(proxy.Client);
-        using TestClient root = await LogInAsync(proxy, "root"), guest = await LogInAsync(proxy, "guest");
-        using TestKeepAlives ofRoot = root.KeepAlives(), refused = guest.KeepAlives(), allowed = guest.KeepAlives();
+        using TestClient root = await LogInAsync(proxy, "root"),
+            guest = await LogInAsync(proxy, "guest");
+        using TestKeepAlives ofRoot = root.KeepAlives(),
+            refused = guest.KeepAlives(),
+            allowed = guest.KeepAlives();
         await ofRoot.RenewAsync(guarded);
         await allowed.RenewAsync(free);
 
-        var statuses = await Task.WhenAll(StatusOfAsync(refused.RenewAsync(guarded)), StatusOfAsync(allowed.RenewAsync(free)));
+        var statuses = await Task.WhenAll(
+            StatusOfAsync(refused.RenewAsync(guarded)),
+            StatusOfAsync(allowed.RenewAsync(free))
+        );
 
         statuses.Select(status => status.Message).Should().Equal(Denied, "");
         (await allowed.RenewAsync(free)).Should().Be(600);
@@ -76,8 +85,18 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
     {
         MakeCertificates();
         var secure = FreeAddress();
-        using var member = ServerProcess.OneMember(Members.ProgramOf(server), _folder.Combine("data"),
-            ["--unsafe-no-fsync", "--bcrypt-cost=4", $"--listen-client-urls=https://{secure}", $"--advertise-client-urls=https://{secure}", "--client-cert-auth", .. Serving()]);
+        using var member = ServerProcess.OneMember(
+            Members.ProgramOf(server),
+            _folder.Combine("data"),
+            [
+                "--unsafe-no-fsync",
+                "--bcrypt-cost=4",
+                $"--listen-client-urls=https://{secure}",
+                $"--advertise-client-urls=https://{secure}",
+                "--client-cert-auth",
+                .. Serving(),
+            ]
+        );
         member.Start();
         await member.UntilReadyAsync();
         await using var proxy = await RunningProxy.GrpcAsync(secure, [.. Dialing("nameless"), .. Serving()]);
@@ -85,15 +104,28 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         await using var distrustful = await RunningProxy.GrpcAsync(secure, Dialing("nameless")[1..]);
         await using var renamed = await RunningProxy.GrpcAsync(secure, Dialing("replaced"));
         using var anonymous = new TestClient($"https://{proxy.Address}", tls: new TlsClientOptions { CaFile = Ca });
-        using var named = new TestClient($"https://{proxy.Address}", tls: new TlsClientOptions { CaFile = Ca, CertificateFile = _folder.Combine("root.crt"), KeyFile = _folder.Combine("all.key") });
+        using var named = new TestClient(
+            $"https://{proxy.Address}",
+            tls: new TlsClientOptions
+            {
+                CaFile = Ca,
+                CertificateFile = _folder.Combine("root.crt"),
+                KeyFile = _folder.Combine("all.key"),
+            }
+        );
 
         await EtcdctlAsync($"https://{proxy.Address}", [.. Dialing("root"), "put", "secret", "1"]);
         (await StatusOfAsync(anonymous.PutAsync("secret"))).IsOK.Should().BeFalse();
         (await StatusOfAsync(distrustful.Client.PutAsync("secret"))).Message.Should().Contain("unknown authority");
         await EnableUsersAsync(named);
-        (await EtcdctlAsync($"https://{gateway.Address}", [.. Dialing("root"), "get", "secret"])).Should().Be("secret\n1\n");
+        (await EtcdctlAsync($"https://{gateway.Address}", [.. Dialing("root"), "get", "secret"]))
+            .Should()
+            .Be("secret\n1\n");
         (await StatusOfAsync(named.GetAsync("secret"))).Message.Should().Be(Denied);
-        await Awaiting(() => RunningProxy.GrpcAsync(secure, Dialing("root"))).Should().ThrowAsync<StartException>().WithMessage("cert has non empty Common Name (root)*");
+        await Awaiting(() => RunningProxy.GrpcAsync(secure, Dialing("root")))
+            .Should()
+            .ThrowAsync<StartException>()
+            .WithMessage("cert has non empty Common Name (root)*");
         File.Copy(_folder.Combine("root.crt"), _folder.Combine("replaced.crt"), overwrite: true);
         (await StatusOfAsync(renamed.Client.GetAsync("secret"))).Message.Should().Be(NoUser);
     }
@@ -101,7 +133,13 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
     [Fact]
     public async Task AutoTls_MakesACertificate_WhichSkipVerifyAccepts()
     {
-        await using var inner = await RunningProxy.GrpcAsync(await members.EndpointAsync(Ours), "--auto-tls", "--data-dir", _folder.Combine("new"), "--tls-min-version=TLS1.3");
+        await using var inner = await RunningProxy.GrpcAsync(
+            await members.EndpointAsync(Ours),
+            "--auto-tls",
+            "--data-dir",
+            _folder.Combine("new"),
+            "--tls-min-version=TLS1.3"
+        );
         await using var outer = await RunningProxy.GrpcAsync(inner.Address, "--insecure-skip-tls-verify");
 
         (await outer.Client.PutAsync("auto")).Should().BePositive();
@@ -119,11 +157,22 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
         names.Add("_etcd-client-ssl-one._tcp.forged.test", ("127.0.0.1", IPEndPoint.Parse(secure.Address).Port));
         names.Add("_etcd-client-one._tcp.cluster.test", ("127.0.0.1", IPEndPoint.Parse(clear).Port));
         Task<List<ProxyTarget>> FindAsync(params string[] flags) =>
-            new ProxyAddresses(new ProxyCommandLine(GatewayFlags.Flags, ["--listen-addr", FreeAddress(), "--discovery-srv-name=one", .. flags]), GatewayFlags.Addresses, usesTls: false)
-                .FindTargetsAsync(() => new DnsServiceLookup([names.Endpoint]), Ca, Logger.None, CancellationToken.None);
+            new ProxyAddresses(
+                new ProxyCommandLine(
+                    GatewayFlags.Flags,
+                    ["--listen-addr", FreeAddress(), "--discovery-srv-name=one", .. flags]
+                ),
+                GatewayFlags.Addresses,
+                usesTls: false
+            ).FindTargetsAsync(() => new DnsServiceLookup([names.Endpoint]), Ca, Logger.None, CancellationToken.None);
 
-        await Awaiting(() => FindAsync("--discovery-srv=forged.test")).Should().ThrowAsync<StartException>().WithMessage("no endpoints found");
-        (await FindAsync("--discovery-srv=cluster.test")).Should().Equal(new ProxyTarget(EndpointName.OfMember($"https://{secure.Address}"), Priority: 1, Weight: 1));
+        await Awaiting(() => FindAsync("--discovery-srv=forged.test"))
+            .Should()
+            .ThrowAsync<StartException>()
+            .WithMessage("no endpoints found");
+        (await FindAsync("--discovery-srv=cluster.test"))
+            .Should()
+            .Equal(new ProxyTarget(EndpointName.OfMember($"https://{secure.Address}"), Priority: 1, Weight: 1));
         (await FindAsync("--discovery-srv=cluster.test", "--insecure-discovery")).Should().HaveCount(2);
     }
 
@@ -139,31 +188,70 @@ public sealed class ProxySecurityTests(Members members) : IDisposable
             await client.CallAsync(Auth + "UserGrantRole", new AuthUserGrantRoleRequest { User = name, Role = name });
         }
 
-        await client.CallAsync(Auth + "RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = "reader", Perm = new() { Key = Bytes("secret") } });
+        await client.CallAsync(
+            Auth + "RoleGrantPermission",
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = "reader",
+                Perm = new() { Key = Bytes("secret") },
+            }
+        );
         await client.CallAsync(Auth + "AuthEnable", new AuthEnableRequest());
     }
 
-    private static async Task<TestClient> LogInAsync(RunningProxy proxy, string name) => new(proxy.Address,
-        new CallerHeaders((await proxy.Client.CallAsync(Paths.Authenticate, new AuthenticateRequest { Name = name, Password = name }, AuthenticateResponse.Parser)).Token, RequiresLeader: false));
+    private static async Task<TestClient> LogInAsync(RunningProxy proxy, string name) =>
+        new(
+            proxy.Address,
+            new CallerHeaders(
+                (
+                    await proxy.Client.CallAsync(
+                        Paths.Authenticate,
+                        new AuthenticateRequest { Name = name, Password = name },
+                        AuthenticateResponse.Parser
+                    )
+                ).Token,
+                RequiresLeader: false
+            )
+        );
 
-    private string[] Serving() => [$"--trusted-ca-file={Ca}", $"--cert-file={_folder.Combine("nameless.crt")}", $"--key-file={_folder.Combine("all.key")}"];
+    private string[] Serving() =>
+        [
+            $"--trusted-ca-file={Ca}",
+            $"--cert-file={_folder.Combine("nameless.crt")}",
+            $"--key-file={_folder.Combine("all.key")}",
+        ];
 
-    private string[] Dialing(string name) => [$"--cacert={Ca}", $"--cert={_folder.Combine(name + ".crt")}", $"--key={_folder.Combine("all.key")}"];
+    private string[] Dialing(string name) =>
+        [$"--cacert={Ca}", $"--cert={_folder.Combine(name + ".crt")}", $"--key={_folder.Combine("all.key")}"];
 
     // make-certs.sh gives each certificate a common name.
     private void MakeCertificates()
     {
         var (from, until) = (DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddYears(1));
-        using ECDsa caKey = ECDsa.Create(ECCurve.NamedCurves.nistP256), key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        using var ca = new CertificateRequest("CN=ca", caKey, HashAlgorithmName.SHA256) { CertificateExtensions = { X509BasicConstraintsExtension.CreateForCertificateAuthority() } }.CreateSelfSigned(from, until);
+        using ECDsa caKey = ECDsa.Create(ECCurve.NamedCurves.nistP256),
+            key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using var ca = new CertificateRequest("CN=ca", caKey, HashAlgorithmName.SHA256)
+        {
+            CertificateExtensions = { X509BasicConstraintsExtension.CreateForCertificateAuthority() },
+        }.CreateSelfSigned(from, until);
         File.WriteAllText(Ca, ca.ExportCertificatePem());
         File.WriteAllText(_folder.Combine("all.key"), key.ExportECPrivateKeyPem());
         var hosts = new SubjectAlternativeNameBuilder();
         hosts.AddIpAddress(IPAddress.Loopback);
         hosts.AddDnsName("cluster.test");
-        foreach (var (name, subject) in new[] { ("root", "CN=root"), ("nameless", "O=proxies"), ("replaced", "O=a file of another length than the others") })
+        foreach (
+            var (name, subject) in new[]
+            {
+                ("root", "CN=root"),
+                ("nameless", "O=proxies"),
+                ("replaced", "O=a file of another length than the others"),
+            }
+        )
         {
-            using var certificate = new CertificateRequest(subject, key, HashAlgorithmName.SHA256) { CertificateExtensions = { hosts.Build() } }.Create(ca, from, until, [(byte)subject.Length]);
+            using var certificate = new CertificateRequest(subject, key, HashAlgorithmName.SHA256)
+            {
+                CertificateExtensions = { hosts.Build() },
+            }.Create(ca, from, until, [(byte)subject.Length]);
             File.WriteAllText(_folder.Combine(name + ".crt"), certificate.ExportCertificatePem());
         }
     }

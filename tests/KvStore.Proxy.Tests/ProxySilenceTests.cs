@@ -13,7 +13,8 @@ public sealed class ProxySilenceTests(Members members)
     public async Task GrpcProxy_WithAFrozenMember_ServesReadsWatchesAndRenewalsAtTheOther()
     {
         var port = IPEndPoint.Parse(await members.EndpointAsync(Ours)).Port;
-        await using FaultyLink frozen = new(port), other = new(port);
+        await using FaultyLink frozen = new(port),
+            other = new(port);
         other.Set(LinkFault.Resets);
         await using var proxy = await RunningProxy.GrpcAsync($"{frozen.Endpoint},{other.Endpoint}");
         using var watches = proxy.Client.Watches();
@@ -54,7 +55,8 @@ public sealed class ProxySilenceTests(Members members)
     public async Task Gateway_WithAFrozenMember_PrefersTheOther()
     {
         var port = IPEndPoint.Parse(await members.EndpointAsync(Ours)).Port;
-        await using FaultyLink frozen = new(port), other = new(port);
+        await using FaultyLink frozen = new(port),
+            other = new(port);
         frozen.Set(LinkFault.Freezes);
         await using var gateway = await RunningProxy.GatewayAsync($"{frozen.Endpoint},{other.Endpoint}");
         using var first = new GrpcChannel(gateway.Address);

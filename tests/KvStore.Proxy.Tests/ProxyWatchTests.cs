@@ -13,7 +13,12 @@ public sealed class ProxyWatchTests(Members members)
         for (var i = 0; i < 12; i++)
         {
             var writing = Task.WhenAll(Enumerable.Range(0, 4).Select(_ => proxy.Client.PutAsync("merged")));
-            var start = (i % 3) switch { 0 => written[i], 1 => written.Max() + 5, _ => 0 };
+            var start = (i % 3) switch
+            {
+                0 => written[i],
+                1 => written.Max() + 5,
+                _ => 0,
+            };
             var stream = proxy.Client.Watches();
             var created = await stream.CreateAsync("merged", start);
             watchers.Add((stream, start == 0 ? created.Header.Revision + 1 : start));
@@ -31,7 +36,9 @@ public sealed class ProxyWatchTests(Members members)
         foreach (var (stream, start) in watchers)
         {
             using (stream)
-                (await stream.ReadUpToAsync(written[^1])).Should().Equal(written.Where(revision => revision >= start).Order());
+                (await stream.ReadUpToAsync(written[^1]))
+                    .Should()
+                    .Equal(written.Where(revision => revision >= start).Order());
         }
 
         (await proxy.MetricAsync("etcd_grpc_proxy_events_coalescing_total")).Should().BePositive();
@@ -45,18 +52,42 @@ public sealed class ProxyWatchTests(Members members)
         await using var proxy = await RunningProxy.GrpcAsync(member);
         using var direct = new TestClient(member);
         await direct.PutAsync("same");
-        await direct.CallAsync(Paths.Compact, new CompactionRequest { Revision = await direct.PutAsync("same", "old") });
-        using TestWatches expected = direct.Watches(), actual = proxy.Client.Watches();
+        await direct.CallAsync(
+            Paths.Compact,
+            new CompactionRequest { Revision = await direct.PutAsync("same", "old") }
+        );
+        using TestWatches expected = direct.Watches(),
+            actual = proxy.Client.Watches();
         WatchRequest[] requests =
         [
-            new() { CreateRequest = new() { Key = Bytes("same"), PrevKv = true, WatchId = 1 } },
-            new() { CreateRequest = new() { Key = Bytes("same"), Filters = { WatchCreateRequest.Types.FilterType.Noput } } },
+            new()
+            {
+                CreateRequest = new()
+                {
+                    Key = Bytes("same"),
+                    PrevKv = true,
+                    WatchId = 1,
+                },
+            },
+            new()
+            {
+                CreateRequest = new() { Key = Bytes("same"), Filters = { WatchCreateRequest.Types.FilterType.Noput } },
+            },
             new() { CreateRequest = new() { Key = Bytes("same") } },
-            new() { CreateRequest = new() { Key = Bytes("duplicate"), WatchId = 1 } },
-            new() { CreateRequest = new() { Key = Bytes("z"), RangeEnd = Bytes("a") } },
+            new()
+            {
+                CreateRequest = new() { Key = Bytes("duplicate"), WatchId = 1 },
+            },
+            new()
+            {
+                CreateRequest = new() { Key = Bytes("z"), RangeEnd = Bytes("a") },
+            },
             new() { ProgressRequest = new() },
             new() { CancelRequest = new() { WatchId = 2 } },
-            new() { CreateRequest = new() { Key = Bytes("compacted"), StartRevision = 1 } },
+            new()
+            {
+                CreateRequest = new() { Key = Bytes("compacted"), StartRevision = 1 },
+            },
         ];
 
         foreach (var request in requests)
@@ -70,7 +101,8 @@ public sealed class ProxyWatchTests(Members members)
     public async Task Progress_RequestedOrPeriodic_ComesAfterTheEventsAndOnlyToItsClient(string server)
     {
         await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(server));
-        using TestWatches asking = proxy.Client.Watches(), other = proxy.Client.Watches();
+        using TestWatches asking = proxy.Client.Watches(),
+            other = proxy.Client.Watches();
         var first = await proxy.Client.PutAsync("progress");
         var current = await proxy.Client.PutAsync("elsewhere");
         await other.CreateAsync("quiet");
@@ -81,7 +113,9 @@ public sealed class ProxyWatchTests(Members members)
         var requested = await asking.NextAsync();
         (requested.WatchId, requested.Header.Revision).Should().Be((-1L, current));
 
-        (await other.CreateAsync(new WatchCreateRequest { Key = Bytes("quiet"), ProgressNotify = true })).Created.Should().BeTrue();
+        (await other.CreateAsync(new WatchCreateRequest { Key = Bytes("quiet"), ProgressNotify = true }))
+            .Created.Should()
+            .BeTrue();
         var periodic = await other.NextAsync();
         (periodic.WatchId, periodic.Header.Revision, periodic.Events.Count).Should().Be((1L, current, 0));
     }
@@ -90,8 +124,14 @@ public sealed class ProxyWatchTests(Members members)
     public async Task SlowReader_HoldsLittleMemoryDelaysNobodyAndMissesNothing(string server)
     {
         const int ValueBytes = 400_000;
-        await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(server), options => options with { WatchStreamBytesMax = 2 * ValueBytes });
-        using TestWatches slow = proxy.Client.Watches(), quick = proxy.Client.Watches();
+        await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(server), options =>
+            options with
+            {
+                WatchStreamBytesMax = 2 * ValueBytes,
+            }
+        );
+        using TestWatches slow = proxy.Client.Watches(),
+            quick = proxy.Client.Watches();
         var request = new WatchCreateRequest { Key = Bytes("slow"), Fragment = true };
         await slow.CreateAsync(request);
         await quick.CreateAsync(request);
@@ -115,7 +155,12 @@ public sealed class ProxyWatchTests(Members members)
     public async Task SlowReader_ThatGoesOnCreating_LeavesNothingWhenItsStreamEnds()
     {
         var member = await members.EndpointAsync(Ours);
-        await using var proxy = await RunningProxy.GrpcAsync(member, options => options with { WatchStreamBytesMax = 1000 });
+        await using var proxy = await RunningProxy.GrpcAsync(member, options =>
+            options with
+            {
+                WatchStreamBytesMax = 1000,
+            }
+        );
         using (var slow = proxy.Client.Watches())
         {
             await slow.CreateAsync("unread");
@@ -134,8 +179,16 @@ public sealed class ProxyWatchTests(Members members)
     [Fact]
     public async Task Watches_AboveTheStreamsOfAConnection_BlockNoCall()
     {
-        await using var narrow = await RunningProxy.GrpcAsync(await members.EndpointAsync(Ours), "--max-concurrent-streams=4");
-        await using var proxy = await RunningProxy.GrpcAsync(narrow.Address, options => options with { CallsPerConnectionMax = 2 });
+        await using var narrow = await RunningProxy.GrpcAsync(
+            await members.EndpointAsync(Ours),
+            "--max-concurrent-streams=4"
+        );
+        await using var proxy = await RunningProxy.GrpcAsync(narrow.Address, options =>
+            options with
+            {
+                CallsPerConnectionMax = 2,
+            }
+        );
         using var stream = proxy.Client.Watches();
         for (var i = 0; i < 6; i++)
             await stream.CreateAsync($"many{i}");
@@ -148,7 +201,10 @@ public sealed class ProxyWatchTests(Members members)
     [Fact]
     public async Task Event_AboveMaxRecvBytes_EndsTheStream()
     {
-        await using var proxy = await RunningProxy.GrpcAsync(await members.EndpointAsync(Ours), "--max-recv-bytes=1000");
+        await using var proxy = await RunningProxy.GrpcAsync(
+            await members.EndpointAsync(Ours),
+            "--max-recv-bytes=1000"
+        );
         using var stream = proxy.Client.Watches();
         await stream.CreateAsync("large");
 
@@ -169,9 +225,10 @@ public sealed class ProxyWatchTests(Members members)
     }
 
     /// <summary>A watcher pauses only when a further response comes for it.</summary>
-    private static Task UntilPausedAsync(RunningProxy proxy, Func<Task> write) => UntilAsync(async () =>
-    {
-        await write();
-        return await proxy.MetricAsync("kvstore_proxy_watchers_paused") == 1;
-    });
+    private static Task UntilPausedAsync(RunningProxy proxy, Func<Task> write) =>
+        UntilAsync(async () =>
+        {
+            await write();
+            return await proxy.MetricAsync("kvstore_proxy_watchers_paused") == 1;
+        });
 }

@@ -10,7 +10,9 @@ public sealed class TcpGatewayTests
     [Fact]
     public void Endpoints_TakeTurnsByPriorityAndWeight_AndFailedOnesComeLastUntilTheRetryDelay()
     {
-        ProxyTarget heavy = new(EndpointName.Parse("heavy:1"), 1, 3), light = new(EndpointName.Parse("light:1"), 1, 1), spare = new(EndpointName.Parse("spare:1"), 2);
+        ProxyTarget heavy = new(EndpointName.Parse("heavy:1"), 1, 3),
+            light = new(EndpointName.Parse("light:1"), 1, 1),
+            spare = new(EndpointName.Parse("spare:1"), 2);
         var time = new MovedTime();
         var targets = new GatewayTargets([spare, heavy, light], TimeSpan.FromMinutes(1), time);
         List<ProxyTarget> Four() => [.. Enumerable.Range(0, 4).Select(_ => targets.InTurn()[0])];
@@ -42,20 +44,23 @@ public sealed class TcpGatewayTests
     [Theory, InlineData(true), InlineData(false)]
     public async Task Gateway_FullAndThenStopping_ServesItsOpenConnectionForTheStopTime(bool isInTime)
     {
-        using TcpListener member = new(IPAddress.Loopback, 0), listener = new(IPAddress.Loopback, 0);
+        using TcpListener member = new(IPAddress.Loopback, 0),
+            listener = new(IPAddress.Loopback, 0);
         member.Start();
         listener.Start();
         using var stop = new CancellationTokenSource();
-        var running = new TcpGateway(new TcpGatewayOptions
-        {
-            Targets = [new(EndpointName.Parse(member.LocalEndpoint.ToString()!))],
-            RetryDelay = TimeSpan.Zero,
-            ConnectionsMax = 1,
-            StopTime = isInTime ? 2 * Patience : TimeSpan.Zero,
-            OnActivated = _ => { },
-            OnDeactivated = (_, _) => { },
-            OnRefused = _ => { },
-        }).RunAsync(listener.Server, stop.Token);
+        var running = new TcpGateway(
+            new TcpGatewayOptions
+            {
+                Targets = [new(EndpointName.Parse(member.LocalEndpoint.ToString()!))],
+                RetryDelay = TimeSpan.Zero,
+                ConnectionsMax = 1,
+                StopTime = isInTime ? 2 * Patience : TimeSpan.Zero,
+                OnActivated = _ => { },
+                OnDeactivated = (_, _) => { },
+                OnRefused = _ => { },
+            }
+        ).RunAsync(listener.Server, stop.Token);
         using var client = await ConnectAsync(listener.LocalEndpoint);
         using var served = await member.AcceptSocketAsync().WaitAsync(Patience);
         using (var surplus = await ConnectAsync(listener.LocalEndpoint))

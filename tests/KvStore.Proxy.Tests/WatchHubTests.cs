@@ -5,7 +5,12 @@ namespace KvStore.Proxy.Tests;
 /// <summary>The hub without I/O, in orders of events that real members rarely produce.</summary>
 public sealed class WatchHubTests
 {
-    private static readonly GrpcProxyOptions _options = new() { Endpoints = [], Channel = new(), OnWarning = (_, _) => { } };
+    private static readonly GrpcProxyOptions _options = new()
+    {
+        Endpoints = [],
+        Channel = new(),
+        OnWarning = (_, _) => { },
+    };
 
     /// <summary>P-2 and P-3. Every revision has an event. Feeds lag and fail, and clients read, by chance.</summary>
     [Fact]
@@ -29,7 +34,11 @@ public sealed class WatchHubTests
                     feeds.Add(Create(hub, clients[^1].Client, "key", start, now));
                 }
 
-                foreach (var feed in feeds.OfType<Feed>().Where(feed => feed.Watchers.Count > 0 && feed.Next <= now && chance.Next(3) == 0))
+                foreach (
+                    var feed in feeds
+                        .OfType<Feed>()
+                        .Where(feed => feed.Watchers.Count > 0 && feed.Next <= now && chance.Next(3) == 0)
+                )
                 {
                     if (chance.Next(10) == 0)
                         hub.OnEnded(feed, failure: null);
@@ -38,8 +47,12 @@ public sealed class WatchHubTests
                 }
 
                 var (client, _, got) = clients[chance.Next(clients.Count)];
-                got.AddRange(Read(client).SelectMany(response => response.Events).Select(change => change.Kv.ModRevision));
-                feeds.AddRange(hub.PausedOf(client).Select(watcher => hub.Resume(watcher, new ResponseHeader { Revision = now })));
+                got.AddRange(
+                    Read(client).SelectMany(response => response.Events).Select(change => change.Kv.ModRevision)
+                );
+                feeds.AddRange(
+                    hub.PausedOf(client).Select(watcher => hub.Resume(watcher, new ResponseHeader { Revision = now }))
+                );
             }
 
             foreach (var (_, start, got) in clients)
@@ -54,11 +67,25 @@ public sealed class WatchHubTests
         var client = hub.Open();
         var (behind, ahead) = (Create(hub, client, "a", 0, now: 5)!, Create(hub, client, "b", 0, now: 5)!);
         hub.RequestProgress(client);
-        hub.OnProgress(behind, new WatchResponse { WatchId = -1, Header = new() { Revision = 6 } });
+        hub.OnProgress(
+            behind,
+            new WatchResponse
+            {
+                WatchId = -1,
+                Header = new() { Revision = 6 },
+            }
+        );
         hub.OnEvents(ahead, Batch(8, 8));
         Read(client).Should().HaveCount(3);
 
-        hub.OnProgress(ahead, new WatchResponse { WatchId = -1, Header = new() { Revision = 9 } });
+        hub.OnProgress(
+            ahead,
+            new WatchResponse
+            {
+                WatchId = -1,
+                Header = new() { Revision = 9 },
+            }
+        );
 
         Read(client).Select(response => (response.WatchId, response.Header.Revision)).Should().Equal((0, 6), (1, 9));
     }
@@ -97,13 +124,19 @@ public sealed class WatchHubTests
         return hub.Create(client, request, Topic.Of(request, default), new ResponseHeader { Revision = now });
     }
 
-    private static IEnumerable<long> Revisions(long first, long last) => Enumerable.Range(0, (int)Math.Max(0, last - first + 1)).Select(i => first + i);
+    private static IEnumerable<long> Revisions(long first, long last) =>
+        Enumerable.Range(0, (int)Math.Max(0, last - first + 1)).Select(i => first + i);
 
-    private static EventBatch Batch(long first, long last) => new([.. Revisions(first, last).Chunk(3).Select(fragment => new WatchResponse
-    {
-        Header = new() { Revision = last },
-        Events = { fragment.Select(revision => new Event { Kv = new() { ModRevision = revision } }) },
-    })]);
+    private static EventBatch Batch(long first, long last) =>
+        new([
+            .. Revisions(first, last)
+                .Chunk(3)
+                .Select(fragment => new WatchResponse
+                {
+                    Header = new() { Revision = last },
+                    Events = { fragment.Select(revision => new Event { Kv = new() { ModRevision = revision } }) },
+                }),
+        ]);
 
     private static List<WatchResponse> Read(WatchClient client)
     {

@@ -29,10 +29,13 @@ public sealed class AheadScanTests
         using var scan = new AheadScan(new Numbers(20_000, 100) { FailsAt = 10_000 });
         var read = 0;
         var failure = Invoking(() =>
-        {
-            while (scan.MoveNext())
-                read++;
-        }).Should().ThrowExactly<StorageException>().Which;
+            {
+                while (scan.MoveNext())
+                    read++;
+            })
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which;
         failure.Message.Should().Be("the disk is gone");
         read.Should().BeInRange(1, 10_000);
         Invoking(() => scan.MoveNext()).Should().ThrowExactly<StorageException>();

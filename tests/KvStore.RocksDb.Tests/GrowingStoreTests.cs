@@ -18,8 +18,10 @@ public sealed class GrowingStoreTests : IDisposable
     [InlineData(1100, 32, 64, 128)]
     [InlineData(50_000, 32, 64, 256)]
     public void Tables_FollowTheStore(long storeMebibytes, long table, long file, long level) =>
-        TableSizes.For(storeMebibytes << 20, new RocksStoreOptions { FirstTableBytes = 4 << 20, WriteBufferBytes = 32 << 20 })
-            .Should().Be(new TableSizes(table << 20, file << 20, level << 20));
+        TableSizes
+            .For(storeMebibytes << 20, new RocksStoreOptions { FirstTableBytes = 4 << 20, WriteBufferBytes = 32 << 20 })
+            .Should()
+            .Be(new TableSizes(table << 20, file << 20, level << 20));
 
     [Theory]
     [InlineData(300, 600, true)]
@@ -29,7 +31,11 @@ public sealed class GrowingStoreTests : IDisposable
     public void Tables_GrowAtOnce_AndShrinkLate(long mebibytes, long laterMebibytes, bool changes)
     {
         var options = new RocksStoreOptions { FirstTableBytes = 4 << 20 };
-        TableSizes.For(mebibytes << 20, options).ShouldBecome(TableSizes.For(laterMebibytes << 20, options)).Should().Be(changes);
+        TableSizes
+            .For(mebibytes << 20, options)
+            .ShouldBecome(TableSizes.For(laterMebibytes << 20, options))
+            .Should()
+            .Be(changes);
     }
 
     [Theory]
@@ -41,15 +47,27 @@ public sealed class GrowingStoreTests : IDisposable
     [InlineData(4, 6, 3, 3, 5, 6)]
     [InlineData(4, 6, 2, 3, 19, 35)]
     public void SmallTables_AreMergedInLargerGroups_IfTheMemoryAllows(
-        long mebibytes, int tablesMax, int largeTables, int merged, int slowing, int stopping) =>
-        WaitingTables.For(mebibytes << 20, tablesMax, largeTables).Should().Be(new WaitingTables(merged, slowing, stopping));
+        long mebibytes,
+        int tablesMax,
+        int largeTables,
+        int merged,
+        int slowing,
+        int stopping
+    ) =>
+        WaitingTables
+            .For(mebibytes << 20, tablesMax, largeTables)
+            .Should()
+            .Be(new WaitingTables(merged, slowing, stopping));
 
     /// <summary>Two more may be written from memory after the writes have stopped.</summary>
     [Fact]
     public void TablesWithLargeValues_StayFew_AlsoBeforeTheFirstFlush()
     {
         var directory = _scratch.NewPath();
-        using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { WriteBufferBytes = 64 << 10, WaitingTablesMax = 4 });
+        using var store = RocksOrderedStore.Open(
+            directory,
+            new RocksStoreOptions { WriteBufferBytes = 64 << 10, WaitingTablesMax = 4 }
+        );
         var (batch, value) = (new StoreBatch(), new byte[256 << 10]);
         for (var table = 0; table < 40; table++)
         {
@@ -60,9 +78,14 @@ public sealed class GrowingStoreTests : IDisposable
 
         store.Flush();
         store.Dispose();
-        File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Order(StringComparer.Ordinal).Last()).Should().Contain(" level0_stop_writes_trigger=4\n");
-        var waiting = File.ReadLines(Path.Combine(directory, "LOG")).Where(static line => line.Contains("flush_finished", StringComparison.Ordinal))
-            .Select(static line => int.Parse(line.Split("\"lsm_state\": [")[1].Split(',')[0], CultureInfo.InvariantCulture));
+        File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Order(StringComparer.Ordinal).Last())
+            .Should()
+            .Contain(" level0_stop_writes_trigger=4\n");
+        var waiting = File.ReadLines(Path.Combine(directory, "LOG"))
+            .Where(static line => line.Contains("flush_finished", StringComparison.Ordinal))
+            .Select(static line =>
+                int.Parse(line.Split("\"lsm_state\": [")[1].Split(',')[0], CultureInfo.InvariantCulture)
+            );
         waiting.Max().Should().BeInRange(1, 6);
     }
 
@@ -83,15 +106,22 @@ public sealed class GrowingStoreTests : IDisposable
         store.Write(batch);
         store.Merge();
 
-        SpinWait.SpinUntil(() => cache.UsedBytes < 200 << 10, TimeSpan.FromSeconds(20)).Should().BeTrue("a thread of RocksDB frees the blocks");
+        SpinWait
+            .SpinUntil(() => cache.UsedBytes < 200 << 10, TimeSpan.FromSeconds(20))
+            .Should()
+            .BeTrue("a thread of RocksDB frees the blocks");
     }
 
     [Fact]
     public void OpenStore_BeginsSmall_Grows_AndGivesItsCacheBack()
     {
         var (directory, cache) = (_scratch.NewPath(), new BlockCache(64 << 20));
-        using var store = RocksOrderedStore.Open(directory, new RocksStoreOptions { FirstTableBytes = 128 << 10, SharedCache = cache });
-        string Options() => File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Order(StringComparer.Ordinal).Last());
+        using var store = RocksOrderedStore.Open(
+            directory,
+            new RocksStoreOptions { FirstTableBytes = 128 << 10, SharedCache = cache }
+        );
+        string Options() =>
+            File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Order(StringComparer.Ordinal).Last());
         Options().Should().Contain(" write_buffer_size=131072\n").And.Contain(" max_bytes_for_level_base=1048576\n");
 
         var (batch, value, chance) = (new StoreBatch(), new byte[32 << 10], new Random(1));
@@ -104,7 +134,10 @@ public sealed class GrowingStoreTests : IDisposable
         }
 
         store.Flush();
-        Options().Should().Contain(" write_buffer_size=262144\n").And.Contain(" level0_file_num_compaction_trigger=12\n");
+        Options()
+            .Should()
+            .Contain(" write_buffer_size=262144\n")
+            .And.Contain(" level0_file_num_compaction_trigger=12\n");
         for (byte key = 0; key < 110; key++)
             store.TryGet([1, key], new ArrayBufferWriter<byte>()).Should().BeTrue();
         cache.UsedBytes.Should().BeGreaterThan(2 << 20);

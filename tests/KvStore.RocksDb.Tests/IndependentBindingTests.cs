@@ -24,7 +24,15 @@ public sealed class IndependentBindingTests : IDisposable
     public void ClosedStore_IsReadByRocksDbSharp(RocksCompression compression, int seed)
     {
         var directory = _scratch.NewPath();
-        using (var store = RocksOrderedStore.Open(directory, RocksOrderedStoreContractTests.Small with { Compression = compression }))
+        using (
+            var store = RocksOrderedStore.Open(
+                directory,
+                RocksOrderedStoreContractTests.Small with
+                {
+                    Compression = compression,
+                }
+            )
+        )
         {
             Fill(store, new Prng((ulong)seed));
             store.Merge();

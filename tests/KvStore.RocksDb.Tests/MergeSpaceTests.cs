@@ -28,7 +28,11 @@ public sealed class MergeSpaceTests : IDisposable
         files.Should().BeGreaterThan(2 * Values * ValueBytes);
 
         free = files + options.LogReserveBytes - 1;
-        Invoking(store.Merge).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NoSpace);
+        Invoking(store.Merge)
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NoSpace);
         store.Sizes.TotalBytes.Should().Be(files);
 
         free++;

@@ -81,7 +81,8 @@ public sealed class RocksHandleLeakTests : IDisposable
         Invoking(() => scan.Key.Length).Should().ThrowExactly<ObjectDisposedException>();
     }
 
-    private static RocksOrderedStore Open(string directory) => RocksOrderedStore.Open(directory, RocksOrderedStoreContractTests.Small);
+    private static RocksOrderedStore Open(string directory) =>
+        RocksOrderedStore.Open(directory, RocksOrderedStoreContractTests.Small);
 
     private static void Use(RocksOrderedStore store)
     {

@@ -3,14 +3,24 @@ namespace KvStore.RocksDb.Tests;
 public sealed class RocksLibraryTests
 {
     [Fact]
-    public void LoadedName_IsTheBundledOne() =>
-        RocksLibrary.LoadedName.Should().Be(RocksLibrary.Bundled);
+    public void LoadedName_IsTheBundledOne() => RocksLibrary.LoadedName.Should().Be(RocksLibrary.Bundled);
 
     [Fact]
     public void Candidates_Linux_HoldWhatDistributionsShip()
     {
         var names = RocksLibrary.Candidates(macOs: false).ToList();
-        foreach (var shipped in new[] { "librocksdb.so", "librocksdb.so.7.8", "librocksdb.so.8.9", "librocksdb.so.9.10", "librocksdb.so.9", "librocksdb.so.10.2", "librocksdb.so.10" })
+        foreach (
+            var shipped in new[]
+            {
+                "librocksdb.so",
+                "librocksdb.so.7.8",
+                "librocksdb.so.8.9",
+                "librocksdb.so.9.10",
+                "librocksdb.so.9",
+                "librocksdb.so.10.2",
+                "librocksdb.so.10",
+            }
+        )
             names.Should().Contain(shipped);
         names.Should().NotContain("librocksdb.so.7.7");
         names.Distinct().Should().HaveCount(names.Count);

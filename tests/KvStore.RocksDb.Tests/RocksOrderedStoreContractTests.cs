@@ -10,13 +10,14 @@ public sealed class RocksOrderedStoreContractTests : OrderedStoreContract, IDisp
 
     protected override IOrderedStoreProvider Provider { get; } = new RocksOrderedStoreProvider(Small);
 
-    internal static RocksStoreOptions Small { get; } = new()
-    {
-        WriteBufferBytes = 128 << 10,
-        TableFileBytes = 128 << 10,
-        LevelBaseBytes = 512 << 10,
-        BlockCacheBytes = 1 << 20,
-    };
+    internal static RocksStoreOptions Small { get; } =
+        new()
+        {
+            WriteBufferBytes = 128 << 10,
+            TableFileBytes = 128 << 10,
+            LevelBaseBytes = 512 << 10,
+            BlockCacheBytes = 1 << 20,
+        };
 
     public void Dispose() => _scratch.Dispose();
 

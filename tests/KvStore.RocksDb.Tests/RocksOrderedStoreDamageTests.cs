@@ -50,7 +50,9 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     [Fact]
     public void Manifest_OneBitFlippedAnywhere_IsCorruptOrAWholeState()
     {
-        var files = Directory.GetFiles(_directory).ToDictionary(static path => path, File.ReadAllBytes, StringComparer.Ordinal);
+        var files = Directory
+            .GetFiles(_directory)
+            .ToDictionary(static path => path, File.ReadAllBytes, StringComparer.Ordinal);
         var manifest = Directory.GetFiles(_directory, "MANIFEST-*").Should().ContainSingle().Which;
         var detected = 0;
         for (var at = 0; at < files[manifest].Length; at += 7)
@@ -112,7 +114,9 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     {
         var file = _scratch.NewPath();
         File.WriteAllText(file, "");
-        Invoking(() => RocksOrderedStore.Open(Path.Combine(file, "store"), new RocksStoreOptions())).Should().ThrowExactly<StorageException>();
+        Invoking(() => RocksOrderedStore.Open(Path.Combine(file, "store"), new RocksStoreOptions()))
+            .Should()
+            .ThrowExactly<StorageException>();
     }
 
     private static byte[] Key(int number) => [(byte)'r', (byte)(number >> 8), (byte)number];
@@ -125,7 +129,10 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     }
 
     private StorageFailure OpenFailure() =>
-        Invoking(() => RocksOrderedStore.Open(_directory, RocksOrderedStoreContractTests.Small)).Should().ThrowExactly<StorageException>().Which.Failure;
+        Invoking(() => RocksOrderedStore.Open(_directory, RocksOrderedStoreContractTests.Small))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure;
 
     private bool ReadsRightOrThrowsCorrupt(bool mayBeEmpty)
     {

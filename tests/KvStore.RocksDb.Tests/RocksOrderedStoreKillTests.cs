@@ -40,12 +40,18 @@ public sealed class RocksOrderedStoreKillTests : IDisposable
     /// <returns>The last number reported as flushed.</returns>
     private static int RunAndKill(string directory, int flushEvery, int reports)
     {
-        var start = new ProcessStartInfo(Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet")
+        var start = new ProcessStartInfo(
+            Environment.ProcessPath is { } host && Path.GetFileNameWithoutExtension(host) == "dotnet" ? host : "dotnet"
+        )
         {
             RedirectStandardOutput = true,
             ArgumentList =
             {
-                "exec", typeof(Program).Assembly.Location, "write-until-killed", directory, flushEvery.ToString(CultureInfo.InvariantCulture),
+                "exec",
+                typeof(Program).Assembly.Location,
+                "write-until-killed",
+                directory,
+                flushEvery.ToString(CultureInfo.InvariantCulture),
             },
         };
         using var child = Process.Start(start)!;

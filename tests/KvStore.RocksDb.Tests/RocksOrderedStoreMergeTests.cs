@@ -44,7 +44,9 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
                 var merges = 0;
                 for (; !written.IsCancellationRequested || merges == 0; merges++)
                     store.Merge();
-            }, TaskCreationOptions.LongRunning);
+            },
+            TaskCreationOptions.LongRunning
+        );
         var batch = new StoreBatch();
         for (var i = 0; i < 2000; i++)
         {
@@ -78,7 +80,9 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
                     begun.TrySetResult();
                     store.Merge();
                 }
-            }, TaskCreationOptions.LongRunning);
+            },
+            TaskCreationOptions.LongRunning
+        );
         await begun.Task;
         store.Dispose();
         using var reopened = RocksOrderedStore.Open(directory, RocksOrderedStoreContractTests.Small);
@@ -95,7 +99,11 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         Fill(store, 40);
         store.Flush();
         var before = Directory.GetFiles(directory, "*.sst");
-        Invoking(store.Merge).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NoSpace);
+        Invoking(store.Merge)
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NoSpace);
         Directory.GetFiles(directory, "*.sst").Should().Equal(before);
         Keys(store).Count.Should().Be(40);
     }
@@ -113,7 +121,8 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         }
     }
 
-    private static long TableBytes(string directory) => Directory.GetFiles(directory, "*.sst").Sum(file => new FileInfo(file).Length);
+    private static long TableBytes(string directory) =>
+        Directory.GetFiles(directory, "*.sst").Sum(file => new FileInfo(file).Length);
 
     private static List<byte> Keys(RocksOrderedStore store)
     {

@@ -20,13 +20,18 @@ public sealed class RocksOrderedStoreTests : IDisposable
     [Fact]
     public void Open_CompressionTheLibraryLacks_OpensUncompressed()
     {
-        using var store = RocksOrderedStore.Open(_scratch.NewPath(), new RocksStoreOptions { Compression = (RocksCompression)6 });
+        using var store = RocksOrderedStore.Open(
+            _scratch.NewPath(),
+            new RocksStoreOptions { Compression = (RocksCompression)6 }
+        );
         store.Compression.Should().Be(RocksCompression.None);
     }
 
     [Fact]
     public void Open_LimitOutOfRange_IsRefused() =>
-        Invoking(() => RocksOrderedStore.Open(_scratch.NewPath(), new RocksStoreOptions { WriteBuffersMax = 1 })).Should().ThrowExactly<ArgumentOutOfRangeException>();
+        Invoking(() => RocksOrderedStore.Open(_scratch.NewPath(), new RocksStoreOptions { WriteBuffersMax = 1 }))
+            .Should()
+            .ThrowExactly<ArgumentOutOfRangeException>();
 
     /// <summary>RocksDB's own log must stay empty: a batch is written once, by the member's log.</summary>
     [Fact]
@@ -56,5 +61,6 @@ public sealed class RocksOrderedStoreTests : IDisposable
         NewestOptions(directory).Should().Contain("disable_auto_compactions=false");
     }
 
-    private static string NewestOptions(string directory) => File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Max(StringComparer.Ordinal)!);
+    private static string NewestOptions(string directory) =>
+        File.ReadAllText(Directory.GetFiles(directory, "OPTIONS-*").Max(StringComparer.Ordinal)!);
 }

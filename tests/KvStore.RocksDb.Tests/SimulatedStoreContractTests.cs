@@ -10,7 +10,8 @@ public sealed class SimulatedStoreContractTests : OrderedStoreContract
 {
     private int _directories;
 
-    protected override IOrderedStoreProvider Provider { get; } = new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions());
+    protected override IOrderedStoreProvider Provider { get; } =
+        new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions());
 
     protected override string NewDirectory() => $"store-{++_directories}";
 }

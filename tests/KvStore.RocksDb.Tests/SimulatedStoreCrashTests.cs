@@ -44,7 +44,10 @@ public sealed class SimulatedStoreCrashTests
     {
         for (var seed = 1UL; seed <= 20; seed++)
         {
-            var provider = new SimulatedStoreProvider(new Prng(seed), new SimulatedStoreOptions { UnflushedBatchesMax = 3 });
+            var provider = new SimulatedStoreProvider(
+                new Prng(seed),
+                new SimulatedStoreOptions { UnflushedBatchesMax = 3 }
+            );
             WriteNumbers(provider.Open("store"), 1, 10);
             provider.Crash();
             CountPrefix(provider.Open("store")).Should().BeInRange(7, 10);

@@ -22,12 +22,27 @@ switch (args)
 {
     case ["--seed", var seed, .. var rest]:
         return One(run, ulong.Parse(seed, CultureInfo.InvariantCulture), rest is ["--lines"]);
-    case ["--seeds", var range, .. var often] when range.Split("..") is [var from, var to] && often is [] or ["--twice"]:
+    case ["--seeds", var range, .. var often]
+        when range.Split("..") is [var from, var to] && often is [] or ["--twice"]:
         var runs = often is [] ? run : Twice(run);
-        return Many(runs, report, ulong.Parse(from, CultureInfo.InvariantCulture), ulong.Parse(to, CultureInfo.InvariantCulture), TimeSpan.MaxValue);
+        return Many(
+            runs,
+            report,
+            ulong.Parse(from, CultureInfo.InvariantCulture),
+            ulong.Parse(to, CultureInfo.InvariantCulture),
+            TimeSpan.MaxValue
+        );
     case ["--swarm", var seconds, .. var given] when given.Length < 2:
-        var start = given is [var first] ? ulong.Parse(first, CultureInfo.InvariantCulture) : (ulong)Random.Shared.NextInt64(1L << 50);
-        return Many(run, report, start, ulong.MaxValue, TimeSpan.FromSeconds(int.Parse(seconds, CultureInfo.InvariantCulture)));
+        var start = given is [var first]
+            ? ulong.Parse(first, CultureInfo.InvariantCulture)
+            : (ulong)Random.Shared.NextInt64(1L << 50);
+        return Many(
+            run,
+            report,
+            start,
+            ulong.MaxValue,
+            TimeSpan.FromSeconds(int.Parse(seconds, CultureInfo.InvariantCulture))
+        );
     case ["--elections", var times]:
         return Elections(int.Parse(times, CultureInfo.InvariantCulture));
     default:
@@ -46,26 +61,40 @@ static int One(Func<ulong, TextWriter?, RunResult> run, ulong seed, bool lines)
 }
 
 // A seed with two transcripts fails, whatever they say: nothing it shows can be looked at again.
-static Func<ulong, TextWriter?, RunResult> Twice(Func<ulong, TextWriter?, RunResult> run) => (seed, lines) =>
-{
-    var first = run(seed, lines);
-    return run(seed, null).TranscriptHash == first.TranscriptHash ? first : first with { Failure = "two different transcripts" };
-};
+static Func<ulong, TextWriter?, RunResult> Twice(Func<ulong, TextWriter?, RunResult> run) =>
+    (seed, lines) =>
+    {
+        var first = run(seed, lines);
+        return run(seed, null).TranscriptHash == first.TranscriptHash
+            ? first
+            : first with
+            {
+                Failure = "two different transcripts",
+            };
+    };
 
 static int Elections(int times)
 {
     var failures = 0;
-    Console.WriteLine("members  one way     leader is   split votes   no leader: median, 99 %   first put: median, 99 %");
-    foreach (var (members, loss, delay) in
-        from members in new[] { 3, 5 } from loss in Enum.GetValues<LeaderLoss>() from delay in new[] { 0.2, 10, 25, 50, 100 } select (members, loss, delay))
+    Console.WriteLine(
+        "members  one way     leader is   split votes   no leader: median, 99 %   first put: median, 99 %"
+    );
+    foreach (
+        var (members, loss, delay) in from members in new[] { 3, 5 }
+        from loss in Enum.GetValues<LeaderLoss>()
+        from delay in new[] { 0.2, 10, 25, 50, 100 }
+        select (members, loss, delay)
+    )
     {
         var oneWay = TimeSpan.FromMilliseconds(delay);
         var figures = ElectionRun.LoseLeaders(1, members, oneWay, jitter: oneWay / 10, times, loss);
         if (figures.Failure is not null)
             failures++;
-        string Times(List<TimeSpan> all) => $"{ElectionFigures.Quantile(all, 0.5).TotalSeconds,14:F2} {ElectionFigures.Quantile(all, 0.99).TotalSeconds,5:F2} s";
+        string Times(List<TimeSpan> all) =>
+            $"{ElectionFigures.Quantile(all, 0.5).TotalSeconds, 14:F2} {ElectionFigures.Quantile(all, 0.99).TotalSeconds, 5:F2} s";
         Console.WriteLine(
-            $"{members,7} {delay,6} ms    {loss,-10} {100.0 * figures.SplitVotes / times,12:F1} %  {Times(figures.WithoutLeader)}  {Times(figures.UntilPut)}  {figures.Failure}");
+            $"{members, 7} {delay, 6} ms    {loss, -10} {100.0 * figures.SplitVotes / times, 12:F1} %  {Times(figures.WithoutLeader)}  {Times(figures.UntilPut)}  {figures.Failure}"
+        );
     }
 
     return failures == 0 ? 0 : 1;
@@ -83,9 +112,11 @@ static int Many(Func<ulong, TextWriter?, RunResult> run, SeedReport report, ulon
     }
 
     foreach (var (path, count) in report.Reached)
-        Console.WriteLine($"{count,12} {path}");
+        Console.WriteLine($"{count, 12} {path}");
     foreach (var shortfall in report.Shortfalls)
         Console.WriteLine($"too little: {shortfall}");
-    Console.WriteLine($"{report.Seeds} seeds from {from}: {report.Failures} failed, {report.Committed} entries committed, {report.Answered} calls answered");
+    Console.WriteLine(
+        $"{report.Seeds} seeds from {from}: {report.Failures} failed, {report.Committed} entries committed, {report.Answered} calls answered"
+    );
     return report.Failures == 0 && report.Shortfalls.Count == 0 ? 0 : 1;
 }

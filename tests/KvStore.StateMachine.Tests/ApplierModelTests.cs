@@ -42,7 +42,13 @@ public sealed class ApplierModelTests
             case 3:
                 var delete = requests.Delete();
                 var deleted = machine.Apply(CommandKind.DeleteRange, delete);
-                Same(model.Delete(delete), DeleteRangeResponse.Parser.ParseFrom(deleted.Body.Span), null, deleted, model);
+                Same(
+                    model.Delete(delete),
+                    DeleteRangeResponse.Parser.ParseFrom(deleted.Body.Span),
+                    null,
+                    deleted,
+                    model
+                );
                 break;
             case 4:
                 var grant = prng.Between(1, 3);
@@ -85,13 +91,22 @@ public sealed class ApplierModelTests
         Same(response, TxnResponse.Parser.ParseFrom(reply.Body.Span), error, reply, model);
     }
 
-    private static bool KeepsWhatItDeletes(TxnRequest txn) => Writes(txn).Any(put => put.IgnoreValue || put.IgnoreLease) && Deletes(txn);
+    private static bool KeepsWhatItDeletes(TxnRequest txn) =>
+        Writes(txn).Any(put => put.IgnoreValue || put.IgnoreLease) && Deletes(txn);
 
-    private static IEnumerable<PutRequest> Writes(TxnRequest txn) => txn.Success.Concat(txn.Failure).SelectMany(op =>
-        op.RequestTxn is { } nested ? Writes(nested) : op.RequestPut is { } put ? [put] : []);
+    private static IEnumerable<PutRequest> Writes(TxnRequest txn) =>
+        txn
+            .Success.Concat(txn.Failure)
+            .SelectMany(op =>
+                op.RequestTxn is { } nested ? Writes(nested)
+                : op.RequestPut is { } put ? [put]
+                : []
+            );
 
-    private static bool Deletes(TxnRequest txn) => txn.Success.Concat(txn.Failure).Any(op =>
-        op.RequestDeleteRange is not null || (op.RequestTxn is { } nested && Deletes(nested)));
+    private static bool Deletes(TxnRequest txn) =>
+        txn
+            .Success.Concat(txn.Failure)
+            .Any(op => op.RequestDeleteRange is not null || (op.RequestTxn is { } nested && Deletes(nested)));
 
     private static void CompareRange(RangeRequest range, EtcdModel model, Machine machine)
     {

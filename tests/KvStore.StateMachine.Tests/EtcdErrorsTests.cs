@@ -18,7 +18,10 @@ public sealed class EtcdErrorsTests
         get
         {
             var rows = new TheoryData<string, string>();
-            foreach (var line in File.ReadAllLines(Path.Combine(AppContext.BaseDirectory, "testdata", "etcd-errors.txt")).Where(line => line[0] != '#'))
+            foreach (
+                var line in File.ReadAllLines(Path.Combine(AppContext.BaseDirectory, "testdata", "etcd-errors.txt"))
+                    .Where(line => line[0] != '#')
+            )
                 rows.Add(line.Split('|')[0], line.Split('|')[1]);
             return rows;
         }
@@ -39,5 +42,9 @@ public sealed class EtcdErrorsTests
     public void NoTextTwice() => All().Select(error => error.Text).Distinct().Should().HaveCount(All().Count);
 
     private static List<EtcdError> All() =>
-        [.. typeof(EtcdErrors).GetFields(BindingFlags.Public | BindingFlags.Static).Select(field => (EtcdError)field.GetValue(null)!)];
+        [
+            .. typeof(EtcdErrors)
+                .GetFields(BindingFlags.Public | BindingFlags.Static)
+                .Select(field => (EtcdError)field.GetValue(null)!),
+        ];
 }

@@ -16,7 +16,11 @@ public sealed class HotPathTests
         var keys = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance);
         var applier = new Applier(keys, store, new ApplierOptions(), NoTrace.Instance);
         var index = 0UL;
-        var entry = Machine.Entry(1, CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFrom(new byte[32]) });
+        var entry = Machine.Entry(
+            1,
+            CommandKind.Put,
+            new PutRequest { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFrom(new byte[32]) }
+        );
         Run(applier, entry, ref index, 20_000);
         var before = GC.GetAllocatedBytesForCurrentThread();
         Run(applier, entry, ref index, 20_000);
@@ -29,10 +33,20 @@ public sealed class HotPathTests
     public void Put_WithAuthentication_MakesLittleMoreGarbage()
     {
         using var store = new NullStore();
-        var applier = new Applier(MvccStore.Open(store, new MvccOptions(), NoTrace.Instance), store, new ApplierOptions(), NoTrace.Instance);
+        var applier = new Applier(
+            MvccStore.Open(store, new MvccOptions(), NoTrace.Instance),
+            store,
+            new ApplierOptions(),
+            NoTrace.Instance
+        );
         var index = 0UL;
         void Change(CommandKind kind, IMessage request) =>
-            Run(applier, Machine.Entry(1, kind, request, caller: new Caller("root", applier.Auth.Revision)), ref index, 1);
+            Run(
+                applier,
+                Machine.Entry(1, kind, request, caller: new Caller("root", applier.Auth.Revision)),
+                ref index,
+                1
+            );
         foreach (var user in new[] { "root", "user" })
             Change(CommandKind.UserAdd, new AuthUserAddRequest { Name = user });
         Change(CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "root" });
@@ -41,9 +55,14 @@ public sealed class HotPathTests
             Change(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = $"role {i}" });
             var permission = new Protocol.Auth.Permission
             {
-                PermType = Protocol.Auth.Permission.Types.Type.Write, Key = Machine.Bytes($"k{i}"), RangeEnd = Machine.Bytes($"k{i}~"),
+                PermType = Protocol.Auth.Permission.Types.Type.Write,
+                Key = Machine.Bytes($"k{i}"),
+                RangeEnd = Machine.Bytes($"k{i}~"),
             };
-            Change(CommandKind.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = $"role {i}", Perm = permission });
+            Change(
+                CommandKind.RoleGrantPermission,
+                new AuthRoleGrantPermissionRequest { Name = $"role {i}", Perm = permission }
+            );
             Change(CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "user", Role = $"role {i}" });
         }
 
@@ -72,25 +91,17 @@ public sealed class HotPathTests
     {
         public StoreSizes Sizes => default;
 
-        public void Write(StoreBatch batch)
-        {
-        }
+        public void Write(StoreBatch batch) { }
 
         public bool TryGet(ReadOnlySpan<byte> key, System.Buffers.IBufferWriter<byte> destination) => false;
 
         public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) => new Nothing();
 
-        public void Flush()
-        {
-        }
+        public void Flush() { }
 
-        public void Checkpoint(string directory)
-        {
-        }
+        public void Checkpoint(string directory) { }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 
     private sealed class Nothing : IStoreScan
@@ -101,8 +112,6 @@ public sealed class HotPathTests
 
         public bool MoveNext() => false;
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

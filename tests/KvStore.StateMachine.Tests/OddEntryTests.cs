@@ -24,15 +24,32 @@ public sealed class OddEntryTests
         var prng = new Prng(seed);
         var odd = new OddMessages(prng);
         using var machine = new Machine(seed: seed);
-        machine.Change(new MembershipStep { Kind = MembershipStep.Types.Kind.AddVoter, Member = new MemberRecord { Id = 1, PeerUrls = { "http://m1" } } });
-        int applied = 0, refused = 0;
+        machine.Change(
+            new MembershipStep
+            {
+                Kind = MembershipStep.Types.Kind.AddVoter,
+                Member = new MemberRecord { Id = 1, PeerUrls = { "http://m1" } },
+            }
+        );
+        int applied = 0,
+            refused = 0;
         for (var i = 0; i < EntriesPerSeed; i++)
         {
             var isChange = prng.Chance(1, 4);
             var data = isChange ? odd.MakeBytes<MembershipCommand>() : odd.MakeBytes<Command>();
-            if (!isChange && CommandFields.TryRead(data, out var command) && command.Kind != CommandKind.None && !command.IsKnown)
+            if (
+                !isChange
+                && CommandFields.TryRead(data, out var command)
+                && command.Kind != CommandKind.None
+                && !command.IsKnown
+            )
                 continue;
-            var entry = new LogEntry(new Term(1), machine.Applier.State.Index.Next, isChange ? LogEntryKind.Membership : LogEntryKind.Command, data);
+            var entry = new LogEntry(
+                new Term(1),
+                machine.Applier.State.Index.Next,
+                isChange ? LogEntryKind.Membership : LogEntryKind.Command,
+                data
+            );
             var isRefused = machine.Apply(entry).Error is not null;
             applied += isRefused ? 0 : 1;
             refused += isRefused ? 1 : 0;
@@ -41,7 +58,9 @@ public sealed class OddEntryTests
         }
 
         machine.Restart();
-        (applied > EntriesPerSeed / 20 && refused > EntriesPerSeed / 20).Should().BeTrue($"{applied} applied, {refused} refused");
+        (applied > EntriesPerSeed / 20 && refused > EntriesPerSeed / 20)
+            .Should()
+            .BeTrue($"{applied} applied, {refused} refused");
     }
 
     /// <summary>Each keeps a value and so writes it again: together more than a batch can hold.</summary>
@@ -67,7 +86,10 @@ public sealed class OddEntryTests
             machine.Put($"k{i:000}", "v");
         var all = new DeleteRangeRequest { Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l") };
         machine.Apply(CommandKind.DeleteRange, all).Error.Should().Be(EtcdErrors.RequestTooLarge);
-        machine.Txn(new TxnRequest { Success = { new RequestOp { RequestDeleteRange = all } } }).Error.Should().Be(EtcdErrors.RequestTooLarge);
+        machine
+            .Txn(new TxnRequest { Success = { new RequestOp { RequestDeleteRange = all } } })
+            .Error.Should()
+            .Be(EtcdErrors.RequestTooLarge);
         machine.Delete("k", "k100").Deleted.Should().Be(100);
         machine.Delete("k", "l").Deleted.Should().Be(100);
     }
@@ -78,10 +100,29 @@ public sealed class OddEntryTests
         using var machine = new Machine(commandBytesMax: 10_000);
         for (var i = 0; i < 100; i++)
             machine.Put($"k{i:00}", "v");
-        string[][] ranges = [["k5", "k7"], ["k", "l"], ["k00", ""], ["k3", "k6"], ["k9", "\0"], ["k", "l"], ["l", "k"], ["\0", "\0"]];
+        string[][] ranges =
+        [
+            ["k5", "k7"],
+            ["k", "l"],
+            ["k00", ""],
+            ["k3", "k6"],
+            ["k9", "\0"],
+            ["k", "l"],
+            ["l", "k"],
+            ["\0", "\0"],
+        ];
         var txn = new TxnRequest();
         foreach (var range in ranges)
-            txn.Success.Add(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes(range[0]), RangeEnd = Machine.Bytes(range[1]) } });
+            txn.Success.Add(
+                new RequestOp
+                {
+                    RequestDeleteRange = new DeleteRangeRequest
+                    {
+                        Key = Machine.Bytes(range[0]),
+                        RangeEnd = Machine.Bytes(range[1]),
+                    },
+                }
+            );
         machine.Txn(txn).Error.Should().BeNull();
         machine.RangeDone("k", "l").Kvs.Should().BeEmpty();
     }
@@ -97,7 +138,15 @@ public sealed class OddEntryTests
         machine.RangeDone("a", "c").Kvs.Select(static pair => pair.Version).Should().Equal(2, 2);
     }
 
-    private static RequestOp Keep(string key) => new() { RequestPut = new PutRequest { Key = Machine.Bytes(key), IgnoreValue = true } };
+    private static RequestOp Keep(string key) =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = Machine.Bytes(key), IgnoreValue = true },
+        };
 
-    private static RequestOp Replace(string key) => new() { RequestPut = new PutRequest { Key = Machine.Bytes(key), PrevKv = true } };
+    private static RequestOp Replace(string key) =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = Machine.Bytes(key), PrevKv = true },
+        };
 }

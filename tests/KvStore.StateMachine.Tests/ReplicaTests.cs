@@ -22,7 +22,10 @@ public sealed class ReplicaTests
         // M3, L7, C3: including replies, which the members that do not answer must not need for their state.
         var log = RandomLog(seed);
         using var plain = new Machine();
-        using var other = new Machine(new ApplierOptions { IsAwaitedHere = _ => false }, seed) { CommitsEachEntry = false };
+        using var other = new Machine(new ApplierOptions { IsAwaitedHere = _ => false }, seed)
+        {
+            CommitsEachEntry = false,
+        };
         Feed(plain, log, _ => { });
 
         var prng = new Prng(seed + 1000);
@@ -79,14 +82,16 @@ public sealed class ReplicaTests
         for (var failing = 1; ; failing++)
         {
             var writes = 0;
-            using var machine = new Machine(storeOptions: new SimulatedStoreOptions
-            {
-                BeforeCall = call =>
+            using var machine = new Machine(
+                storeOptions: new SimulatedStoreOptions
                 {
-                    if (call == StoreCall.Write && ++writes == failing)
-                        throw new StorageException(StorageFailure.Io, "write " + failing);
-                },
-            });
+                    BeforeCall = call =>
+                    {
+                        if (call == StoreCall.Write && ++writes == failing)
+                            throw new StorageException(StorageFailure.Io, "write " + failing);
+                    },
+                }
+            );
             if (TryFeed(machine, log, out var applied))
                 break;
             machine.Restart();
@@ -184,26 +189,76 @@ public sealed class ReplicaTests
             if (seed % 2 == 0 && prng.Chance(1, 15))
             {
                 var prefix = requests.Put().Key;
-                log.Add(prng.Chance(1, 3)
-                    ? Machine.Entry(index, CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = prefix })
-                    : Machine.Entry(index, CommandKind.LimitSet, new LimitSetRequest { Prefix = prefix, Keys = prng.Below(2), Bytes = prng.Below(7) }));
+                log.Add(
+                    prng.Chance(1, 3)
+                        ? Machine.Entry(index, CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = prefix })
+                        : Machine.Entry(
+                            index,
+                            CommandKind.LimitSet,
+                            new LimitSetRequest
+                            {
+                                Prefix = prefix,
+                                Keys = prng.Below(2),
+                                Bytes = prng.Below(7),
+                            }
+                        )
+                );
                 continue;
             }
 
-            log.Add(prng.Below(12) switch
-            {
-                0 or 1 or 2 => Machine.Entry(index, CommandKind.Put, requests.PutOrKeep(), index, caller: auth?.Caller() ?? default),
-                3 => Machine.Entry(index, CommandKind.DeleteRange, requests.Delete(), index, caller: auth?.Caller() ?? default),
-                4 => Machine.Entry(index, CommandKind.LeaseGrant, new LeaseGrantRequest { ID = prng.Between(1, 3), TTL = prng.Between(0, 900) }),
-                5 => Machine.Entry(index, CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = prng.Between(1, 3) }),
-                6 => Machine.Entry(index, CommandKind.Compaction, new CompactionRequest { Revision = prng.Between(revision / 4, revision / 2) }),
-                7 => Machine.Entry(index, CommandKind.LeaseCheckpoint, new LeaseCheckpointRequest
+            log.Add(
+                prng.Below(12) switch
                 {
-                    Checkpoints = { new LeaseCheckpoint { ID = prng.Between(1, 3), RemainingTTL = prng.Between(0, 100) } },
-                }),
-                8 => RandomAlarmOrMember(prng, index),
-                _ => Machine.Entry(index, CommandKind.Txn, requests.Txn(revision / 2), index, caller: auth?.Caller() ?? default),
-            });
+                    0 or 1 or 2 => Machine.Entry(
+                        index,
+                        CommandKind.Put,
+                        requests.PutOrKeep(),
+                        index,
+                        caller: auth?.Caller() ?? default
+                    ),
+                    3 => Machine.Entry(
+                        index,
+                        CommandKind.DeleteRange,
+                        requests.Delete(),
+                        index,
+                        caller: auth?.Caller() ?? default
+                    ),
+                    4 => Machine.Entry(
+                        index,
+                        CommandKind.LeaseGrant,
+                        new LeaseGrantRequest { ID = prng.Between(1, 3), TTL = prng.Between(0, 900) }
+                    ),
+                    5 => Machine.Entry(
+                        index,
+                        CommandKind.LeaseRevoke,
+                        new LeaseRevokeRequest { ID = prng.Between(1, 3) }
+                    ),
+                    6 => Machine.Entry(
+                        index,
+                        CommandKind.Compaction,
+                        new CompactionRequest { Revision = prng.Between(revision / 4, revision / 2) }
+                    ),
+                    7 => Machine.Entry(
+                        index,
+                        CommandKind.LeaseCheckpoint,
+                        new LeaseCheckpointRequest
+                        {
+                            Checkpoints =
+                            {
+                                new LeaseCheckpoint { ID = prng.Between(1, 3), RemainingTTL = prng.Between(0, 100) },
+                            },
+                        }
+                    ),
+                    8 => RandomAlarmOrMember(prng, index),
+                    _ => Machine.Entry(
+                        index,
+                        CommandKind.Txn,
+                        requests.Txn(revision / 2),
+                        index,
+                        caller: auth?.Caller() ?? default
+                    ),
+                }
+            );
         }
 
         return log;
@@ -215,12 +270,18 @@ public sealed class ReplicaTests
             return new LogEntry(new Term(1), new LogIndex(index), LogEntryKind.Empty, default);
         if (prng.Chance(1, 2))
         {
-            return Machine.Entry(index, CommandKind.Alarm, new AlarmRequest
-            {
-                Action = prng.Chance(1, 4) ? AlarmRequest.Types.AlarmAction.Activate : AlarmRequest.Types.AlarmAction.Deactivate,
-                MemberID = prng.Below(2UL),
-                Alarm = (AlarmType)prng.Below(3),
-            });
+            return Machine.Entry(
+                index,
+                CommandKind.Alarm,
+                new AlarmRequest
+                {
+                    Action = prng.Chance(1, 4)
+                        ? AlarmRequest.Types.AlarmAction.Activate
+                        : AlarmRequest.Types.AlarmAction.Deactivate,
+                    MemberID = prng.Below(2UL),
+                    Alarm = (AlarmType)prng.Below(3),
+                }
+            );
         }
 
         var change = new MembershipCommand

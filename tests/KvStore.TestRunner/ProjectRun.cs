@@ -36,8 +36,11 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
 
     public IReadOnlyList<TestTime> Times => _times;
 
-    public string Summary => string.Create(CultureInfo.InvariantCulture,
-        $"{Name,-32} {Passed,5} passed {Failed,3} failed {Skipped,3} skipped {Time.TotalSeconds,5:0} s");
+    public string Summary =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Name, -32} {Passed, 5} passed {Failed, 3} failed {Skipped, 3} skipped {Time.TotalSeconds, 5:0} s"
+        );
 
     private TimeSpan TestLimit => selection.TestLimit;
 
@@ -55,7 +58,9 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
         while (await Task.WhenAny(ended, timer.WaitForNextTickAsync(CancellationToken.None).AsTask()) != ended)
         {
             if (LongTests() is { Length: > 0 } tests)
-                tell($"{Name}: these tests take over {LongTest.TotalMinutes} minutes: {string.Join(", ", tests)}\n{StackReport.Of(process.Id)}");
+                tell(
+                    $"{Name}: these tests take over {LongTest.TotalMinutes} minutes: {string.Join(", ", tests)}\n{StackReport.Of(process.Id)}"
+                );
             if (WhyToEnd(stop) is { } reason)
             {
                 _failures.Add($"{Name}: {reason}\n{StackReport.Of(process.Id)}");
@@ -76,10 +81,21 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
     {
         string[] words =
         [
-            "-c", "TIMEFORMAT='processor time: %U %S'; time \"$0\" \"$@\"", project.Program, "-reporter", "json", "-noColor", "-noAutoReporters",
+            "-c",
+            "TIMEFORMAT='processor time: %U %S'; time \"$0\" \"$@\"",
+            project.Program,
+            "-reporter",
+            "json",
+            "-noColor",
+            "-noAutoReporters",
             .. selection.Words(isQuiet),
         ];
-        var start = new ProcessStartInfo("bash", words) { RedirectStandardOutput = true, RedirectStandardError = true, RedirectStandardInput = true };
+        var start = new ProcessStartInfo("bash", words)
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+            RedirectStandardInput = true,
+        };
         // Else each process that speaks TLS reads all certificates that the machine trusts: a tenth of a second, a thousand times in a run.
         start.Environment["SSL_CERT_FILE"] = start.Environment["SSL_CERT_DIR"] = "/dev/null";
         // A machine may prefer curves with which a handshake takes milliseconds; its settings are not what is tested.
@@ -102,7 +118,9 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
     {
         lock (_running)
         {
-            var tests = _running.Values.Where(test => !test.IsNamed && Stopwatch.GetElapsedTime(test.Began) > LongTest).ToArray();
+            var tests = _running
+                .Values.Where(test => !test.IsNamed && Stopwatch.GetElapsedTime(test.Began) > LongTest)
+                .ToArray();
             foreach (var test in tests)
                 test.IsNamed = true;
             return [.. tests.Select(test => test.Name)];
@@ -113,7 +131,10 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
     {
         lock (_running)
         {
-            var hanging = _running.Values.Where(test => Stopwatch.GetElapsedTime(test.Began) > TestLimit).Select(test => test.Name).ToArray();
+            var hanging = _running
+                .Values.Where(test => Stopwatch.GetElapsedTime(test.Began) > TestLimit)
+                .Select(test => test.Name)
+                .ToArray();
             if (hanging.Length != 0)
                 return $"ended, because these tests take over {TestLimit.TotalMinutes} minutes: {string.Join(", ", hanging)}";
             if (stop.IsCancellationRequested)
@@ -176,7 +197,10 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
         lock (_otherOutput)
         {
             if (line.Split(' ') is ["processor", "time:", var user, var system])
-                ProcessorTime = TimeSpan.FromSeconds(double.Parse(user, CultureInfo.InvariantCulture) + double.Parse(system, CultureInfo.InvariantCulture));
+                ProcessorTime = TimeSpan.FromSeconds(
+                    double.Parse(user, CultureInfo.InvariantCulture)
+                        + double.Parse(system, CultureInfo.InvariantCulture)
+                );
             else
                 _otherOutput.AppendLine(line);
         }
@@ -185,12 +209,18 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
     private static string FailureText(string test, JsonElement report)
     {
         var text = new StringBuilder().Append(CultureInfo.InvariantCulture, $"{test} [FAIL]\n");
-        foreach (var (message, stack) in report.GetProperty("Messages").EnumerateArray().Zip(report.GetProperty("StackTraces").EnumerateArray()))
+        foreach (
+            var (message, stack) in report
+                .GetProperty("Messages")
+                .EnumerateArray()
+                .Zip(report.GetProperty("StackTraces").EnumerateArray())
+        )
             text.Append(message.GetString()).Append('\n').Append(stack.GetString()).Append('\n');
         return text.ToString();
     }
 
-    private static string TextOf(JsonElement report, string name) => report.TryGetProperty(name, out var value) ? value.GetString() ?? "" : "";
+    private static string TextOf(JsonElement report, string name) =>
+        report.TryGetProperty(name, out var value) ? value.GetString() ?? "" : "";
 
     private sealed record RunningTest(string Name, long Began)
     {

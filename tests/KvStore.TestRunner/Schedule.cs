@@ -10,7 +10,9 @@ internal sealed class Schedule(IReadOnlyList<TestProject> projects, Selection se
     {
         var runs = new List<ProjectRun>();
         var sideBySide = new ParallelOptions { MaxDegreeOfParallelism = ProjectsAtOnceMax };
-        await Parallel.ForEachAsync(projects, sideBySide, async (project, _) => await AddAsync(project, isQuiet: false));
+        await Parallel.ForEachAsync(projects, sideBySide, async (project, _) =>
+            await AddAsync(project, isQuiet: false)
+        );
         // Quiet tests are in the other tiers (TierTests), and each program that is asked for them costs half a second.
         foreach (var project in selection == Selection.Test ? [] : projects)
             await AddAsync(project, isQuiet: true);

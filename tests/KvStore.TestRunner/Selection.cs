@@ -11,7 +11,8 @@ namespace KvStore.TestRunner;
 internal sealed record Selection(string[] Filter, TimeSpan TestLimit, TimeSpan RunLimit, bool ShowsOutput)
 {
     /// <summary>The longest tier takes a third of the run's limit on two cores.</summary>
-    public static Selection All { get; } = new([], TimeSpan.FromMinutes(6), TimeSpan.FromMinutes(30), ShowsOutput: false);
+    public static Selection All { get; } =
+        new([], TimeSpan.FromMinutes(6), TimeSpan.FromMinutes(30), ShowsOutput: false);
 
     public static Selection Test { get; } = All with { Filter = ["-trait-", "Tier=e2e", "-trait-", "Tier=soak"] };
 
@@ -22,7 +23,12 @@ internal sealed record Selection(string[] Filter, TimeSpan TestLimit, TimeSpan R
 
     /// <summary>A run of eng/soak.sh: classes of any tier, which a variable makes long.</summary>
     public static Selection Soak(IEnumerable<string> classes) =>
-        new([.. classes.SelectMany(static name => new[] { "-class", "*." + name })], TimeSpan.FromHours(2), TimeSpan.FromHours(4), ShowsOutput: true);
+        new(
+            [.. classes.SelectMany(static name => new[] { "-class", "*." + name })],
+            TimeSpan.FromHours(2),
+            TimeSpan.FromHours(4),
+            ShowsOutput: true
+        );
 
     /// <summary>xunit runs a test that has any one of several <c>-trait</c>, so there is at most one.</summary>
     public string[] Words(bool isQuiet) =>

@@ -18,11 +18,19 @@ internal static partial class StackReport
     {
         try
         {
-            var children = File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{shell}/task/{shell}/children"));
-            using var target = DataTarget.AttachToProcess(int.Parse(children.Split(' ')[0], CultureInfo.InvariantCulture), suspend: true);
+            var children = File.ReadAllText(
+                string.Create(CultureInfo.InvariantCulture, $"/proc/{shell}/task/{shell}/children")
+            );
+            using var target = DataTarget.AttachToProcess(
+                int.Parse(children.Split(' ')[0], CultureInfo.InvariantCulture),
+                suspend: true
+            );
             var version = target.ClrVersions[0];
             // The version that the library reads from the process is 0.0 on Linux.
-            using var runtime = version.CreateRuntime(Path.Combine(Path.GetDirectoryName(version.ModuleInfo.FileName)!, "libmscordaccore.so"), ignoreMismatch: true);
+            using var runtime = version.CreateRuntime(
+                Path.Combine(Path.GetDirectoryName(version.ModuleInfo.FileName)!, "libmscordaccore.so"),
+                ignoreMismatch: true
+            );
             return Threads(runtime) + WaitingMethods(runtime.Heap);
         }
         catch (Exception exception) when (exception is not OutOfMemoryException)
@@ -37,11 +45,18 @@ internal static partial class StackReport
         var text = new StringBuilder();
         foreach (var thread in runtime.Threads)
         {
-            var frames = thread.EnumerateStackTrace().Select(frame => frame.Method?.Signature).OfType<string>().Take(FramesMax).ToList();
+            var frames = thread
+                .EnumerateStackTrace()
+                .Select(frame => frame.Method?.Signature)
+                .OfType<string>()
+                .Take(FramesMax)
+                .ToList();
             // Omit xunit's own stack frames, which say nothing about the test.
             var last = frames.FindLastIndex(frame => frame.StartsWith("KvStore", StringComparison.Ordinal));
             if (last >= 0)
-                text.Append(CultureInfo.InvariantCulture, $"thread {thread.ManagedThreadId}\n  at ").AppendJoin("\n  at ", frames.Take(last + 1)).Append('\n');
+                text.Append(CultureInfo.InvariantCulture, $"thread {thread.ManagedThreadId}\n  at ")
+                    .AppendJoin("\n  at ", frames.Take(last + 1))
+                    .Append('\n');
         }
 
         return text.ToString();
@@ -49,12 +64,13 @@ internal static partial class StackReport
 
     private static string WaitingMethods(ClrHeap heap)
     {
-        var waiting = from item in heap.EnumerateObjects()
-                      let machine = StateMachine().Match(item.Type?.Name ?? "")
-                      where machine.Success && (item.ReadField<int>("m_stateFlags") & TaskEnded) == 0
-                      group item by $"{machine.Groups["type"]}.{machine.Groups["method"]}" into method
-                      orderby method.Key
-                      select $"  {method.Key}{(method.Count() == 1 ? "" : $" ({method.Count()} times)")}";
+        var waiting =
+            from item in heap.EnumerateObjects()
+            let machine = StateMachine().Match(item.Type?.Name ?? "")
+            where machine.Success && (item.ReadField<int>("m_stateFlags") & TaskEnded) == 0
+            group item by $"{machine.Groups["type"]}.{machine.Groups["method"]}" into method
+            orderby method.Key
+            select $"  {method.Key}{(method.Count() == 1 ? "" : $" ({method.Count()} times)")}";
         return "async methods that wait\n" + string.Join('\n', waiting);
     }
 

@@ -6,15 +6,27 @@ namespace KvStore.TestRunner;
 internal sealed record TestProject(string Name, string Program)
 {
     /// <summary>Those that take longest start first, so that none of them runs alone at the end.</summary>
-    private static readonly string[] Longest = ["Interop", "Server", "Node", "Client", "Ctl", "Archive", "Api", "Proxy", "StateMachine", "Mvcc"];
+    private static readonly string[] Longest =
+    [
+        "Interop",
+        "Server",
+        "Node",
+        "Client",
+        "Ctl",
+        "Archive",
+        "Api",
+        "Proxy",
+        "StateMachine",
+        "Mvcc",
+    ];
 
     public static TestProject[] Find(string folder, IReadOnlyCollection<string> names) =>
-    [
-        .. from path in Directory.EnumerateDirectories(folder, "*.Tests")
-           let name = Path.GetFileName(path)
-           where names.Count == 0 || names.Contains(name)
-           let place = Array.FindIndex(Longest, word => name == $"KvStore.{word}.Tests")
-           orderby place < 0 ? int.MaxValue : place, name
-           select new TestProject(name, Path.Combine(path, "bin", "Release", "net10.0", name)),
-    ];
+        [
+            .. from path in Directory.EnumerateDirectories(folder, "*.Tests")
+            let name = Path.GetFileName(path)
+            where names.Count == 0 || names.Contains(name)
+            let place = Array.FindIndex(Longest, word => name == $"KvStore.{word}.Tests")
+            orderby place < 0 ? int.MaxValue : place, name
+            select new TestProject(name, Path.Combine(path, "bin", "Release", "net10.0", name)),
+        ];
 }

@@ -12,7 +12,12 @@ public sealed class DevServerTests : ServerFixture
     {
         using var stop = new CancellationTokenSource();
         using var log = new Log();
-        var run = RunAsync("--listen-client-urls=http://localhost:0 --advertise-client-urls http://kv.test:2379", new() { ["ETCD_NAME"] = "laptop" }, log, stop.Token);
+        var run = RunAsync(
+            "--listen-client-urls=http://localhost:0 --advertise-client-urls http://kv.test:2379",
+            new() { ["ETCD_NAME"] = "laptop" },
+            log,
+            stop.Token
+        );
         using var client = new KvClient(await log.Endpoint.Task.WaitAsync(Patience));
 
         var member = (await client.Cluster.ListAsync(new MemberListRequest())).Members.Single();
@@ -42,12 +47,21 @@ public sealed class DevServerTests : ServerFixture
     public async Task Serve_UnsupportedVariable_IsRefused()
     {
         using var log = new Log();
-        (await RunAsync($"--listen-client-urls {Server.Endpoint}", new() { ["ETCD_DATA_DIR"] = "d" }, log)).Should().Be(2);
+        (await RunAsync($"--listen-client-urls {Server.Endpoint}", new() { ["ETCD_DATA_DIR"] = "d" }, log))
+            .Should()
+            .Be(2);
         log.ToString().Should().Contain("ETCD_DATA_DIR is not supported here");
     }
 
-    private static Task<int> RunAsync(string arguments, Dictionary<string, string> environment, Log log, CancellationToken stop = default) =>
-        new ServeCommand(environment).Parse(arguments).InvokeAsync(new InvocationConfiguration { Error = log, ProcessTerminationTimeout = null }, stop);
+    private static Task<int> RunAsync(
+        string arguments,
+        Dictionary<string, string> environment,
+        Log log,
+        CancellationToken stop = default
+    ) =>
+        new ServeCommand(environment)
+            .Parse(arguments)
+            .InvokeAsync(new InvocationConfiguration { Error = log, ProcessTerminationTimeout = null }, stop);
 
     private sealed class Log : StringWriter
     {

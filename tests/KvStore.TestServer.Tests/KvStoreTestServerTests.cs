@@ -19,14 +19,20 @@ public sealed class KvStoreTestServerTests : ServerFixture
         {
             using var client = new KvClient(server.Endpoint);
             (await client.Kv.PutAsync("key", "value")).Revision.Value.Should().Be(2);
-            (await client.Cluster.ListAsync(new MemberListRequest())).Members.Single().ClientURLs.Should().Equal(server.Endpoint);
+            (await client.Cluster.ListAsync(new MemberListRequest()))
+                .Members.Single()
+                .ClientURLs.Should()
+                .Equal(server.Endpoint);
             await server.DisposeAsync();
         }
     }
 
     [Fact]
-    public Task Start_PortInUse_NamesTheAddress() => Awaiting(() => KvStoreTestServer.StartAsync(new KvStoreTestServerOptions { Port = Port }))
-        .Should().ThrowAsync<IOException>().WithMessage($"cannot listen on 127.0.0.1:{Port}: *");
+    public Task Start_PortInUse_NamesTheAddress() =>
+        Awaiting(() => KvStoreTestServer.StartAsync(new KvStoreTestServerOptions { Port = Port }))
+            .Should()
+            .ThrowAsync<IOException>()
+            .WithMessage($"cannot listen on 127.0.0.1:{Port}: *");
 
     [Fact]
     public async Task Advance_FrozenClock_EndsALeaseExactlyOnTime()
@@ -52,7 +58,11 @@ public sealed class KvStoreTestServerTests : ServerFixture
     public async Task Advance_DuringCalls_TimesNoCallOut()
     {
         for (var round = 0; round < 20; round++)
-            await Task.WhenAll(Client.Kv.PutAsync($"{round}", ""), ValueAsync("key"), Server.AdvanceAsync(TimeSpan.FromDays(365)));
+            await Task.WhenAll(
+                Client.Kv.PutAsync($"{round}", ""),
+                ValueAsync("key"),
+                Server.AdvanceAsync(TimeSpan.FromDays(365))
+            );
         (await Client.Kv.CountAsync(KeyRange.All)).Should().Be(20);
     }
 
@@ -60,7 +70,9 @@ public sealed class KvStoreTestServerTests : ServerFixture
     [InlineData(-1)]
     [InlineData(long.MaxValue)]
     public Task Advance_InvalidTime_IsRefused(long ticks) =>
-        Awaiting(() => Server.AdvanceAsync(TimeSpan.FromTicks(ticks))).Should().ThrowAsync<ArgumentOutOfRangeException>();
+        Awaiting(() => Server.AdvanceAsync(TimeSpan.FromTicks(ticks)))
+            .Should()
+            .ThrowAsync<ArgumentOutOfRangeException>();
 
     [Fact]
     public async Task Clock_NotFrozen_EndsLeasesByItself()
@@ -102,10 +114,16 @@ public sealed class KvStoreTestServerTests : ServerFixture
     {
         for (var round = 0; round < 3; round++)
         {
-            var puts = Enumerable.Range(0, 30).Select(number => $"{round}/{number}").ToDictionary(key => key, key => (Task)Client.Kv.PutAsync(key, key));
+            var puts = Enumerable
+                .Range(0, 30)
+                .Select(number => $"{round}/{number}")
+                .ToDictionary(key => key, key => (Task)Client.Kv.PutAsync(key, key));
             await await Task.WhenAny(puts.Values);
             await Server.RestartAsync();
-            await Task.WhenAll(puts.Values).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            await Task.WhenAll(puts.Values)
+                .ConfigureAwait(
+                    ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+                );
             foreach (var (key, _) in puts.Where(put => put.Value.IsCompletedSuccessfully))
                 (await ValueAsync(key)).Should().Be(key);
         }
@@ -125,7 +143,10 @@ public sealed class KvStoreTestServerTests : ServerFixture
         await Client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await Client.Auth.EnableAsync(new AuthEnableRequest());
         await Server.RestartAsync();
-        await Awaiting(() => ValueAsync("key")).Should().ThrowAsync<GrpcException>().WithMessage("*user name is empty*");
+        await Awaiting(() => ValueAsync("key"))
+            .Should()
+            .ThrowAsync<GrpcException>()
+            .WithMessage("*user name is empty*");
 
         using var root = new KvClient(Client.Options with { User = "root", Password = "secret" });
         await PutWithLeaseAsync(root, "key");
@@ -149,17 +170,30 @@ public sealed class KvStoreTestServerTests : ServerFixture
     public async Task Membership_AddOrRemove_IsRefused()
     {
         var self = (await Client.Maintenance.StatusAsync()).Leader;
-        await Awaiting(() => Client.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { Server.Endpoint } })).Should().ThrowAsync<GrpcException>().WithMessage("*cannot have other members*");
-        await Awaiting(() => Client.Cluster.JoinAsync(new())).Should().ThrowAsync<GrpcException>().WithMessage("*cannot have other members*");
-        await Awaiting(() => Client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = self })).Should().ThrowAsync<GrpcException>();
+        await Awaiting(() => Client.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { Server.Endpoint } }))
+            .Should()
+            .ThrowAsync<GrpcException>()
+            .WithMessage("*cannot have other members*");
+        await Awaiting(() => Client.Cluster.JoinAsync(new()))
+            .Should()
+            .ThrowAsync<GrpcException>()
+            .WithMessage("*cannot have other members*");
+        await Awaiting(() => Client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = self }))
+            .Should()
+            .ThrowAsync<GrpcException>();
         (await Client.Kv.PutAsync("key", "value")).Revision.Value.Should().Be(2);
     }
 
     [Fact]
     public async Task Http_GatewayHealthAndMetrics_AreServed()
     {
-        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(Server.Endpoint) };
-        (await http.PostAsync("/v3/kv/put", new StringContent("""{"key":"YQ==","value":"Yg=="}"""))).EnsureSuccessStatusCode();
+        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false })
+        {
+            BaseAddress = new Uri(Server.Endpoint),
+        };
+        (
+            await http.PostAsync("/v3/kv/put", new StringContent("""{"key":"YQ==","value":"Yg=="}"""))
+        ).EnsureSuccessStatusCode();
         (await ValueAsync("a")).Should().Be("b");
         (await http.GetStringAsync("/health")).Should().Contain("\"health\":\"true\"");
         (await http.GetStringAsync("/metrics")).Should().Contain("etcd_server_has_leader 1");
@@ -170,5 +204,11 @@ public sealed class KvStoreTestServerTests : ServerFixture
         await client.Kv.PutAsync(key, "leased", new PutOptions { Lease = await client.Lease.GrantAsync(Minute) });
 
     private static async Task<WatchEvent> NextEventAsync(KvClient client, PutResult after) =>
-        (await client.Watch.WatchAsync("key", new WatchOptions { From = after.Revision.Next }).FirstAsync(batch => !batch.IsProgress).AsTask().WaitAsync(Patience)).Events[0];
+        (
+            await client
+                .Watch.WatchAsync("key", new WatchOptions { From = after.Revision.Next })
+                .FirstAsync(batch => !batch.IsProgress)
+                .AsTask()
+                .WaitAsync(Patience)
+        ).Events[0];
 }

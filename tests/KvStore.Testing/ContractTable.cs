@@ -6,8 +6,11 @@ public static class ContractTable
     /// <summary>The columns of every row.</summary>
     /// <param name="name">Of the file, beside the architecture tests.</param>
     public static IReadOnlyList<string[]> Read(string name) =>
-    [
-        .. File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/Compatibility/Tables", name))
-            .Where(static line => line.Length > 0 && line[0] != '#').Select(static line => line.Split(" | ", StringSplitOptions.TrimEntries)),
-    ];
+        [
+            .. File.ReadLines(
+                    Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/Compatibility/Tables", name)
+                )
+                .Where(static line => line.Length > 0 && line[0] != '#')
+                .Select(static line => line.Split(" | ", StringSplitOptions.TrimEntries)),
+        ];
 }

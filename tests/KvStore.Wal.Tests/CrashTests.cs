@@ -13,7 +13,9 @@ public sealed class CrashTests
     public static TheoryData<DiskFault, PowerLoss> FaultsAndLosses()
     {
         var data = new TheoryData<DiskFault, PowerLoss>();
-        foreach (var fault in new[] { DiskFault.CrashBefore, DiskFault.CrashAfter, DiskFault.FailIo, DiskFault.FailNoSpace })
+        foreach (
+            var fault in new[] { DiskFault.CrashBefore, DiskFault.CrashAfter, DiskFault.FailIo, DiskFault.FailNoSpace }
+        )
         {
             foreach (var loss in Enum.GetValues<PowerLoss>())
                 data.Add(fault, loss);
@@ -109,7 +111,9 @@ public sealed class CrashTests
             var fixture = new LogFixture();
             var log = fixture.Open();
             fixture.Disk.FaultOnce(nth, DiskFault.FailIo);
-            Invoking(() => log.Append(null, LogFixture.Entries(1, 40, bytes: 2000))).Should().ThrowExactly<StorageException>();
+            Invoking(() => log.Append(null, LogFixture.Entries(1, 40, bytes: 2000)))
+                .Should()
+                .ThrowExactly<StorageException>();
             var calls = fixture.Disk.Calls;
             Invoking(log.Sync).Should().ThrowExactly<StorageException>().WithMessage("the log failed earlier*");
             fixture.Disk.Calls.Should().Be(calls);
@@ -138,7 +142,10 @@ public sealed class CrashTests
         refusal.Failure.Should().Be(StorageFailure.NoSpace);
         fixture.Disk.CapacityBytes = long.MaxValue;
         var recovered = fixture.Recover();
-        WriteAheadLogTests.AssertSame(LogFixture.Entries(1, (int)synced, bytes: 100), [.. recovered.Entries.Take((int)synced)]);
+        WriteAheadLogTests.AssertSame(
+            LogFixture.Entries(1, (int)synced, bytes: 100),
+            [.. recovered.Entries.Take((int)synced)]
+        );
         recovered.Entries.Count.Should().BeInRange((int)synced, (int)synced + 1);
     }
 }

@@ -130,7 +130,10 @@ public sealed class DecoderFuzzTests
                     buffer.AddSeal(0);
                     break;
                 default:
-                    buffer.AddEntry(Entry(prng.Chance(1, 20) ? prng.NextUInt64() : (ulong)prng.Below(6), (ulong)prng.Below(3)), 0);
+                    buffer.AddEntry(
+                        Entry(prng.Chance(1, 20) ? prng.NextUInt64() : (ulong)prng.Below(6), (ulong)prng.Below(3)),
+                        0
+                    );
                     break;
             }
         }

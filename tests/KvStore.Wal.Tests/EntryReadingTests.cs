@@ -18,7 +18,12 @@ public sealed class EntryReadingTests
         for (ulong term = 1; term < 80; term++)
         {
             var kept = chance.Chance(1, 3) ? (int)chance.Between(commit, model.Count) : model.Count;
-            var entries = LogFixture.Entries((ulong)kept + 1, (int)chance.Between(1, 9), term, (int)chance.Between(0, bytesMax));
+            var entries = LogFixture.Entries(
+                (ulong)kept + 1,
+                (int)chance.Between(1, 9),
+                term,
+                (int)chance.Between(0, bytesMax)
+            );
             model = [.. model[..kept], .. entries];
             commit = (int)chance.Between(commit, kept);
             log.Append(LogFixture.State(term, commit: (ulong)commit), entries);
@@ -37,8 +42,11 @@ public sealed class EntryReadingTests
                 log = fixture.Open();
                 (log.Mark.Value, log.FirstIndex.Value).Should().Be(((ulong)mark, (ulong)start + 1));
                 Show(fixture.Recovered.Entries).Should().Equal(Show(model[(int)fixture.Recovered.Start.Index.Value..]));
-                fixture.Recovered.Entries.Where(entry => entry.Index.Value <= (ulong)commit).Sum(static entry => entry.Data.Length)
-                    .Should().BeLessThanOrEqualTo(3 * bytesMax);
+                fixture
+                    .Recovered.Entries.Where(entry => entry.Index.Value <= (ulong)commit)
+                    .Sum(static entry => entry.Data.Length)
+                    .Should()
+                    .BeLessThanOrEqualTo(3 * bytesMax);
             }
 
             var from = (int)chance.Between(start, model.Count - 1);
@@ -58,7 +66,10 @@ public sealed class EntryReadingTests
         using (var file = fixture.Disk.Open(fixture.Segments()[0]))
             file.WriteAt(1000, "damage"u8);
 
-        Invoking(() => Read(log, new LogIndex(1))).Should().ThrowExactly<StorageException>().WithMessage("*damaged*entry 2 cannot be read");
+        Invoking(() => Read(log, new LogIndex(1)))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .WithMessage("*damaged*entry 2 cannot be read");
     }
 
     /// <summary>The start would refuse the damage if it read these segments.</summary>

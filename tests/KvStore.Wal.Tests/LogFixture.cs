@@ -14,7 +14,12 @@ internal sealed class LogFixture
     public LogFixture(ulong seed = 1, long segmentBytes = 4096)
     {
         Disk = new SimulatedDisk(new Prng(seed));
-        Options = new WalOptions { Identity = Identity, SegmentBytes = segmentBytes, BufferBytesMax = 8192 };
+        Options = new WalOptions
+        {
+            Identity = Identity,
+            SegmentBytes = segmentBytes,
+            BufferBytesMax = 8192,
+        };
         Disk.CreateDirectory("/data");
         Disk.SyncDirectory("/");
     }
@@ -50,7 +55,12 @@ internal sealed class LogFixture
         return refusal.Message;
     }
 
-    public string[] Segments() => [.. Disk.List(Directory).Where(n => n.EndsWith(".wal", StringComparison.Ordinal)).Select(n => $"{Directory}/{n}")];
+    public string[] Segments() =>
+        [
+            .. Disk.List(Directory)
+                .Where(n => n.EndsWith(".wal", StringComparison.Ordinal))
+                .Select(n => $"{Directory}/{n}"),
+        ];
 
     public static LogEntry Entry(ulong index, ulong term = 1, int bytes = 10) =>
         new(new Term(term), new LogIndex(index), LogEntryKind.Command, Data(index, term, bytes));
@@ -58,7 +68,8 @@ internal sealed class LogFixture
     public static LogEntry[] Entries(ulong first, int count, ulong term = 1, int bytes = 10) =>
         [.. Enumerable.Range(0, count).Select(i => Entry(first + (ulong)i, term, bytes))];
 
-    public static HardState State(ulong term, ulong vote = 1, ulong commit = 0) => new(new Term(term), new MemberId(vote), new LogIndex(commit));
+    public static HardState State(ulong term, ulong vote = 1, ulong commit = 0) =>
+        new(new Term(term), new MemberId(vote), new LogIndex(commit));
 
     // Never zero: a zero would look like space that was not written.
     private static byte[] Data(ulong index, ulong term, int bytes)

@@ -52,7 +52,10 @@ internal sealed class LogLife
     {
         var found = Fixture.Recover();
         var possible = _possible.Select(m => m.Completed().ToString()).ToList();
-        possible.Contains(found.ToString()).Should().BeTrue($"{where}\nfound    {found}\nsynced   {possible[0]}\nlast     {possible[^1]}");
+        possible
+            .Contains(found.ToString())
+            .Should()
+            .BeTrue($"{where}\nfound    {found}\nsynced   {possible[0]}\nlast     {possible[^1]}");
         // A second start after another loss of everything un-synced finds the same: what was reported is durable.
         Fixture.Disk.LosePower(PowerLoss.LoseAll);
         Fixture.Recover().ToString().Should().Be(found.ToString());
@@ -88,13 +91,23 @@ internal sealed class LogLife
         var committed = LogIndex.Max(Now.HardState.Commit, Now.MarkIndex);
         var overwrites = _prng.Chance(1, 5) && Now.Last > committed;
         var first = overwrites ? committed + 1 + (ulong)_prng.Below((int)(Now.Last - committed)) : Now.Last.Next;
-        var term = new Term(Math.Max(Now.HardState.Term.Value, Now.LastTerm.Value) + (overwrites ? 1UL : (ulong)_prng.Below(2)));
+        var term = new Term(
+            Math.Max(Now.HardState.Term.Value, Now.LastTerm.Value) + (overwrites ? 1UL : (ulong)_prng.Below(2))
+        );
         var entries = new LogEntry[_prng.Below(6)];
         for (var i = 0; i < entries.Length; i++)
-            entries[i] = LogFixture.Entry((first + (ulong)i).Value, term.Value, _prng.Chance(1, 8) ? 2500 : _prng.Below(120));
+            entries[i] = LogFixture.Entry(
+                (first + (ulong)i).Value,
+                term.Value,
+                _prng.Chance(1, 8) ? 2500 : _prng.Below(120)
+            );
         var last = entries.Length > 0 ? entries[^1].Index : Now.Last;
         HardState? state = _prng.Chance(1, 2)
-            ? new HardState(term, new MemberId((ulong)_prng.Below(3)), committed + (ulong)_prng.Below((int)(last - committed) + 1))
+            ? new HardState(
+                term,
+                new MemberId((ulong)_prng.Below(3)),
+                committed + (ulong)_prng.Below((int)(last - committed) + 1)
+            )
             : null;
 
         // The model is changed first: a crash inside the call may leave any of these records.
@@ -109,8 +122,11 @@ internal sealed class LogLife
     {
         var fromLeader = _prng.Chance(1, 4);
         var committed = LogIndex.Max(Now.HardState.Commit, Now.MarkIndex);
-        var index = fromLeader ? committed + (ulong)_prng.Below(30) : Now.MarkIndex + (ulong)_prng.Below((int)(committed - Now.MarkIndex) + 1);
-        var known = Now.Entries.Where(e => e.Index == index).Select(e => (Term?)e.Term).FirstOrDefault() ?? (index == Now.MarkIndex ? Now.MarkTerm : null);
+        var index = fromLeader
+            ? committed + (ulong)_prng.Below(30)
+            : Now.MarkIndex + (ulong)_prng.Below((int)(committed - Now.MarkIndex) + 1);
+        var known = Now.Entries.Where(e => e.Index == index).Select(e => (Term?)e.Term).FirstOrDefault()
+            ?? (index == Now.MarkIndex ? Now.MarkTerm : null);
         var term = known ?? Now.LastTerm;
         _possible.Add(Now.WithMark(index, term));
         if (fromLeader || _prng.Chance(1, 3))

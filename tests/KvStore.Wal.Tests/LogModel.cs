@@ -12,14 +12,18 @@ internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term Ma
     public Term LastTerm => Entries.Count > 0 ? Entries[^1].Term : MarkTerm;
 
     public LogModel With(LogEntry entry) =>
-        this with { Entries = [.. Entries.TakeWhile(e => e.Index < entry.Index), entry] };
+        this with
+        {
+            Entries = [.. Entries.TakeWhile(e => e.Index < entry.Index), entry],
+        };
 
     public LogModel WithMark(LogIndex index, Term term)
     {
         var known = index == MarkIndex || Entries.Any(e => e.Index == index && e.Term == term);
         return this with
         {
-            MarkIndex = index, MarkTerm = term,
+            MarkIndex = index,
+            MarkTerm = term,
             Entries = known ? [.. Entries.Where(e => e.Index > index)] : [],
         };
     }
@@ -30,12 +34,18 @@ internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term Ma
         var commit = LogIndex.Max(HardState.Commit, MarkIndex);
         return this with
         {
-            HardState = HardState.Term < LastTerm ? new HardState(LastTerm, MemberId.None, commit) : HardState with { Commit = commit },
+            HardState =
+                HardState.Term < LastTerm
+                    ? new HardState(LastTerm, MemberId.None, commit)
+                    : HardState with
+                    {
+                        Commit = commit,
+                    },
         };
     }
 
-    public static LogModel Of(WalRecovery recovered) => new(
-        recovered.HardState, recovered.Start.Index, recovered.Start.Term, recovered.Entries);
+    public static LogModel Of(WalRecovery recovered) =>
+        new(recovered.HardState, recovered.Start.Index, recovered.Start.Term, recovered.Entries);
 
     public override string ToString() =>
         $"{HardState} mark {MarkIndex}/{MarkTerm} entries "

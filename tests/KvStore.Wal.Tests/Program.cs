@@ -11,13 +11,18 @@ public static class Program
 {
     internal const string WriterVerb = "write-until-killed";
 
-    internal static readonly WalOptions WriterOptions = new() { Identity = LogFixture.Identity, SegmentBytes = 64 << 10 };
-
-    public static Task<int> Main(string[] args) => args switch
+    internal static readonly WalOptions WriterOptions = new()
     {
-        [WriterVerb, var directory] => WriteUntilKilled(directory),
-        _ => ConsoleRunner.Run(args),
+        Identity = LogFixture.Identity,
+        SegmentBytes = 64 << 10,
     };
+
+    public static Task<int> Main(string[] args) =>
+        args switch
+        {
+            [WriterVerb, var directory] => WriteUntilKilled(directory),
+            _ => ConsoleRunner.Run(args),
+        };
 
     private static Task<int> WriteUntilKilled(string directory)
     {

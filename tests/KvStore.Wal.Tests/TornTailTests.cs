@@ -52,7 +52,10 @@ public sealed class TornTailTests
             file.LosePower(KvStore.Simulation.PowerLoss.KeepSome);
             var recovered = fixture.Recover();
             WriteAheadLogTests.AssertSame(Entries(1, 10), [.. recovered.Entries.Take(10)]);
-            WriteAheadLogTests.AssertSame(Entries(11, recovered.Entries.Count - 10, bytes: 700), [.. recovered.Entries.Skip(10)]);
+            WriteAheadLogTests.AssertSame(
+                Entries(11, recovered.Entries.Count - 10, bytes: 700),
+                [.. recovered.Entries.Skip(10)]
+            );
         }
     }
 

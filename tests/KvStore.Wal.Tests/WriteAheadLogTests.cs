@@ -26,7 +26,9 @@ public sealed class WriteAheadLogTests
         _fixture.Open().Dispose();
         var held = WriteAheadLog.Hold(_fixture.Disk, LogFixture.Directory);
         var options = _fixture.Options with { SegmentBytes = 1 };
-        Invoking(() => WriteAheadLog.Open(_fixture.Disk, LogFixture.Directory, options, NoTrace.Instance, out _, held)).Should().Throw<Exception>();
+        Invoking(() => WriteAheadLog.Open(_fixture.Disk, LogFixture.Directory, options, NoTrace.Instance, out _, held))
+            .Should()
+            .Throw<Exception>();
         using var again = WriteAheadLog.Hold(_fixture.Disk, LogFixture.Directory);
     }
 
@@ -219,7 +221,11 @@ public sealed class WriteAheadLogTests
     public void Open_WithoutIdentityNorLog_NotFound()
     {
         _fixture.Options = _fixture.Options with { Identity = null };
-        Invoking(() => _fixture.Open()).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NotFound);
+        Invoking(() => _fixture.Open())
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NotFound);
         WriteAheadLog.Exists(_fixture.Disk, LogFixture.Directory).Should().BeFalse();
     }
 
@@ -228,7 +234,11 @@ public sealed class WriteAheadLogTests
     public void Open_WhileOpen_Locked()
     {
         using var log = _fixture.Open();
-        Invoking(() => _fixture.Open()).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.Locked);
+        Invoking(() => _fixture.Open())
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.Locked);
     }
 
     /// <summary>A reader and a writer that changed together would pass all other tests, and refuse the logs of earlier releases.</summary>
@@ -236,7 +246,26 @@ public sealed class WriteAheadLogTests
     public void Checksum_CoversThePlaceTheFieldsAndThePayload()
     {
         byte[] frame = [.. new byte[RecordFrame.HeaderBytes], 5, 6, 7];
-        byte[] covered = [.. BitConverter.GetBytes(2UL), .. BitConverter.GetBytes(64L), 3, 0, 0, 0, 9, 0, 0, 0, 4, 0, 0, 0, 5, 6, 7];
+        byte[] covered =
+        [
+            .. BitConverter.GetBytes(2UL),
+            .. BitConverter.GetBytes(64L),
+            3,
+            0,
+            0,
+            0,
+            9,
+            0,
+            0,
+            0,
+            4,
+            0,
+            0,
+            0,
+            5,
+            6,
+            7,
+        ];
         RecordFrame.Finish(frame, payloadLength: 3, sequence: 2, offset: 64, previous: 9, durableBefore: 32);
         frame.Should().Equal([3, 0, 0, 0, .. BitConverter.GetBytes(Crc32C.Of(covered)), .. covered[20..]]);
     }
@@ -257,7 +286,12 @@ public sealed class WriteAheadLogTests
         var fixture = new LogFixture(segmentBytes: 1 << 20);
         using var log = fixture.Open();
         log.Append(null, Entries(1, 100, bytes: 1000));
-        fixture.Disk.ReadAll(fixture.Segments()[0]).AsSpan().LastIndexOfAnyExcept((byte)0).Should().BeGreaterThan(100_000 - fixture.Options.BufferBytesMax);
+        fixture
+            .Disk.ReadAll(fixture.Segments()[0])
+            .AsSpan()
+            .LastIndexOfAnyExcept((byte)0)
+            .Should()
+            .BeGreaterThan(100_000 - fixture.Options.BufferBytesMax);
     }
 
     [Fact]
@@ -276,7 +310,11 @@ public sealed class WriteAheadLogTests
         _fixture.Open();
         var path = _fixture.Segments()[0];
         var bytes = _fixture.Disk.ReadAll(path);
-        var end = (int)(RecordFrame.SizeOf(RecordBuffer.HeadPayloadBytes) + RecordBuffer.HardStateSize + RecordFrame.SizeOf(LogMark.None.PayloadBytes));
+        var end = (int)(
+            RecordFrame.SizeOf(RecordBuffer.HeadPayloadBytes)
+            + RecordBuffer.HardStateSize
+            + RecordFrame.SizeOf(LogMark.None.PayloadBytes)
+        );
         new byte[] { 100, 0, 0, 0, 7 }.CopyTo(bytes, end);
         _fixture.Disk.WriteAll(path, bytes);
         _fixture.Recover();
@@ -311,7 +349,13 @@ public sealed class WriteAheadLogTests
     public void Append_SteadyState_AllocatesNothing()
     {
         var disk = new NullFileSystem();
-        using var log = WriteAheadLog.Open(disk, "/wal", new WalOptions { Identity = Identity }, NoTrace.Instance, out _);
+        using var log = WriteAheadLog.Open(
+            disk,
+            "/wal",
+            new WalOptions { Identity = Identity },
+            NoTrace.Instance,
+            out _
+        );
         var batch = new LogEntry[64];
         ulong next = 1;
         long allocated = 0;

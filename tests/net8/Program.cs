@@ -11,14 +11,23 @@ Expect(Environment.Version.Major == 8, "runs on .NET 8");
 var options = new KvClientOptions
 {
     Endpoints = [args[0]],
-    Tls = new() { CaFile = $"{args[1]}/ca.crt", CertificateFile = $"{args[1]}/client.crt", KeyFile = $"{args[1]}/client.key" },
+    Tls = new()
+    {
+        CaFile = $"{args[1]}/ca.crt",
+        CertificateFile = $"{args[1]}/client.crt",
+        KeyFile = $"{args[1]}/client.key",
+    },
     CallTimeout = TimeSpan.FromMinutes(2),
 };
 using var client = new KvClient(options);
 await client.Kv.PutAsync("app/Name", "first");
 
 await using var watch = await client.Watch.StartAsync("key");
-var outcome = await client.Kv.Transaction().If(Condition.Missing("key")).Then(Operation.Put("key", "1"), Operation.Get("key")).CommitAsync();
+var outcome = await client
+    .Kv.Transaction()
+    .If(Condition.Missing("key"))
+    .Then(Operation.Put("key", "1"), Operation.Get("key"))
+    .CommitAsync();
 Expect((await watch.ReadAsync()).Revision == outcome.Revision, "watches a transaction");
 
 await using (var held = await client.LockAsync("lock", TimeSpan.FromMinutes(1)))
@@ -33,19 +42,40 @@ await using var app = builder.Build();
 await app.StartAsync();
 Expect(app.Configuration["Name"] == "first", "reads its configuration");
 var cache = app.Services.GetRequiredService<IDistributedCache>();
-await cache.SetStringAsync("key", "cached", new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(1) });
+await cache.SetStringAsync(
+    "key",
+    "cached",
+    new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(1) }
+);
 Expect(await cache.GetStringAsync("key") == "cached", "caches");
 var protector = app.Services.GetDataProtector("test");
-Expect(protector.Unprotect(protector.Protect("ada")) == "ada" && await client.Kv.CountAsync(KeyRange.Prefix("data-protection/")) == 1, "protects data");
-Expect((await app.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Status == HealthStatus.Healthy, "checks its health");
+Expect(
+    protector.Unprotect(protector.Protect("ada")) == "ada"
+        && await client.Kv.CountAsync(KeyRange.Prefix("data-protection/")) == 1,
+    "protects data"
+);
+Expect(
+    (await app.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Status == HealthStatus.Healthy,
+    "checks its health"
+);
 
 // The HTTP handler of each runtime reports an unanswered ping in its own way.
-using var pinging = new KvClient(options with { KeepAliveTime = TimeSpan.FromSeconds(1), KeepAliveTimeout = TimeSpan.FromSeconds(1) });
+using var pinging = new KvClient(
+    options with
+    {
+        KeepAliveTime = TimeSpan.FromSeconds(1),
+        KeepAliveTimeout = TimeSpan.FromSeconds(1),
+    }
+);
 await pinging.Kv.GetAsync("key");
 await Process.Start("sh", ["-c", $"kill -STOP {args[2]}"]).WaitForExitAsync();
 var failure = await pinging.Kv.PutAsync("key", "2").ContinueWith(put => put.Exception?.InnerException);
 await Process.Start("sh", ["-c", $"kill -CONT {args[2]}"]).WaitForExitAsync();
-Expect(failure is GrpcException { Code: StatusCode.Unavailable, NeverSent: false }, "calls a write at a frozen member unknown");
+Expect(
+    failure is GrpcException { Code: StatusCode.Unavailable, NeverSent: false },
+    "calls a write at a frozen member unknown"
+);
 await app.StopAsync();
 
-static void Expect(bool isTrue, string what) => Console.WriteLine(isTrue ? $"ok: {what}" : throw new InvalidOperationException($"not true: {what}"));
+static void Expect(bool isTrue, string what) =>
+    Console.WriteLine(isTrue ? $"ok: {what}" : throw new InvalidOperationException($"not true: {what}"));

@@ -32,10 +32,16 @@ internal static class Completer
             return ValuesOf(PflagWords.Find(flags, waiting), begun);
         var equals = begun.IndexOf('=', StringComparison.Ordinal) + 1;
         if (begun.StartsWith('-') && equals > 0)
-            return ValuesOf(PflagWords.Find(flags, begun[..(equals - 1)]), begun[equals..]).Select(value => begun[..equals] + value);
+            return ValuesOf(PflagWords.Find(flags, begun[..(equals - 1)]), begun[equals..])
+                .Select(value => begun[..equals] + value);
         // System.CommandLine returns commands, flags and one-letter flags in one list.
-        return command.GetCompletions(CompletionContext.Empty)
-            .Where(item => item.Label.StartsWith(begun, StringComparison.Ordinal) && item.Label.StartsWith("--", StringComparison.Ordinal) == begun.StartsWith('-') && item.Label.Length != 2)
+        return command
+            .GetCompletions(CompletionContext.Empty)
+            .Where(item =>
+                item.Label.StartsWith(begun, StringComparison.Ordinal)
+                && item.Label.StartsWith("--", StringComparison.Ordinal) == begun.StartsWith('-')
+                && item.Label.Length != 2
+            )
             .Select(static item => $"{item.Label}\t{item.Detail}");
     }
 
@@ -48,7 +54,11 @@ internal static class Completer
         return whole;
     }
 
-    private static IEnumerable<string> ValuesOf(Option? flag, string begun) => flag is null or Option<bool>
-        ? []
-        : flag.CompletionSources.SelectMany(static source => source(CompletionContext.Empty)).Select(static item => item.Label).Where(value => value.StartsWith(begun, StringComparison.Ordinal));
+    private static IEnumerable<string> ValuesOf(Option? flag, string begun) =>
+        flag is null or Option<bool>
+            ? []
+            : flag
+                .CompletionSources.SelectMany(static source => source(CompletionContext.Empty))
+                .Select(static item => item.Label)
+                .Where(value => value.StartsWith(begun, StringComparison.Ordinal));
 }

@@ -41,7 +41,10 @@ internal static class ErrorText
     public static string Of(GrpcException failure)
     {
         // The client gives a write with an unknown outcome the code Unavailable. etcdctl shows the server's own code.
-        if (failure is { Code: StatusCode.Unavailable, InnerException: GrpcException original } && original.Status.Message == failure.Status.Message)
+        if (
+            failure is { Code: StatusCode.Unavailable, InnerException: GrpcException original }
+            && original.Status.Message == failure.Status.Message
+        )
             failure = original;
         if (failure.Code == StatusCode.DeadlineExceeded)
             return "context deadline exceeded";
@@ -60,10 +63,13 @@ internal static class ErrorText
         if (failure.Code != StatusCode.DeadlineExceeded || failure.InnerException is not GrpcException cause)
             return null;
         var error = JsonEncodedText.Encode(cause.Message, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
-        return GoText.Of($"{{\"level\":\"warn\",\"logger\":\"kvctl\",\"msg\":\"the last attempt failed\",\"error\":\"{error}\"}}");
+        return GoText.Of(
+            $"{{\"level\":\"warn\",\"logger\":\"kvctl\",\"msg\":\"the last attempt failed\",\"error\":\"{error}\"}}"
+        );
     }
 
-    private static bool IsEtcds(GrpcException failure) => failure.Status.Message.StartsWith("etcdserver: ", StringComparison.Ordinal);
+    private static bool IsEtcds(GrpcException failure) =>
+        failure.Status.Message.StartsWith("etcdserver: ", StringComparison.Ordinal);
 }
 
 /// <summary>Formats file errors as Go's os package does.</summary>

@@ -29,7 +29,10 @@ internal static class GoNumbers
             if (digit >= radix)
                 return Fail(text, "invalid syntax", out error);
             // After an overflow, continue with the maximum, because a later character may still be invalid.
-            magnitude = magnitude > (ulong.MaxValue - (uint)digit) / (uint)radix ? ulong.MaxValue : (magnitude * (uint)radix) + (uint)digit;
+            magnitude =
+                magnitude > (ulong.MaxValue - (uint)digit) / (uint)radix
+                    ? ulong.MaxValue
+                    : (magnitude * (uint)radix) + (uint)digit;
         }
 
         if (magnitude > long.MaxValue + (negative ? 1UL : 0UL))
@@ -44,7 +47,8 @@ internal static class GoNumbers
         (value, error) = (0, "");
         if (text.Length > 0 && text[0] is not ('+' or '-') && TryParseInt64(text, RadixOfPrefix, out value, out error))
             return true;
-        error = error.EndsWith("range", StringComparison.Ordinal) ? error.Replace("ParseInt", "ParseUint", StringComparison.Ordinal)
+        error = error.EndsWith("range", StringComparison.Ordinal)
+            ? error.Replace("ParseInt", "ParseUint", StringComparison.Ordinal)
             : $"strconv.ParseUint: parsing {GoText.Quote(text)}: invalid syntax";
         return false;
     }
@@ -56,7 +60,8 @@ internal static class GoNumbers
         if (ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out value))
             return true;
         var isLong = text.Length > 0 && text.All(char.IsAsciiHexDigit);
-        error = $"strconv.ParseUint: parsing {GoText.Quote(text)}: {(isLong ? "value out of range" : "invalid syntax")}";
+        error =
+            $"strconv.ParseUint: parsing {GoText.Quote(text)}: {(isLong ? "value out of range" : "invalid syntax")}";
         return false;
     }
 
@@ -104,7 +109,9 @@ internal static class GoNumbers
         if (nanos < 1_000)
             return text.Append(CultureInfo.InvariantCulture, $"{nanos}ns").ToString();
         if (nanos < 1_000_000)
-            return text.Append(CultureInfo.InvariantCulture, $"{nanos / 1_000m:0.###}").Append(GoText.Of("µs")).ToString();
+            return text.Append(CultureInfo.InvariantCulture, $"{nanos / 1_000m:0.###}")
+                .Append(GoText.Of("µs"))
+                .ToString();
         if (nanos < 1_000_000_000)
             return text.Append(CultureInfo.InvariantCulture, $"{nanos / 1_000_000m:0.######}ms").ToString();
         var whole = TimeSpan.FromTicks(Math.Abs(duration.Ticks));
@@ -126,7 +133,10 @@ internal static class GoNumbers
         return value < 10
             ? string.Create(CultureInfo.InvariantCulture, $"{value:0.0} {units[exponent]}")
             // Go rounds halves to the even number.
-            : string.Create(CultureInfo.InvariantCulture, $"{Math.Round(value, MidpointRounding.ToEven):0} {units[exponent]}");
+            : string.Create(
+                CultureInfo.InvariantCulture,
+                $"{Math.Round(value, MidpointRounding.ToEven):0} {units[exponent]}"
+            );
     }
 
     /// <summary>The digits without prefix and underscores. Empty if an underscore is not between two digits, or between the prefix and a digit.</summary>
@@ -139,7 +149,9 @@ internal static class GoNumbers
             ['0', 'b' or 'B', ..] => (2, 2),
             _ => (10, 0),
         };
-        return number is ['_', ..] or [.., '_'] || number.Contains("__", StringComparison.Ordinal) ? "" : number[prefixLength..].ToString().Replace("_", "", StringComparison.Ordinal);
+        return number is ['_', ..] or [.., '_'] || number.Contains("__", StringComparison.Ordinal)
+            ? ""
+            : number[prefixLength..].ToString().Replace("_", "", StringComparison.Ordinal);
     }
 
     private static bool Fail(string text, string reason, out string error)
@@ -156,14 +168,15 @@ internal static class GoNumbers
         return count;
     }
 
-    private static decimal? SecondsOf(string unit) => GoText.ToShown(unit) switch
-    {
-        "ns" => 0.000000001m,
-        "us" or "µs" or "μs" => 0.000001m,
-        "ms" => 0.001m,
-        "s" => 1,
-        "m" => 60,
-        "h" => 3600,
-        _ => null,
-    };
+    private static decimal? SecondsOf(string unit) =>
+        GoText.ToShown(unit) switch
+        {
+            "ns" => 0.000000001m,
+            "us" or "µs" or "μs" => 0.000001m,
+            "ms" => 0.001m,
+            "s" => 1,
+            "m" => 60,
+            "h" => 3600,
+            _ => null,
+        };
 }

@@ -11,7 +11,10 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class GoText
 {
-    private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding Strict = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     /// <summary>Converts bytes to chars from 0 to 255.</summary>
     public static string OfBytes(ReadOnlySpan<byte> bytes) => Encoding.Latin1.GetString(bytes);
@@ -47,7 +50,10 @@ internal static class GoText
         }
         catch (DecoderFallbackException)
         {
-            throw new CtlException(ExitCode.BadArguments, $"{name} is not valid UTF-8; only keys and values may contain other bytes");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"{name} is not valid UTF-8; only keys and values may contain other bytes"
+            );
         }
     }
 
@@ -88,13 +94,20 @@ internal static class GoText
     }
 
     // Letters, marks, numbers, punctuation, symbols and the ASCII space (strconv.IsPrint).
-    private static bool IsPrintable(Rune rune) => rune.Value == ' ' || Rune.GetUnicodeCategory(rune) switch
-    {
-        UnicodeCategory.Control or UnicodeCategory.Format or UnicodeCategory.Surrogate or UnicodeCategory.PrivateUse
-            or UnicodeCategory.OtherNotAssigned or UnicodeCategory.SpaceSeparator or UnicodeCategory.LineSeparator
+    private static bool IsPrintable(Rune rune) =>
+        rune.Value == ' '
+        || Rune.GetUnicodeCategory(rune) switch
+        {
+            UnicodeCategory.Control
+            or UnicodeCategory.Format
+            or UnicodeCategory.Surrogate
+            or UnicodeCategory.PrivateUse
+            or UnicodeCategory.OtherNotAssigned
+            or UnicodeCategory.SpaceSeparator
+            or UnicodeCategory.LineSeparator
             or UnicodeCategory.ParagraphSeparator => false,
-        _ => true,
-    };
+            _ => true,
+        };
 }
 
 /// <summary>Reads lines as Go does: only a line feed ends a line, because a value may contain a carriage return.</summary>
@@ -113,7 +126,10 @@ internal static class GoLines
         for (; next is not (-1 or '\n'); next = input.Read())
         {
             if (text.Length == bytesMax)
-                throw new CtlException(ExitCode.InvalidInput, FormattableString.Invariant($"a line of standard input is longer than {bytesMax} bytes"));
+                throw new CtlException(
+                    ExitCode.InvalidInput,
+                    FormattableString.Invariant($"a line of standard input is longer than {bytesMax} bytes")
+                );
             text.Append((char)next);
         }
 
@@ -132,7 +148,7 @@ internal static class GoUnquote
         if (text.Length == 0 || text[0] != '"')
             return false;
         var taken = new StringBuilder();
-        for (var at = 1; at < text.Length;)
+        for (var at = 1; at < text.Length; )
         {
             if (text[at] == '"')
             {
@@ -164,9 +180,23 @@ internal static class GoUnquote
             return true;
         }
 
-        var digits = letter switch { 'x' => 2, 'u' => 4, 'U' => 8, _ => 0 };
-        if (digits == 0 || at + digits > text.Length
-            || !uint.TryParse(text.AsSpan(at, digits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number))
+        var digits = letter switch
+        {
+            'x' => 2,
+            'u' => 4,
+            'U' => 8,
+            _ => 0,
+        };
+        if (
+            digits == 0
+            || at + digits > text.Length
+            || !uint.TryParse(
+                text.AsSpan(at, digits),
+                NumberStyles.AllowHexSpecifier,
+                CultureInfo.InvariantCulture,
+                out var number
+            )
+        )
             return false;
         at += digits;
         if (letter == 'x')
@@ -208,8 +238,11 @@ internal static partial class GoWords
     }
 
     // \s would also match 0x85 and 0xA0, which can be bytes of letters here.
-    [GeneratedRegex("""
-        "(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r\x20][^\t\n\f\r\x20]*[^'"\t\n\f\r\x20]?
-        """, RegexOptions.IgnorePatternWhitespace | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(
+        """
+            "(?:[^"\\]|\\.)*"|'[^']*'|[^'"\t\n\f\r\x20][^\t\n\f\r\x20]*[^'"\t\n\f\r\x20]?
+            """,
+        RegexOptions.IgnorePatternWhitespace | RegexOptions.CultureInvariant
+    )]
     private static partial Regex Word();
 }

@@ -39,7 +39,9 @@ internal sealed class Interruption : IDisposable
             if (holdsLock)
                 SystemCalls.StopIgnoring(Interrupt);
             // By default, .NET would reset the terminal to the settings that it had at the start of this program.
-            _registrations.Add(PosixSignalRegistration.Create(PosixSignal.SIGCONT, static context => context.Cancel = true));
+            _registrations.Add(
+                PosixSignalRegistration.Create(PosixSignal.SIGCONT, static context => context.Cancel = true)
+            );
         }
 
         // Handlers run on different threads, so an interrupt may arrive after a signal that was sent later. Only two interrupts give up a lock.
@@ -90,12 +92,13 @@ internal sealed class Interruption : IDisposable
         return _isReaderGone ? BrokenPipe : 0;
     }
 
-    private void Handle(PosixSignal signal, int number, Func<bool> secondEndsAtOnce) => _registrations.Add(PosixSignalRegistration.Create(signal, context =>
-    {
-        var isInsistent = secondEndsAtOnce();
-        context.Cancel = Interlocked.CompareExchange(ref _signal, number, 0) == 0 || !isInsistent;
-        _ = _stopping.CancelAsync();
-        if (number != Interrupt)
-            _ = _terminating.CancelAsync();
-    }));
+    private void Handle(PosixSignal signal, int number, Func<bool> secondEndsAtOnce) =>
+        _registrations.Add(PosixSignalRegistration.Create(signal, context =>
+            {
+                var isInsistent = secondEndsAtOnce();
+                context.Cancel = Interlocked.CompareExchange(ref _signal, number, 0) == 0 || !isInsistent;
+                _ = _stopping.CancelAsync();
+                if (number != Interrupt)
+                    _ = _terminating.CancelAsync();
+            }));
 }

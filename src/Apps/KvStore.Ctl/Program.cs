@@ -18,7 +18,10 @@ internal static class Program
         var output = new StreamWriter(Open(OutputDescriptor.Output, interruption), Encoding.Latin1, OutputBufferBytes);
         var errors = new StreamWriter(Open(OutputDescriptor.Errors, interruption), Encoding.Latin1);
         using var input = new StreamReader(
-            OperatingSystem.IsLinux() ? InputDescriptor.Open(interruption.Stopping) : Console.OpenStandardInput(), Encoding.Latin1, detectEncodingFromByteOrderMarks: false);
+            OperatingSystem.IsLinux() ? InputDescriptor.Open(interruption.Stopping) : Console.OpenStandardInput(),
+            Encoding.Latin1,
+            detectEncodingFromByteOrderMarks: false
+        );
         var environment = new CtlEnvironment
         {
             TypedName = ProgramName.Typed,
@@ -26,8 +29,12 @@ internal static class Program
             Output = output,
             // Warnings, traces and the progress line come from different threads.
             Errors = TextWriter.Synchronized(errors),
-            HasTerminal = OperatingSystem.IsLinux() ? SystemCalls.IsTerminal(OutputDescriptor.Errors) : !Console.IsErrorRedirected,
-            PrintsToTerminal = OperatingSystem.IsLinux() ? SystemCalls.IsTerminal(OutputDescriptor.Output) : !Console.IsOutputRedirected,
+            HasTerminal = OperatingSystem.IsLinux()
+                ? SystemCalls.IsTerminal(OutputDescriptor.Errors)
+                : !Console.IsErrorRedirected,
+            PrintsToTerminal = OperatingSystem.IsLinux()
+                ? SystemCalls.IsTerminal(OutputDescriptor.Output)
+                : !Console.IsOutputRedirected,
             Variables = GivenBytes.Variables(),
             AskPassword = prompt => PasswordPrompt.Ask(prompt, errors, input),
             EndWithReader = () => OutputDescriptor.Attend(interruption.OnReaderGone),
@@ -67,7 +74,11 @@ internal static class Program
         }
     }
 
-    internal static async Task<ExitCode> RunAsync(List<string> words, CtlEnvironment environment, CancellationToken stopping)
+    internal static async Task<ExitCode> RunAsync(
+        List<string> words,
+        CtlEnvironment environment,
+        CancellationToken stopping
+    )
     {
         var (output, errors) = (environment.Output, environment.Errors);
         try
@@ -92,7 +103,13 @@ internal static class Program
                 line = Variables.AddTo(line, CommandTree.Root, words, environment.Variables, errors);
             var needsCluster = command.NeedsCluster && !(command.FileFlag is { } flag && line.IsGiven(flag));
             var discovered = needsCluster ? await MeetClusterAsync(line, environment, stopping) : null;
-            using var call = new Invocation { Line = line, Environment = environment, Stopping = stopping, Discovered = discovered };
+            using var call = new Invocation
+            {
+                Line = line,
+                Environment = environment,
+                Stopping = stopping,
+                Discovered = discovered,
+            };
             await command.Run(call);
             return ExitCode.Success;
         }
@@ -130,12 +147,18 @@ internal static class Program
         }
         catch (OutOfMemoryException)
         {
-            errors.Write("Error: not enough memory for this input or answer; a change may have been made. Read large ranges with --limit or --stream\n");
+            errors.Write(
+                "Error: not enough memory for this input or answer; a change may have been made. Read large ranges with --limit or --stream\n"
+            );
             return ExitCode.Error;
         }
     }
 
-    private static async Task<IReadOnlyList<string>?> MeetClusterAsync(ParseResult line, CtlEnvironment environment, CancellationToken stopping)
+    private static async Task<IReadOnlyList<string>?> MeetClusterAsync(
+        ParseResult line,
+        CtlEnvironment environment,
+        CancellationToken stopping
+    )
     {
         Variables.WarnOfUnknown(environment.Variables, environment.Errors);
         if (line.GetValue<bool>("--debug"))

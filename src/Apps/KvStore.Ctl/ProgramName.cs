@@ -14,9 +14,11 @@ internal static class ProgramName
 
     /// <summary>The name as the user typed it, for completion scripts. It is `kvctl` under `dotnet`, or if a shell would need quotes around it.</summary>
     public static string Typed =>
-        Path.GetFileName(GivenBytes.Program) is [not '-', ..] and not "dotnet" and var name && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
+        Path.GetFileName(GivenBytes.Program) is [not '-', ..] and not "dotnet" and var name
+        && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
             ? name
             : Own;
 
-    internal static string Of(string path) => Path.GetFileName(path) is OnlineTool or OfflineTool ? Path.GetFileName(path) : Own;
+    internal static string Of(string path) =>
+        Path.GetFileName(path) is OnlineTool or OfflineTool ? Path.GetFileName(path) : Own;
 }

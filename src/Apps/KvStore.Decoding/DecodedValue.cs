@@ -58,14 +58,15 @@ public sealed class DecodedValue
     public bool SecretsHidden { get; private init; }
 
     /// <summary>One line that says what the value is, without its content.</summary>
-    public string Summary => Kind switch
-    {
-        ValueKind.Kubernetes => $"{ApiVersion} {ObjectKind}",
-        ValueKind.Encrypted => $"encrypted by {Provider} with key {KeyName}, {Size}",
-        ValueKind.Json => $"JSON, {Size}",
-        ValueKind.Text => $"text, {Size}{Reason}",
-        _ => Size + Reason + (SecretsHidden ? ", hidden: it may be a Secret" : ""),
-    };
+    public string Summary =>
+        Kind switch
+        {
+            ValueKind.Kubernetes => $"{ApiVersion} {ObjectKind}",
+            ValueKind.Encrypted => $"encrypted by {Provider} with key {KeyName}, {Size}",
+            ValueKind.Json => $"JSON, {Size}",
+            ValueKind.Text => $"text, {Size}{Reason}",
+            _ => Size + Reason + (SecretsHidden ? ", hidden: it may be a Secret" : ""),
+        };
 
     /// <summary>All fields, also the managed ones. Null unless the kind is Kubernetes or JSON.</summary>
     internal Tree? Fields { get; private init; }
@@ -103,7 +104,10 @@ public sealed class DecodedValue
         var isText = bytes.Length <= DecodingLimits.ValueBytesMax && Utf8.IsValid(bytes) && !value.Contains((byte)0);
         // Much text begins with a bracket, and was never meant to be JSON.
         return isText
-            ? new DecodedValue(bytes, ValueKind.Text) { Problem = value.StartsWith("{\""u8) || problem != JsonTree.Damaged ? problem : null }
+            ? new DecodedValue(bytes, ValueKind.Text)
+            {
+                Problem = value.StartsWith("{\""u8) || problem != JsonTree.Damaged ? problem : null,
+            }
             : new DecodedValue(bytes, ValueKind.Bytes) { Problem = problem };
     }
 
@@ -122,14 +126,17 @@ public sealed class DecodedValue
     public string? ToJson() => Shown() is { } tree ? JsonText.Indented(tree) : null;
 
     /// <summary>For a larger JSON document: the object, the text, or the bytes in base64. Null if it is encrypted, or hidden as a whole.</summary>
-    public JsonNode? ToJsonNode() => Kind switch
-    {
-        ValueKind.Kubernetes or ValueKind.Json =>
-            JsonNode.Parse(JsonText.Compact(Shown()!), documentOptions: new JsonDocumentOptions { MaxDepth = 2 * DecodingLimits.DepthMax }),
-        ValueKind.Text => Encoding.UTF8.GetString(_bytes),
-        ValueKind.Bytes when !SecretsHidden => Convert.ToBase64String(_bytes),
-        _ => null,
-    };
+    public JsonNode? ToJsonNode() =>
+        Kind switch
+        {
+            ValueKind.Kubernetes or ValueKind.Json => JsonNode.Parse(
+                JsonText.Compact(Shown()!),
+                documentOptions: new JsonDocumentOptions { MaxDepth = 2 * DecodingLimits.DepthMax }
+            ),
+            ValueKind.Text => Encoding.UTF8.GetString(_bytes),
+            ValueKind.Bytes when !SecretsHidden => Convert.ToBase64String(_bytes),
+            _ => null,
+        };
 
     /// <summary>Whole lines for a terminal, for every kind: YAML, JSON, text, or the summary and a dump of the bytes.</summary>
     public void WriteTo(TextWriter output)
@@ -143,7 +150,9 @@ public sealed class DecodedValue
                 output.Write(ToJson());
                 break;
             case ValueKind.Text:
-                output.Write(TerminalText.Lines(Encoding.UTF8.GetString(_bytes)) + (_bytes is [.., (byte)'\n'] ? "" : "\n"));
+                output.Write(
+                    TerminalText.Lines(Encoding.UTF8.GetString(_bytes)) + (_bytes is [.., (byte)'\n'] ? "" : "\n")
+                );
                 break;
             default:
                 output.Write($"# {Summary}\n");
@@ -163,13 +172,17 @@ public sealed class DecodedValue
         return new TreeMap(new(whole.Fields, StringComparer.Ordinal) { ["metadata"] = metadata });
     }
 
-    internal Tree? ManagedFields() => Kind == ValueKind.Kubernetes ? (((TreeMap)Fields!)["metadata"] as TreeMap)?["managedFields"] : null;
+    internal Tree? ManagedFields() =>
+        Kind == ValueKind.Kubernetes ? (((TreeMap)Fields!)["metadata"] as TreeMap)?["managedFields"] : null;
 
     /// <summary>The form is <c>k8s:enc:PROVIDER:VERSION:NAME:</c> and the ciphertext.</summary>
     private static DecodedValue? Encrypted(byte[] bytes)
     {
-        if (!bytes.AsSpan().StartsWith("k8s:enc:"u8)
-            || Encoding.UTF8.GetString(bytes, 0, Math.Min(bytes.Length, NameLengthMax)).Split(':', 6) is not [_, _, var provider, var version, var name, var rest])
+        if (
+            !bytes.AsSpan().StartsWith("k8s:enc:"u8)
+            || Encoding.UTF8.GetString(bytes, 0, Math.Min(bytes.Length, NameLengthMax)).Split(':', 6)
+                is not [_, _, var provider, var version, var name, var rest]
+        )
         {
             return null;
         }
@@ -177,7 +190,9 @@ public sealed class DecodedValue
         return new DecodedValue(bytes, ValueKind.Encrypted)
         {
             Provider = TerminalText.Line(provider == "kms" || version != "v1" ? $"{provider} {version}" : provider),
-            KeyName = TerminalText.Line((provider, version) is ("kms", "v2") ? name : WholeName(name, rest, isCertain: provider == "kms")),
+            KeyName = TerminalText.Line(
+                (provider, version) is ("kms", "v2") ? name : WholeName(name, rest, isCertain: provider == "kms")
+            ),
         };
     }
 
@@ -191,7 +206,12 @@ public sealed class DecodedValue
         {
             var isOfTime = name is [.., >= '0' and <= '9'] && part is [>= '0' and <= '9', >= '0' and <= '9', ..];
             var isNumber = part.TrimStart('v') is [_, ..] digits && digits.All(char.IsAsciiDigit);
-            if (!(isCertain || isOfTime || isNumber || part.Length >= 4) || !part.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '+' or '.' or '_' or '/'))
+            if (
+                !(isCertain || isOfTime || isNumber || part.Length >= 4)
+                || !part.All(static letter =>
+                    char.IsAsciiLetterOrDigit(letter) || letter is '-' or '+' or '.' or '_' or '/'
+                )
+            )
                 break;
             name += ":" + part;
         }
@@ -208,24 +228,42 @@ public sealed class DecodedValue
             return new ProtobufObject(limits).Read(bytes);
         if (bytes.AsSpan().StartsWith(CborTree.Magic))
             return CborTree.Read(bytes, limits, depth: 1);
-        return bytes.AsSpan().TrimStart(" \t\r\n"u8) is [(byte)'{' or (byte)'[', ..] ? JsonTree.Read(bytes, limits, depth: 1) : null;
+        return bytes.AsSpan().TrimStart(" \t\r\n"u8) is [(byte)'{' or (byte)'[', ..]
+            ? JsonTree.Read(bytes, limits, depth: 1)
+            : null;
     }
 
     /// <summary>Null if the value must be hidden as a whole.</summary>
     private static DecodedValue? Structured(byte[] bytes, Tree tree, bool showSecrets, bool hasSecretKey)
     {
         DecodingLimits.CheckIndentation(tree);
-        if (tree is TreeMap map && map.TextOf("apiVersion") is { Length: <= NameLengthMax } version && map.TextOf("kind") is { Length: <= NameLengthMax } kind)
+        if (
+            tree is TreeMap map
+            && map.TextOf("apiVersion") is { Length: <= NameLengthMax } version
+            && map.TextOf("kind") is { Length: <= NameLengthMax } kind
+        )
         {
             return new DecodedValue(bytes, ValueKind.Kubernetes)
             {
                 ApiVersion = TerminalText.Line(version),
                 ObjectKind = TerminalText.Line(kind),
-                SecretsHidden = !showSecrets && (hasSecretKey || kind is "Secret" or "SecretList" ? SecretData.Hide(map) : SecretData.HideInOther(map)),
+                SecretsHidden =
+                    !showSecrets
+                    && (
+                        hasSecretKey || kind is "Secret" or "SecretList"
+                            ? SecretData.Hide(map)
+                            : SecretData.HideInOther(map)
+                    ),
                 Fields = tree,
             };
         }
 
-        return hasSecretKey ? null : new DecodedValue(bytes, ValueKind.Json) { SecretsHidden = !showSecrets && SecretData.HideEmbedded(tree), Fields = tree };
+        return hasSecretKey
+            ? null
+            : new DecodedValue(bytes, ValueKind.Json)
+            {
+                SecretsHidden = !showSecrets && SecretData.HideEmbedded(tree),
+                Fields = tree,
+            };
     }
 }

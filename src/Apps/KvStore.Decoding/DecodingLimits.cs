@@ -36,15 +36,18 @@ internal sealed class DecodingLimits
     }
 
     /// <summary>An upper bound: each part may begin two lines of JSON, and each space or line break a line of YAML.</summary>
-    private static long Indentation(Tree tree, long depth) => (8 * depth) + tree switch
-    {
-        TreeMap map => map.Fields.Sum(field => Breaks(field.Key, depth + 1) + Indentation(field.Value, depth + 1)),
-        TreeList list => list.Items.Sum(item => Indentation(item, depth + 1)),
-        TreeText text => Breaks(text.Text, depth),
-        _ => 0,
-    };
+    private static long Indentation(Tree tree, long depth) =>
+        (8 * depth)
+        + tree switch
+        {
+            TreeMap map => map.Fields.Sum(field => Breaks(field.Key, depth + 1) + Indentation(field.Value, depth + 1)),
+            TreeList list => list.Items.Sum(item => Indentation(item, depth + 1)),
+            TreeText text => Breaks(text.Text, depth),
+            _ => 0,
+        };
 
-    private static long Breaks(string text, long depth) => 2 * depth * (text.AsSpan().Count(' ') + text.AsSpan().Count('\n'));
+    private static long Breaks(string text, long depth) =>
+        2 * depth * (text.AsSpan().Count(' ') + text.AsSpan().Count('\n'));
 }
 
 /// <summary>The value is damaged or past a limit. The message never quotes the value, which may be a Secret.</summary>

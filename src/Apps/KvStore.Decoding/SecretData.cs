@@ -15,8 +15,9 @@ internal static class SecretData
     /// <summary>Some tools keep a token, or a compressed copy of the object, in an annotation. Names and IDs are shorter.</summary>
     private const int AnnotationLengthMax = 100;
 
-    private static readonly SearchValues<char> NameCharacters =
-        SearchValues.Create("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._/");
+    private static readonly SearchValues<char> NameCharacters = SearchValues.Create(
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._/"
+    );
 
     /// <summary>The API server's keys end with <c>/secrets/NAMESPACE/NAME</c>, whatever its prefix is.</summary>
     public static bool IsKeyOfSecret(ReadOnlySpan<byte> key)
@@ -40,12 +41,12 @@ internal static class SecretData
     }
 
     public static bool Hide(TreeMap secret) => Replace(secret, static (name, value) => (name, value) switch
-    {
-        ("apiVersion" or "kind" or "type", TreeText) or ("immutable", TreeLiteral) => false,
-        ("metadata", TreeMap metadata) => HideInMetadata(metadata),
-        ("data" or "stringData", TreeMap data) => HideValues(data, isBase64: name == "data"),
-        _ => null,
-    });
+            {
+                ("apiVersion" or "kind" or "type", TreeText) or ("immutable", TreeLiteral) => false,
+                ("metadata", TreeMap metadata) => HideInMetadata(metadata),
+                ("data" or "stringData", TreeMap data) => HideValues(data, isBase64: name == "data"),
+                _ => null,
+            });
 
     /// <summary>An object of an unknown kind has numbers for names. If it holds the copy of a Secret, it may be that Secret with a damaged kind.</summary>
     public static bool HideInOther(TreeMap other)
@@ -64,7 +65,11 @@ internal static class SecretData
         // A reference to a Secret has the same kind, but no data.
         if (map.TextOf("kind") == "Secret" && (map["data"] ?? map["stringData"]) is not null)
             return Hide(map);
-        if (!HideEmbeddedInAll([.. map.Fields.Select(static field => (field.Key, field.Value))], (name, hidden) => map.Fields[name] = hidden))
+        if (
+            !HideEmbeddedInAll([.. map.Fields.Select(static field => (field.Key, field.Value))], (name, hidden) =>
+                map.Fields[name] = hidden
+            )
+        )
             return false;
         if (map["metadata"] is TreeMap metadata)
             HideInMetadata(metadata);
@@ -92,7 +97,8 @@ internal static class SecretData
             return false;
         var bare = new string([.. text.Where(static letter => letter is not ('"' or '\'' or '\\' or ' '))]);
         return bare.Contains("kind:Secret", StringComparison.Ordinal)
-            && bare.Replace("metadata:", "", StringComparison.Ordinal).Contains("data:", StringComparison.OrdinalIgnoreCase);
+            && bare.Replace("metadata:", "", StringComparison.Ordinal)
+                .Contains("data:", StringComparison.OrdinalIgnoreCase);
     }
 
     private static bool HideValues(TreeMap data, bool isBase64)
@@ -100,32 +106,40 @@ internal static class SecretData
         CheckNames(data);
         foreach (var (name, value) in data.Fields.ToList())
         {
-            data.Fields[name] = isBase64 && value is TreeText text && Base64.IsValid(text.Text, out var bytes)
-                ? new TreeHidden(value, bytes)
-                : Hidden(value);
+            data.Fields[name] =
+                isBase64 && value is TreeText text && Base64.IsValid(text.Text, out var bytes)
+                    ? new TreeHidden(value, bytes)
+                    : Hidden(value);
         }
 
         return data.Fields.Count > 0;
     }
 
-    private static bool HideInMetadata(TreeMap metadata) => Replace(metadata, static (name, value) => (name, value) switch
-    {
-        ("annotations" or "labels", TreeMap notes) => Replace(notes, static (key, note) => key != LastApplied && IsShort(note) ? false : null),
-        ("managedFields" or "ownerReferences" or "finalizers", TreeList list) => list.Items.Exists(HasCopy) ? null : false,
-        (_, TreeText or TreeLiteral) when name is not [>= '0' and <= '9', ..] && !HasCopy(value) => false,
-        _ => null,
-    });
+    private static bool HideInMetadata(TreeMap metadata) =>
+        Replace(metadata, static (name, value) => (name, value) switch
+            {
+                ("annotations" or "labels", TreeMap notes) => Replace(notes, static (key, note) =>
+                    key != LastApplied && IsShort(note) ? false : null
+                ),
+                ("managedFields" or "ownerReferences" or "finalizers", TreeList list) => list.Items.Exists(HasCopy)
+                    ? null
+                    : false,
+                (_, TreeText or TreeLiteral) when name is not [>= '0' and <= '9', ..] && !HasCopy(value) => false,
+                _ => null,
+            });
 
-    private static bool IsShort(Tree note) => note is TreeText { Text.Length: <= AnnotationLengthMax } && !HasCopy(note);
+    private static bool IsShort(Tree note) =>
+        note is TreeText { Text.Length: <= AnnotationLengthMax } && !HasCopy(note);
 
     /// <summary>Whether a text within it may be a copy of the object in JSON.</summary>
-    private static bool HasCopy(Tree tree) => tree switch
-    {
-        TreeText text => text.Text.Contains('{', StringComparison.Ordinal),
-        TreeMap map => map.Fields.Values.Any(HasCopy),
-        TreeList list => list.Items.Exists(HasCopy),
-        _ => false,
-    };
+    private static bool HasCopy(Tree tree) =>
+        tree switch
+        {
+            TreeText text => text.Text.Contains('{', StringComparison.Ordinal),
+            TreeMap map => map.Fields.Values.Any(HasCopy),
+            TreeList list => list.Items.Exists(HasCopy),
+            _ => false,
+        };
 
     /// <param name="map">Its fields are replaced.</param>
     /// <param name="hideWithin">Returns whether it hid something within a field, or null if the whole field is to be hidden.</param>
@@ -152,5 +166,9 @@ internal static class SecretData
     }
 
     private static TreeHidden Hidden(Tree value) =>
-        value as TreeHidden ?? new TreeHidden(value, Encoding.UTF8.GetByteCount(value is TreeText text ? text.Text : JsonText.Compact(value)));
+        value as TreeHidden
+        ?? new TreeHidden(
+            value,
+            Encoding.UTF8.GetByteCount(value is TreeText text ? text.Text : JsonText.Compact(value))
+        );
 }

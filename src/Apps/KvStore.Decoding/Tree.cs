@@ -3,13 +3,16 @@ namespace KvStore.Decoding;
 /// <summary>A value in JSON's data model. Each reader makes one, and each writer prints one.</summary>
 internal abstract record Tree
 {
-    public static bool AreEqual(Tree one, Tree other) => (one, other) switch
-    {
-        (TreeMap a, TreeMap b) => a.Fields.Count == b.Fields.Count && a.Fields.All(field => b[field.Key] is { } twin && AreEqual(field.Value, twin)),
-        (TreeList a, TreeList b) => a.Items.Count == b.Items.Count && a.Items.Zip(b.Items).All(static pair => AreEqual(pair.First, pair.Second)),
-        (TreeHidden a, TreeHidden b) => AreEqual(a.Content, b.Content),
-        _ => one == other,
-    };
+    public static bool AreEqual(Tree one, Tree other) =>
+        (one, other) switch
+        {
+            (TreeMap a, TreeMap b) => a.Fields.Count == b.Fields.Count
+                && a.Fields.All(field => b[field.Key] is { } twin && AreEqual(field.Value, twin)),
+            (TreeList a, TreeList b) => a.Items.Count == b.Items.Count
+                && a.Items.Zip(b.Items).All(static pair => AreEqual(pair.First, pair.Second)),
+            (TreeHidden a, TreeHidden b) => AreEqual(a.Content, b.Content),
+            _ => one == other,
+        };
 }
 
 /// <summary>Null, a boolean or a number, as JSON writes it. A number stays text, so that it loses no digit.</summary>

@@ -8,8 +8,16 @@ public static class Program
 {
     public static Task<int> Main(string[] arguments)
     {
-        var environment = Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
-            .ToDictionary(static entry => (string)entry.Key, static entry => (string?)entry.Value ?? "", StringComparer.Ordinal);
-        return new ServeCommand(environment).Parse(arguments, new ParserConfiguration { ResponseFileTokenReplacer = null }).InvokeAsync();
+        var environment = Environment
+            .GetEnvironmentVariables()
+            .Cast<DictionaryEntry>()
+            .ToDictionary(
+                static entry => (string)entry.Key,
+                static entry => (string?)entry.Value ?? "",
+                StringComparer.Ordinal
+            );
+        return new ServeCommand(environment)
+            .Parse(arguments, new ParserConfiguration { ResponseFileTokenReplacer = null })
+            .InvokeAsync();
     }
 }

@@ -9,7 +9,8 @@ namespace KvStore.DevServer;
 /// <summary>Serves until Ctrl+C or SIGTERM. It refuses all settings that it does not support, so that nobody relies on a data directory or on TLS.</summary>
 internal sealed class ServeCommand : Command
 {
-    private const string Notice = "KvStore for development: one member without TLS. Its data is in memory and is lost when it stops.";
+    private const string Notice =
+        "KvStore for development: one member without TLS. Its data is in memory and is lost when it stops.";
     private const string Advice = "For data on disk, clusters and TLS, run kvstore on Linux or in its container image.";
     private const string VariablePrefix = "ETCD_";
 
@@ -26,10 +27,18 @@ internal sealed class ServeCommand : Command
     public ServeCommand(IReadOnlyDictionary<string, string> environment)
         : base("kvstore", $"{Notice} {Advice}")
     {
-        _unreadVariables = environment.Where(static variable => variable.Key.StartsWith(VariablePrefix, StringComparison.Ordinal) && variable.Value != "").ToDictionary();
+        _unreadVariables = environment
+            .Where(static variable =>
+                variable.Key.StartsWith(VariablePrefix, StringComparison.Ordinal) && variable.Value != ""
+            )
+            .ToDictionary();
         _name = AddFlag("name", "default", "Name of the member.");
         _listen = AddFlag("listen-client-urls", "http://localhost:2379", "URLs to listen on, separated by commas.");
-        _advertise = AddFlag("advertise-client-urls", "", "URLs in the member list, if they differ from the URLs to listen on.");
+        _advertise = AddFlag(
+            "advertise-client-urls",
+            "",
+            "URLs in the member list, if they differ from the URLs to listen on."
+        );
         Add(new VersionOption());
         Add(new HelpOption());
         Add(_unknownWords);
@@ -40,7 +49,11 @@ internal sealed class ServeCommand : Command
     {
         var variable = VariablePrefix + name.ToUpperInvariant().Replace('-', '_');
         var value = _unreadVariables.Remove(variable, out var set) ? set : fallback;
-        var flag = new Option<string>("--" + name) { Description = $"{description} Also {variable}.", DefaultValueFactory = _ => value };
+        var flag = new Option<string>("--" + name)
+        {
+            Description = $"{description} Also {variable}.",
+            DefaultValueFactory = _ => value,
+        };
         Add(flag);
         return flag;
     }
@@ -74,19 +87,33 @@ internal sealed class ServeCommand : Command
         }
     }
 
-    private KvStoreTestServerOptions ReadOptions(ParseResult line) => new()
-    {
-        Name = line.GetValue(_name) is { Length: > 0 } name ? name : throw new FormatException($"{_name.Name} must not be empty"),
-        Addresses = [.. Urls(line, _listen).Select(Address).Distinct()],
-        AdvertisedUrls = line.GetValue(_advertise) == "" ? null : [.. Urls(line, _advertise).Select(static url => url.OriginalString)],
-    };
+    private KvStoreTestServerOptions ReadOptions(ParseResult line) =>
+        new()
+        {
+            Name = line.GetValue(_name) is { Length: > 0 } name
+                ? name
+                : throw new FormatException($"{_name.Name} must not be empty"),
+            Addresses = [.. Urls(line, _listen).Select(Address).Distinct()],
+            AdvertisedUrls =
+                line.GetValue(_advertise) == ""
+                    ? null
+                    : [.. Urls(line, _advertise).Select(static url => url.OriginalString)],
+        };
 
-    private static IEnumerable<Uri> Urls(ParseResult line, Option<string> flag) => line.GetRequiredValue(flag).Split(',', StringSplitOptions.TrimEntries).Select(text =>
-        Uri.TryCreate(text, UriKind.Absolute, out var url) && text.Equals($"http://{url.Host}:{url.Port}", StringComparison.OrdinalIgnoreCase)
-            ? url
-            : throw new FormatException($"{flag.Name}: \"{text}\" is not supported here; write http://HOST:PORT"));
+    private static IEnumerable<Uri> Urls(ParseResult line, Option<string> flag) =>
+        line.GetRequiredValue(flag)
+            .Split(',', StringSplitOptions.TrimEntries)
+            .Select(text =>
+                Uri.TryCreate(text, UriKind.Absolute, out var url)
+                && text.Equals($"http://{url.Host}:{url.Port}", StringComparison.OrdinalIgnoreCase)
+                    ? url
+                    : throw new FormatException(
+                        $"{flag.Name}: \"{text}\" is not supported here; write http://HOST:PORT"
+                    )
+            );
 
-    private IPEndPoint Address(Uri url) => IPAddress.TryParse(url.Host == "localhost" ? "127.0.0.1" : url.Host, out var address)
-        ? new IPEndPoint(address, url.Port)
-        : throw new FormatException($"{_listen.Name}: expected IP in URL for binding ({url.OriginalString})");
+    private IPEndPoint Address(Uri url) =>
+        IPAddress.TryParse(url.Host == "localhost" ? "127.0.0.1" : url.Host, out var address)
+            ? new IPEndPoint(address, url.Port)
+            : throw new FormatException($"{_listen.Name}: expected IP in URL for binding ({url.OriginalString})");
 }

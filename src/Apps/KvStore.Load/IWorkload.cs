@@ -29,7 +29,8 @@ public interface ILoadClient : IDisposable
 }
 
 /// <summary>A client whose calls do not depend on each other.</summary>
-internal sealed class UnaryClient(GrpcChannel channel, CallOptions options, Func<(string Path, byte[] Request)> next) : ILoadClient
+internal sealed class UnaryClient(GrpcChannel channel, CallOptions options, Func<(string Path, byte[] Request)> next)
+    : ILoadClient
 {
     public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
     {
@@ -37,7 +38,5 @@ internal sealed class UnaryClient(GrpcChannel channel, CallOptions options, Func
         return await channel.UnaryAsync(path, request, static answer => answer.Length, options, cancellationToken);
     }
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 }

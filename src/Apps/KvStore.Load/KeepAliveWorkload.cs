@@ -25,13 +25,22 @@ public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptio
             return;
         var granted = new ConcurrentBag<long>();
         var request = new LeaseGrantRequest { TTL = (long)timeToLive.TotalSeconds };
-        await Parallel.ForEachAsync(Enumerable.Range(0, leases), new ParallelOptions { MaxDegreeOfParallelism = GrantsAtOnce, CancellationToken = cancellationToken },
-            async (number, token) => granted.Add((await plan.Channels[number % plan.Channels.Count]
-                .UnaryAsync(GrantPath, request, LeaseGrantResponse.Parser, options, token)).ID));
+        await Parallel.ForEachAsync(
+            Enumerable.Range(0, leases),
+            new ParallelOptions { MaxDegreeOfParallelism = GrantsAtOnce, CancellationToken = cancellationToken },
+            async (number, token) =>
+                granted.Add(
+                    (
+                        await plan.Channels[number % plan.Channels.Count]
+                            .UnaryAsync(GrantPath, request, LeaseGrantResponse.Parser, options, token)
+                    ).ID
+                )
+        );
         _granted = [.. granted];
     }
 
-    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) => new Client(_granted, random, plan.ChannelOf(number), options);
+    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
+        new Client(_granted, random, plan.ChannelOf(number), options);
 
     private sealed class Client(long[] leases, Prng random, GrpcChannel channel, CallOptions options) : ILoadClient
     {
@@ -39,7 +48,12 @@ public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptio
 
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
         {
-            _stream ??= channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(KeepAlivePath, LeaseKeepAliveResponse.Parser, options, cancellationToken);
+            _stream ??= channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+                KeepAlivePath,
+                LeaseKeepAliveResponse.Parser,
+                options,
+                cancellationToken
+            );
             var lease = leases[random.Below(leases.Length)];
             try
             {
@@ -54,7 +68,9 @@ public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptio
                 throw;
             }
 
-            return _stream.Current.TTL > 0 ? _stream.Current.CalculateSize() : throw new GrpcException(StatusCode.NotFound, "the lease has expired");
+            return _stream.Current.TTL > 0
+                ? _stream.Current.CalculateSize()
+                : throw new GrpcException(StatusCode.NotFound, "the lease has expired");
         }
 
         public void Dispose() => _stream?.Dispose();

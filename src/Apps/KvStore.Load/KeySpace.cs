@@ -27,7 +27,9 @@ public sealed record KeySpace
     public int Digits => Math.Min(Math.Max(KeyBytes, Count.ToString(CultureInfo.InvariantCulture).Length), DigitsMax);
 
     public ByteString Key(long number) =>
-        ByteString.CopyFromUtf8(Prefix + number.ToString("d" + Digits.ToString(CultureInfo.InvariantCulture), CultureInfo.InvariantCulture));
+        ByteString.CopyFromUtf8(
+            Prefix + number.ToString("d" + Digits.ToString(CultureInfo.InvariantCulture), CultureInfo.InvariantCulture)
+        );
 
     /// <summary>The end of the range of all keys with the prefix, which must not be empty.</summary>
     public ByteString End => EndOf(Prefix);
@@ -58,9 +60,8 @@ public sealed class KeySequence(KeySpace keys, bool isSequential)
 {
     private long _next = -1;
 
-    public long Next(Prng random) => isSequential
-        ? Interlocked.Increment(ref _next) % keys.Count
-        : (long)random.Below((ulong)keys.Count);
+    public long Next(Prng random) =>
+        isSequential ? Interlocked.Increment(ref _next) % keys.Count : (long)random.Below((ulong)keys.Count);
 }
 
 /// <summary>An encoded request in which only the number of the key changes, so that creating requests uses little processor time.</summary>
@@ -78,7 +79,7 @@ internal sealed class RequestTemplate
         // This is not a possible key, so it occurs in the message only where the key is.
         var mark = ByteString.CopyFromUtf8(keys.Prefix + new string('?', keys.Digits));
         _encoded = make(mark).ToByteArray();
-        for (var at = 0; ;)
+        for (var at = 0; ; )
         {
             var next = _encoded.AsSpan(at).IndexOf(mark.Span);
             if (next < 0)

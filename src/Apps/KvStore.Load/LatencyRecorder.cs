@@ -15,13 +15,15 @@ public sealed class LatencyRecorder
     // In units of 100 ns (TimeSpan's ticks).
     private readonly LongConcurrentHistogram _ticks = new(1, Longest.Ticks, SignificantDigits);
 
-    public void Record(TimeSpan latency, int count) => _ticks.RecordValueWithCount(Math.Clamp(latency.Ticks, 1, Longest.Ticks), count);
+    public void Record(TimeSpan latency, int count) =>
+        _ticks.RecordValueWithCount(Math.Clamp(latency.Ticks, 1, Longest.Ticks), count);
 
     public LatencySummary Summarize()
     {
         if (_ticks.TotalCount == 0)
             return LatencySummary.Empty;
-        double Micros(double percentile) => _ticks.GetValueAtPercentile(percentile) / (double)TimeSpan.TicksPerMicrosecond;
+        double Micros(double percentile) =>
+            _ticks.GetValueAtPercentile(percentile) / (double)TimeSpan.TicksPerMicrosecond;
         return new LatencySummary
         {
             Count = _ticks.TotalCount,

@@ -27,11 +27,23 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         if (!warmsUp)
             Begin();
         var random = new Prng(plan.Seed);
-        var clients = Enumerable.Range(0, plan.Clients).Select(number =>
-        {
-            var caller = workload.ClientOf(number, plan, random.Fork());
-            return Task.Run(() => ClientAsync(number, caller, ending.Token, plan.FinishesCalls ? cancellationToken : ending.Token), CancellationToken.None);
-        }).ToArray();
+        var clients = Enumerable
+            .Range(0, plan.Clients)
+            .Select(number =>
+            {
+                var caller = workload.ClientOf(number, plan, random.Fork());
+                return Task.Run(
+                    () =>
+                        ClientAsync(
+                            number,
+                            caller,
+                            ending.Token,
+                            plan.FinishesCalls ? cancellationToken : ending.Token
+                        ),
+                    CancellationToken.None
+                );
+            })
+            .ToArray();
         var all = Task.WhenAll(clients);
         if (warmsUp)
         {
@@ -101,7 +113,10 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
                 Tally.Failed(workload.ReasonOf(failed));
                 await Task.Delay(PauseAfterFailure, plan.Time, CancellationToken.None);
             }
-            catch (Exception ended) when (ended is GrpcException or OperationCanceledException && (ending.IsCancellationRequested || calls.IsCancellationRequested))
+            catch (Exception ended)
+                when (ended is GrpcException or OperationCanceledException
+                    && (ending.IsCancellationRequested || calls.IsCancellationRequested)
+                )
             {
                 if (intended is { } since)
                     Tally.GivenUp(since);
@@ -129,7 +144,8 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
         return plan.Time.GetTimestamp();
     }
 
-    private long OwnTurn(int number, long call, double rate) => _started + Ticks(((call * plan.Clients) + number) / rate);
+    private long OwnTurn(int number, long call, double rate) =>
+        _started + Ticks(((call * plan.Clients) + number) / rate);
 
     /// <summary>The time of the next call of all clients: now, or one interval after the last one.</summary>
     private long TakeTurn(double rate)

@@ -31,8 +31,10 @@ public sealed class MixedWorkload(KeySpace keys, CallOptions options, int readPe
         var value = keys.Value(random);
         var put = new RequestTemplate(keys, key => new PutRequest { Key = key, Value = value });
         var range = new RequestTemplate(keys, key => new RangeRequest { Key = key });
-        return new UnaryClient(plan.ChannelOf(number), options, () => random.Chance(readPercent, 100)
-            ? (RangeWorkload.Path, range.Encode((long)random.Below((ulong)keys.Count)))
-            : (PutWorkload.Path, put.Encode((long)random.Below((ulong)keys.Count))));
+        return new UnaryClient(plan.ChannelOf(number), options, () =>
+            random.Chance(readPercent, 100)
+                ? (RangeWorkload.Path, range.Encode((long)random.Below((ulong)keys.Count)))
+                : (PutWorkload.Path, put.Encode((long)random.Below((ulong)keys.Count)))
+        );
     }
 }

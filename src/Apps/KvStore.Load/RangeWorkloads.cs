@@ -15,7 +15,9 @@ public sealed class RangeWorkload(KeySpace keys, CallOptions options, bool isSer
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random)
     {
         var template = new RequestTemplate(keys, key => new RangeRequest { Key = key, Serializable = isSerializable });
-        return new UnaryClient(plan.ChannelOf(number), options, () => (Path, template.Encode((long)random.Below((ulong)keys.Count))));
+        return new UnaryClient(plan.ChannelOf(number), options, () =>
+            (Path, template.Encode((long)random.Below((ulong)keys.Count)))
+        );
     }
 }
 
@@ -42,7 +44,8 @@ public sealed class RangeStreamWorkload(RangeRequest request, CallOptions option
 
     public string Name => "range stream";
 
-    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) => new Client(plan.ChannelOf(number), _encoded, options);
+    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
+        new Client(plan.ChannelOf(number), _encoded, options);
 
     private sealed class Client(GrpcChannel channel, byte[] request, CallOptions options) : ILoadClient
     {
@@ -57,8 +60,6 @@ public sealed class RangeStreamWorkload(RangeRequest request, CallOptions option
             return bytes;
         }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

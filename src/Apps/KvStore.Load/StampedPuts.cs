@@ -13,9 +13,15 @@ internal sealed class StampedPuts(KeySpace keys, CallOptions options, TimeProvid
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random)
     {
         // The stamp in the template marks the place for the stamp of each call.
-        var value = (keys with { ValueBytes = Math.Max(keys.ValueBytes, EventStamp.Length) }).Value(random).ToByteArray();
+        var value = (keys with { ValueBytes = Math.Max(keys.ValueBytes, EventStamp.Length) })
+            .Value(random)
+            .ToByteArray();
         EventStamp.Write(value, time.GetTimestamp());
-        var template = new RequestTemplate(keys, key => new PutRequest { Key = key, Value = Google.Protobuf.ByteString.CopyFrom(value) });
+        var template = new RequestTemplate(keys, key => new PutRequest
+        {
+            Key = key,
+            Value = Google.Protobuf.ByteString.CopyFrom(value),
+        });
         var stampAt = template.Encode(0).AsSpan().IndexOf(value.AsSpan(0, EventStamp.Length));
         return new UnaryClient(plan.ChannelOf(number), options, () =>
         {
@@ -70,7 +76,8 @@ internal static class EventStamp
     public const int Length = 24;
 
     // Random bytes, which do not occur in keys, ids or other values.
-    private static ReadOnlySpan<byte> Mark => [0xF7, 0x1D, 0xC3, 0x5E, 0x88, 0xA9, 0x42, 0xB1, 0x6F, 0xE4, 0x90, 0x3B, 0xD2, 0x07, 0xAC, 0x59];
+    private static ReadOnlySpan<byte> Mark =>
+        [0xF7, 0x1D, 0xC3, 0x5E, 0x88, 0xA9, 0x42, 0xB1, 0x6F, 0xE4, 0x90, 0x3B, 0xD2, 0x07, 0xAC, 0x59];
 
     /// <param name="value">At least <see cref="Length"/> bytes.</param>
     /// <param name="timestamp">The time of the put (<see cref="TimeProvider.GetTimestamp"/>).</param>

@@ -56,7 +56,7 @@ public sealed class Tally(TimeProvider time)
     /// <param name="intended">When the call should have begun.</param>
     public void GivenUp(long intended)
     {
-        for (var oldest = Volatile.Read(ref _oldestGivenUp); intended < oldest;)
+        for (var oldest = Volatile.Read(ref _oldestGivenUp); intended < oldest; )
         {
             var found = Interlocked.CompareExchange(ref _oldestGivenUp, intended, oldest);
             if (found == oldest)

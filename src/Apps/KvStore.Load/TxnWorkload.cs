@@ -15,7 +15,8 @@ public sealed class TxnWorkload(KeySpace keys, LoadPlan plan, CallOptions option
 
     public string Name => "txn";
 
-    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) => new Client(number, this, plan.ChannelOf(number), random);
+    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
+        new Client(number, this, plan.ChannelOf(number), random);
 
     private sealed class Client(int number, TxnWorkload load, GrpcChannel channel, Prng random) : ILoadClient
     {
@@ -28,23 +29,43 @@ public sealed class TxnWorkload(KeySpace keys, LoadPlan plan, CallOptions option
             var key = (number * own % load.Keys.Count) + (long)random.Below((ulong)own);
             var request = Request(load.Keys.Key(key), _modRevisions.GetValueOrDefault(key));
             var (answer, length) = await channel.UnaryAsync(
-                Path, request, static bytes => (TxnResponse.Parser.ParseFrom(bytes.Span), bytes.Length), load.Options, cancellationToken);
-            _modRevisions[key] = answer.Succeeded
-                ? answer.Header.Revision
-                : answer.Responses[0].ResponseRange.Kvs is [var found, ..] ? found.ModRevision : 0;
+                Path,
+                request,
+                static bytes => (TxnResponse.Parser.ParseFrom(bytes.Span), bytes.Length),
+                load.Options,
+                cancellationToken
+            );
+            _modRevisions[key] =
+                answer.Succeeded ? answer.Header.Revision
+                : answer.Responses[0].ResponseRange.Kvs is [var found, ..] ? found.ModRevision
+                : 0;
             return length;
         }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
 
-        private byte[] Request(ByteString key, long modRevision) => new TxnRequest
-        {
-            Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Mod, Result = Compare.Types.CompareResult.Equal, ModRevision = modRevision } },
-            Success = { new RequestOp { RequestPut = new PutRequest { Key = key, Value = _value } } },
-            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
-        }.ToByteArray();
+        private byte[] Request(ByteString key, long modRevision) =>
+            new TxnRequest
+            {
+                Compare =
+                {
+                    new Compare
+                    {
+                        Key = key,
+                        Target = Compare.Types.CompareTarget.Mod,
+                        Result = Compare.Types.CompareResult.Equal,
+                        ModRevision = modRevision,
+                    },
+                },
+                Success =
+                {
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest { Key = key, Value = _value },
+                    },
+                },
+                Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
+            }.ToByteArray();
     }
 
     private KeySpace Keys => keys;

@@ -44,10 +44,15 @@ public sealed class WatchRun
     public async Task<WatchResult> RunAsync(CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var streams = Open(_watch.Streams, _watch.Channels, ending.Token).Concat(Open(_watch.StuckStreams, _watch.StuckChannels, ending.Token)).ToList();
+        var streams = Open(_watch.Streams, _watch.Channels, ending.Token)
+            .Concat(Open(_watch.StuckStreams, _watch.StuckChannels, ending.Token))
+            .ToList();
         try
         {
-            var readers = streams.Take(_watch.Streams).Select(stream => Task.Run(() => ReadAsync(stream, ending.Token), CancellationToken.None)).ToArray();
+            var readers = streams
+                .Take(_watch.Streams)
+                .Select(stream => Task.Run(() => ReadAsync(stream, ending.Token), CancellationToken.None))
+                .ToArray();
             await CreateAllAsync(streams, readers, cancellationToken);
             var puts = await _writers.RunAsync(cancellationToken);
             var due = _writers.Tally.Total * _watch.Watchers;
@@ -74,14 +79,24 @@ public sealed class WatchRun
         Events.Begin();
     }
 
-    private IEnumerable<StreamCall> Open(int count, IReadOnlyList<GrpcChannel> channels, CancellationToken cancellationToken) =>
-        Enumerable.Range(0, count).Select(number => channels[number % channels.Count].OpenStream(Path, _options, cancellationToken));
+    private IEnumerable<StreamCall> Open(
+        int count,
+        IReadOnlyList<GrpcChannel> channels,
+        CancellationToken cancellationToken
+    ) =>
+        Enumerable
+            .Range(0, count)
+            .Select(number => channels[number % channels.Count].OpenStream(Path, _options, cancellationToken));
 
     private async Task CreateAllAsync(List<StreamCall> streams, Task[] readers, CancellationToken cancellationToken)
     {
         var create = new WatchRequest
         {
-            CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(_watch.Prefix), RangeEnd = KeySpace.EndOf(_watch.Prefix) },
+            CreateRequest = new WatchCreateRequest
+            {
+                Key = ByteString.CopyFromUtf8(_watch.Prefix),
+                RangeEnd = KeySpace.EndOf(_watch.Prefix),
+            },
         }.ToByteArray();
         for (var number = 0; number < _watch.Watchers; number++)
             await streams[number % _watch.Streams].WriteAsync(create, cancellationToken);
@@ -98,8 +113,12 @@ public sealed class WatchRun
     private async Task DrainAsync(long due, Task[] readers, CancellationToken cancellationToken)
     {
         var started = _time.GetTimestamp();
-        while (Events.Total < due && !readers.All(reader => reader.IsCompleted) && !cancellationToken.IsCancellationRequested
-            && _time.GetElapsedTime(started) < _watch.DrainTime)
+        while (
+            Events.Total < due
+            && !readers.All(reader => reader.IsCompleted)
+            && !cancellationToken.IsCancellationRequested
+            && _time.GetElapsedTime(started) < _watch.DrainTime
+        )
         {
             await Task.Delay(DrainPoll, _time, CancellationToken.None);
         }
@@ -122,7 +141,8 @@ public sealed class WatchRun
                     OnAnswer(WatchResponse.Parser.ParseFrom(stream.Current.Span));
             }
         }
-        catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
         {
             // the run has ended
         }
@@ -140,7 +160,10 @@ public sealed class WatchRun
     {
         if (answer.Canceled)
         {
-            var reason = answer.CompactRevision > 0 ? $"the history was compacted up to revision {answer.CompactRevision} before it was read" : answer.CancelReason;
+            var reason =
+                answer.CompactRevision > 0
+                    ? $"the history was compacted up to revision {answer.CompactRevision} before it was read"
+                    : answer.CancelReason;
             if (!AllAreCreated)
                 throw new GrpcException(StatusCode.Aborted, $"a watch was cancelled: {reason}");
             Events.Failed($"a watch was cancelled: {reason}");

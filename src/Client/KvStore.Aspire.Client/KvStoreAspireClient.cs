@@ -22,7 +22,11 @@ public static class KvStoreAspireClient
     /// <param name="connectionName">The name of the resource in the app host.</param>
     /// <param name="configure">Changes the options after they were read.</param>
     /// <exception cref="InvalidOperationException">The connection string is missing.</exception>
-    public static IHostApplicationBuilder AddKvStoreClient(this IHostApplicationBuilder builder, string connectionName, Func<KvClientOptions, KvClientOptions>? configure = null)
+    public static IHostApplicationBuilder AddKvStoreClient(
+        this IHostApplicationBuilder builder,
+        string connectionName,
+        Func<KvClientOptions, KvClientOptions>? configure = null
+    )
     {
         builder.Services.AddKvClient(ReadOptions(builder.Configuration, connectionName, configure));
         return AddMonitoring(builder, connectionName, clientKey: null);
@@ -30,17 +34,35 @@ public static class KvStoreAspireClient
 
     /// <summary>Registers <see cref="KvClient"/> and <see cref="IKvClient"/> as keyed services. The key is the name of the connection.</summary>
     /// <inheritdoc cref="AddKvStoreClient"/>
-    public static IHostApplicationBuilder AddKeyedKvStoreClient(this IHostApplicationBuilder builder, string connectionName, Func<KvClientOptions, KvClientOptions>? configure = null)
+    public static IHostApplicationBuilder AddKeyedKvStoreClient(
+        this IHostApplicationBuilder builder,
+        string connectionName,
+        Func<KvClientOptions, KvClientOptions>? configure = null
+    )
     {
-        builder.Services.AddKeyedKvClient(connectionName, ReadOptions(builder.Configuration, connectionName, configure));
+        builder.Services.AddKeyedKvClient(
+            connectionName,
+            ReadOptions(builder.Configuration, connectionName, configure)
+        );
         return AddMonitoring(builder, connectionName, clientKey: connectionName);
     }
 
-    private static KvClientOptions ReadOptions(IConfiguration configuration, string connectionName, Func<KvClientOptions, KvClientOptions>? configure)
+    private static KvClientOptions ReadOptions(
+        IConfiguration configuration,
+        string connectionName,
+        Func<KvClientOptions, KvClientOptions>? configure
+    )
     {
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
-        if (configuration.GetConnectionString(connectionName)?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) is not { Length: > 0 } endpoints)
-            throw new InvalidOperationException($"the connection string '{connectionName}' is missing; call WithReference in the app host, or set ConnectionStrings:{connectionName}");
+        if (
+            configuration
+                .GetConnectionString(connectionName)
+                ?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+            is not { Length: > 0 } endpoints
+        )
+            throw new InvalidOperationException(
+                $"the connection string '{connectionName}' is missing; call WithReference in the app host, or set ConnectionStrings:{connectionName}"
+            );
         var options = new KvClientOptions { Endpoints = [] };
         configuration.Bind(Section, options);
         configuration.Bind($"{Section}:{connectionName}", options);
@@ -48,7 +70,11 @@ public static class KvStoreAspireClient
         return configure?.Invoke(options) ?? options;
     }
 
-    private static IHostApplicationBuilder AddMonitoring(IHostApplicationBuilder builder, string connectionName, string? clientKey)
+    private static IHostApplicationBuilder AddMonitoring(
+        IHostApplicationBuilder builder,
+        string connectionName,
+        string? clientKey
+    )
     {
         var settings = builder.Configuration.GetSection(Section);
         bool IsSet(string name) => settings.GetValue($"{connectionName}:{name}", settings.GetValue<bool>(name));
@@ -58,9 +84,13 @@ public static class KvStoreAspireClient
         if (!IsSet("DisableHealthChecks") && builder.Properties.TryAdd($"{Section}:{check}", true))
             builder.Services.AddHealthChecks().AddKvStore(check, clientKey: clientKey);
         if (!IsSet("DisableTracing"))
-            builder.Services.ConfigureOpenTelemetryTracerProvider(static tracing => tracing.AddSource(KvClient.TelemetryName));
+            builder.Services.ConfigureOpenTelemetryTracerProvider(static tracing =>
+                tracing.AddSource(KvClient.TelemetryName)
+            );
         if (!IsSet("DisableMetrics"))
-            builder.Services.ConfigureOpenTelemetryMeterProvider(static metrics => metrics.AddMeter(KvClient.TelemetryName));
+            builder.Services.ConfigureOpenTelemetryMeterProvider(static metrics =>
+                metrics.AddMeter(KvClient.TelemetryName)
+            );
         return builder;
     }
 }

@@ -14,7 +14,8 @@ internal sealed class HostStart : IHostedLifecycleService
     private int _isLimited;
 
     /// <summary>The time limit for a read that begins now.</summary>
-    public TimeSpan TakeReadTime() => Interlocked.Exchange(ref _isLimited, 0) == 1 ? ReadTimeMax : Timeout.InfiniteTimeSpan;
+    public TimeSpan TakeReadTime() =>
+        Interlocked.Exchange(ref _isLimited, 0) == 1 ? ReadTimeMax : Timeout.InfiniteTimeSpan;
 
     public Task StartingAsync(CancellationToken cancellationToken) => Set(1);
 

@@ -14,14 +14,25 @@ public static class KvStoreDataProtection
     /// <param name="builder">The result of <c>AddDataProtection</c>.</param>
     /// <param name="prefix">The prefix of the keys in the store. No other data may have this prefix.</param>
     /// <param name="clientKey">The key of a keyed client. Null: the client without a key.</param>
-    public static IDataProtectionBuilder PersistKeysToKvStore(this IDataProtectionBuilder builder, string prefix = "data-protection/", object? clientKey = null)
+    public static IDataProtectionBuilder PersistKeysToKvStore(
+        this IDataProtectionBuilder builder,
+        string prefix = "data-protection/",
+        object? clientKey = null
+    )
     {
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         builder.Services.TryAddSingleton<HostStart>();
         builder.Services.AddHostedService(static provider => provider.GetRequiredService<HostStart>());
-        builder.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, provider) =>
-            options.XmlRepository = new KvStoreXmlRepository(
-                provider.GetRequiredKeyedService<IKvClient>(clientKey).Kv, prefix, provider.GetRequiredService<HostStart>()));
+        builder
+            .Services.AddOptions<KeyManagementOptions>()
+            .Configure<IServiceProvider>(
+                (options, provider) =>
+                    options.XmlRepository = new KvStoreXmlRepository(
+                        provider.GetRequiredKeyedService<IKvClient>(clientKey).Kv,
+                        prefix,
+                        provider.GetRequiredService<HostStart>()
+                    )
+            );
         return builder;
     }
 }

@@ -31,7 +31,10 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart
     {
         var all = ReadAll();
         chooseElements(all);
-        foreach (var stored in all.Where(static stored => stored.DeletionOrder is not null).OrderBy(static stored => stored.DeletionOrder))
+        foreach (
+            var stored in all.Where(static stored => stored.DeletionOrder is not null)
+                .OrderBy(static stored => stored.DeletionOrder)
+        )
             kv.DeleteAsync(stored.Key).GetAwaiter().GetResult();
         return true;
     }
@@ -42,13 +45,21 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart
         using var late = new CancellationTokenSource(start.TakeReadTime());
         try
         {
-            var stored = kv.GetRangeAsync(KeyRange.Prefix(prefix), cancellationToken: late.Token).GetAwaiter().GetResult();
+            var stored = kv.GetRangeAsync(KeyRange.Prefix(prefix), cancellationToken: late.Token)
+                .GetAwaiter()
+                .GetResult();
             return [.. stored.Entries.Select(static entry => new StoredElement(entry.Key, Parse(entry)))];
         }
         catch (OperationCanceledException canceled) when (late.IsCancellationRequested)
         {
-            var status = new GrpcStatus(StatusCode.DeadlineExceeded, "the key ring was not read at the start; it is read again at its first use");
-            throw new GrpcException(status, inner: canceled) { Detail = (canceled.InnerException as GrpcException)?.Detail };
+            var status = new GrpcStatus(
+                StatusCode.DeadlineExceeded,
+                "the key ring was not read at the start; it is read again at its first use"
+            );
+            throw new GrpcException(status, inner: canceled)
+            {
+                Detail = (canceled.InnerException as GrpcException)?.Detail,
+            };
         }
     }
 
@@ -57,13 +68,20 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart
     {
         try
         {
-            var settings = new XmlReaderSettings { DtdProcessing = DtdProcessing.Prohibit, MaxCharactersInDocument = CharactersMax };
+            var settings = new XmlReaderSettings
+            {
+                DtdProcessing = DtdProcessing.Prohibit,
+                MaxCharactersInDocument = CharactersMax,
+            };
             using var reader = XmlReader.Create(new StringReader(entry.Value.ToString()), settings);
             return XElement.Load(reader);
         }
         catch (XmlException invalid)
         {
-            throw new InvalidDataException($"the value of {entry.Key} is not valid XML for data protection; restore it or delete it", invalid);
+            throw new InvalidDataException(
+                $"the value of {entry.Key} is not valid XML for data protection; restore it or delete it",
+                invalid
+            );
         }
     }
 

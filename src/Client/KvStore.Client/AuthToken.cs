@@ -24,23 +24,23 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
     /// The errors that a new token corrects. After one of them, any call may be sent again, even a write: the server checks the token before it proposes anything,
     /// or, for the second error, applies the proposal without effect.
     /// </summary>
-    private static readonly string[] _mendable =
-    [
-        "etcdserver: invalid auth token",
-        OldRevision,
-        NoUser,
-    ];
+    private static readonly string[] _mendable = ["etcdserver: invalid auth token", OldRevision, NoUser];
 
     /// <summary>
     /// The errors of calls without a token that a first log-in may correct. Without a token, the server uses the name in the client's certificate, which may be
     /// unknown or have fewer permissions. Older versions of etcd also return the first error for a watch without any user.
     /// </summary>
-    private static readonly string[] _mendableWithoutToken = ["etcdserver: permission denied", "etcdserver: user name not found"];
+    private static readonly string[] _mendableWithoutToken =
+    [
+        "etcdserver: permission denied",
+        "etcdserver: user name not found",
+    ];
 
     private readonly SemaphoreSlim _fetching = new(1);
     private State _state = new(options.Token, IsFetched: options.Token is not null);
 
-    public bool HasCredentials => options.Token is null && !string.IsNullOrEmpty(options.User) && options.Password is not null;
+    public bool HasCredentials =>
+        options.Token is null && !string.IsNullOrEmpty(options.User) && options.Password is not null;
 
     /// <summary>The current token. Null if the cluster does not need one, or if the client has no credentials.</summary>
     public ValueTask<string?> CurrentAsync(CancellationToken cancellationToken)
@@ -57,19 +57,23 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
     /// <summary>Whether a refused call or watch may succeed if it is sent again, with a new token if the client has credentials.</summary>
     /// <param name="refusal">The server's error text.</param>
     /// <param name="sent">The refused token. Null if none was sent.</param>
-    public bool Mends(string refusal, string? sent) => HasCredentials
-        ? Contains(_mendable, refusal) || (sent is null && Contains(_mendableWithoutToken, refusal))
-        // A token from the options cannot be replaced.
-        : options.Token is null && IsOvertaken(refusal);
+    public bool Mends(string refusal, string? sent) =>
+        HasCredentials
+            ? Contains(_mendable, refusal) || (sent is null && Contains(_mendableWithoutToken, refusal))
+            // A token from the options cannot be replaced.
+            : options.Token is null && IsOvertaken(refusal);
 
     /// <summary>Replaces a refused token, unless another call has already replaced it. Null without credentials.</summary>
     public Task<string?> RenewAsync(string? refused, CancellationToken cancellationToken)
     {
         var state = Volatile.Read(ref _state);
-        return !HasCredentials || (state.IsFetched && state.Token != refused) ? Task.FromResult(state.Token) : FetchAsync(state, cancellationToken);
+        return !HasCredentials || (state.IsFetched && state.Token != refused)
+            ? Task.FromResult(state.Token)
+            : FetchAsync(state, cancellationToken);
     }
 
-    private static bool Contains(string[] texts, string refusal) => Array.Exists(texts, text => refusal.Contains(text, StringComparison.Ordinal));
+    private static bool Contains(string[] texts, string refusal) =>
+        Array.Exists(texts, text => refusal.Contains(text, StringComparison.Ordinal));
 
     private async Task<string?> FetchAsync(State seen, CancellationToken cancellationToken)
     {
@@ -78,7 +82,10 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
         {
             if (!ReferenceEquals(_state, seen))
                 return _state.Token;
-            var fetched = new State(await AuthenticateAsync(isLogIn: seen.Token is null, cancellationToken).ConfigureAwait(false), IsFetched: true);
+            var fetched = new State(
+                await AuthenticateAsync(isLogIn: seen.Token is null, cancellationToken).ConfigureAwait(false),
+                IsFetched: true
+            );
             Volatile.Write(ref _state, fetched);
             return fetched.Token;
         }
@@ -95,7 +102,14 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
         try
         {
             var answer = await channel
-                .UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser, call, cancellationToken).ConfigureAwait(false);
+                .UnaryAsync(
+                    "/etcdserverpb.Auth/Authenticate",
+                    request,
+                    AuthenticateResponse.Parser,
+                    call,
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
             return answer.Token;
         }
         catch (GrpcException off) when (off.Message == NotEnabled)
@@ -106,7 +120,12 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
         }
         catch (GrpcException denied) when (isLogIn)
         {
-            throw new GrpcException(denied.Status, denied.Trailers, denied) { IsOfLogIn = true, NeverSent = denied.NeverSent, Endpoint = denied.Endpoint };
+            throw new GrpcException(denied.Status, denied.Trailers, denied)
+            {
+                IsOfLogIn = true,
+                NeverSent = denied.NeverSent,
+                Endpoint = denied.Endpoint,
+            };
         }
     }
 

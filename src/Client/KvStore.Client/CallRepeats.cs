@@ -34,7 +34,12 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
     }
 
     /// <summary>Waits until the next attempt is due. If there is none, throws the error for the caller.</summary>
-    public async Task PauseOrThrowAsync(string path, GrpcException failure, string? token, CancellationToken cancellationToken)
+    public async Task PauseOrThrowAsync(
+        string path,
+        GrpcException failure,
+        string? token,
+        CancellationToken cancellationToken
+    )
     {
         if (failure.Code == StatusCode.Canceled && cancellationToken.IsCancellationRequested)
         {
@@ -49,7 +54,8 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         sender.Telemetry.Log.CallRepeated(path, failure.Message);
         var left = sender.Remaining(started, timeout);
         var isLast = left <= pause;
-        await Task.Delay(isLast ? left!.Value : pause, sender.Options.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.Delay(isLast ? left!.Value : pause, sender.Options.Time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (cancellationToken.IsCancellationRequested)
         {
             var canceled = Canceled(failure, neverSent: !_wasSent);
@@ -57,7 +63,9 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         }
 
         if (isLast)
-            throw failure is { Code: StatusCode.Unavailable, NeverSent: false } ? sender.Reachability.Explained(failure) : sender.Reachability.TimedOut(failure, !_wasSent);
+            throw failure is { Code: StatusCode.Unavailable, NeverSent: false }
+                ? sender.Reachability.Explained(failure)
+                : sender.Reachability.TimedOut(failure, !_wasSent);
     }
 
     /// <summary>Null if the call must not be sent again.</summary>
@@ -65,7 +73,9 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
     {
         var endpoints = sender.Options.Endpoints.Count;
         if (MayRenewToken(failure, token) || sender.MayTryNext(failure, ref _refusals))
-            return _refusals > 1 && _refusals % endpoints == 0 ? LongTimes.Pause(sender.Options.ResumePause) : TimeSpan.Zero;
+            return _refusals > 1 && _refusals % endpoints == 0
+                ? LongTimes.Pause(sender.Options.ResumePause)
+                : TimeSpan.Zero;
         if (failure.Code != StatusCode.Unavailable || failure.Message == CallSender.NotForLearners)
             return null;
         if (failure.NeverSent)
@@ -75,9 +85,15 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         }
 
         // A log-in has had its own repeats.
-        if (rule != RepeatRule.IfUnavailable || failure.IsOfLogIn || ++_unavailable >= CallSender.RefusalsMax * endpoints)
+        if (
+            rule != RepeatRule.IfUnavailable
+            || failure.IsOfLogIn
+            || ++_unavailable >= CallSender.RefusalsMax * endpoints
+        )
             return null;
-        return _unavailable % endpoints == 0 ? BackOff.After(_unavailable / endpoints - 1, UnavailablePause) : TimeSpan.Zero;
+        return _unavailable % endpoints == 0
+            ? BackOff.After(_unavailable / endpoints - 1, UnavailablePause)
+            : TimeSpan.Zero;
     }
 
     /// <summary>The token is replaced only once, unless the reason is that users are changing.</summary>
@@ -90,12 +106,13 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
     }
 
     /// <summary>The state of the whole call when it was cancelled, for callers that cancel at their own time limit.</summary>
-    private GrpcException Canceled(GrpcException last, bool neverSent) => new(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: last)
-    {
-        NeverSent = neverSent,
-        Endpoint = last.Endpoint ?? _last?.Endpoint,
-        Detail = sender.Reachability.Describe(last),
-    };
+    private GrpcException Canceled(GrpcException last, bool neverSent) =>
+        new(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: last)
+        {
+            NeverSent = neverSent,
+            Endpoint = last.Endpoint ?? _last?.Endpoint,
+            Detail = sender.Reachability.Describe(last),
+        };
 }
 
 /// <summary>Pauses that grow with each failure, by the factor of gRPC's connection back-off.</summary>

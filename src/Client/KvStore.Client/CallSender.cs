@@ -28,22 +28,30 @@ internal sealed class CallSender : IDisposable
         Disposed = _disposal.Token;
         EndpointName[] endpoints = [.. options.Endpoints.Select(EndpointName.Parse)];
         Reachability = new Reachability(options, [.. endpoints.Select(static endpoint => endpoint.Text)], Telemetry);
-        _channel = new GrpcChannel(endpoints, new GrpcChannelOptions
-        {
-            Tls = options.Tls is { } tls ? tls with { OnUnreadable = tls.OnUnreadable + Telemetry.Log.CertificatesUnreadable } : null,
-            BacksOff = true,
-            ChecksScheme = true,
-            OnDialed = Reachability.OnDialed,
-            ConnectTimeout = options.ConnectTimeout,
-            KeepAliveTime = options.KeepAliveTime,
-            KeepAliveTimeout = options.KeepAliveTimeout,
-            SilenceTimeout = options.SilenceTimeout,
-            ReceiveBytesMax = options.ReceiveBytesMax,
-            SendBytesMax = options.SendBytesMax,
-            OnTrace = options.OnTrace,
-            Time = options.Time,
-            UserAgent = "kvstore-client/0.1",
-        });
+        _channel = new GrpcChannel(
+            endpoints,
+            new GrpcChannelOptions
+            {
+                Tls = options.Tls is { } tls
+                    ? tls with
+                    {
+                        OnUnreadable = tls.OnUnreadable + Telemetry.Log.CertificatesUnreadable,
+                    }
+                    : null,
+                BacksOff = true,
+                ChecksScheme = true,
+                OnDialed = Reachability.OnDialed,
+                ConnectTimeout = options.ConnectTimeout,
+                KeepAliveTime = options.KeepAliveTime,
+                KeepAliveTimeout = options.KeepAliveTimeout,
+                SilenceTimeout = options.SilenceTimeout,
+                ReceiveBytesMax = options.ReceiveBytesMax,
+                SendBytesMax = options.SendBytesMax,
+                OnTrace = options.OnTrace,
+                Time = options.Time,
+                UserAgent = "kvstore-client/0.1",
+            }
+        );
         _token = new AuthToken(_channel, options);
         Watches = new SharedStreams(this);
         CleanUps = new CleanUps(options);
@@ -67,12 +75,22 @@ internal sealed class CallSender : IDisposable
     /// <summary>Cancelled when the client is disposed. Ordinary unary calls do not use it, because they would pay for a linked token.</summary>
     public CancellationToken Disposed { get; }
 
-    public Task<TResponse> ReadAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+    public Task<TResponse> ReadAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
         CallAsync(path, request, parser, CallKind.Read, _options.CallTimeout, onDoubt: null, cancellationToken);
 
-    public Task<TResponse> WriteAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+    public Task<TResponse> WriteAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
         CallAsync(path, request, parser, CallKind.Write, _options.CallTimeout, onDoubt: null, cancellationToken);
@@ -82,20 +100,31 @@ internal sealed class CallSender : IDisposable
     /// attempt may be applied at any later time, for example when a frozen member wakes up.
     /// </summary>
     public Task<TResponse> WriteIdempotentAsync<TRequest, TResponse>(
-        string path, TRequest request, MessageParser<TResponse> parser, Action? onDoubt, CancellationToken cancellationToken)
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        Action? onDoubt,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
         CallAsync(path, request, parser, CallKind.IdempotentWrite, _options.CallTimeout, onDoubt, cancellationToken);
 
     /// <summary>Sends a write that waits for other clients (a lock, an election). It has no time limit.</summary>
-    public async Task<TResponse> WaitAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+    public async Task<TResponse> WaitAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
         using var end = new WaitEnd(cancellationToken, Disposed);
         try
         {
-            return await CallAsync(path, request, parser, CallKind.Write, timeout: null, onDoubt: null, end.Token).ConfigureAwait(false);
+            return await CallAsync(path, request, parser, CallKind.Write, timeout: null, onDoubt: null, end.Token)
+                .ConfigureAwait(false);
         }
         catch (Exception ended) when (end.Replace(ended) is { } replaced)
         {
@@ -104,7 +133,10 @@ internal sealed class CallSender : IDisposable
     }
 
     /// <summary>Reads a stream, and ends it with <see cref="ObjectDisposedException"/> when the client is disposed.</summary>
-    public async IAsyncEnumerable<T> UntilDisposedAsync<T>(IAsyncEnumerable<T> stream, [EnumeratorCancellation] CancellationToken cancellationToken)
+    public async IAsyncEnumerable<T> UntilDisposedAsync<T>(
+        IAsyncEnumerable<T> stream,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
     {
         using var end = new WaitEnd(cancellationToken, Disposed);
         var items = stream.GetAsyncEnumerator(end.Token);
@@ -127,29 +159,48 @@ internal sealed class CallSender : IDisposable
 
     /// <summary>Sends a read with a stream of answers. Until the first answer, it is sent again if its connection is lost.</summary>
     public IAsyncEnumerable<TResponse> StreamAsync<TRequest, TResponse>(
-        string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
         UntilDisposedAsync(AnswersAsync(path, request, parser, CancellationToken.None), cancellationToken);
 
     private async IAsyncEnumerable<TResponse> AnswersAsync<TRequest, TResponse>(
-        string path, TRequest request, MessageParser<TResponse> parser, [EnumeratorCancellation] CancellationToken cancellationToken)
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
-        var repeats = new CallRepeats(this, RepeatRule.IfUnavailable, _options.CallTimeout, _options.Time.GetTimestamp());
+        var repeats = new CallRepeats(
+            this,
+            RepeatRule.IfUnavailable,
+            _options.CallTimeout,
+            _options.Time.GetTimestamp()
+        );
         ServerStreamingCall<TResponse>? stream = null;
         string? token = null;
         try
         {
-            for (var hasBegun = false; ;)
+            for (var hasBegun = false; ; )
             {
                 try
                 {
                     if (stream is null)
                     {
                         token = await repeats.TokenAsync(token, cancellationToken).ConfigureAwait(false);
-                        stream = _channel.ServerStreaming(path, request, parser, new CallOptions { Headers = HeadersWith(token) }, cancellationToken);
+                        stream = _channel.ServerStreaming(
+                            path,
+                            request,
+                            parser,
+                            new CallOptions { Headers = HeadersWith(token) },
+                            cancellationToken
+                        );
                     }
 
                     if (!await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))
@@ -158,7 +209,9 @@ internal sealed class CallSender : IDisposable
                 catch (GrpcException failure)
                 {
                     // Without a time limit, a backup of a member that is down would wait for ever instead of failing.
-                    var isStatusOfServer = failure is { Code: StatusCode.Unavailable, InnerException: null } && failure.Message != NotForLearners;
+                    var isStatusOfServer =
+                        failure is { Code: StatusCode.Unavailable, InnerException: null }
+                        && failure.Message != NotForLearners;
                     if (hasBegun || isStatusOfServer || (failure.NeverSent && _options.CallTimeout is null))
                         throw Reachability.Explained(failure);
                     stream?.Dispose();
@@ -183,10 +236,20 @@ internal sealed class CallSender : IDisposable
     /// <param name="requireLeader">True: the member ends the stream when it has no leader, instead of sending nothing.</param>
     /// <param name="cancellationToken">Ends the stream.</param>
     public DuplexCall<TRequest, TResponse> Duplex<TRequest, TResponse>(
-        string path, MessageParser<TResponse> parser, string? token, bool requireLeader, CancellationToken cancellationToken)
+        string path,
+        MessageParser<TResponse> parser,
+        string? token,
+        bool requireLeader,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        _channel.Duplex<TRequest, TResponse>(path, parser, new CallOptions { Headers = HeadersWith(token, requireLeader) }, cancellationToken);
+        _channel.Duplex<TRequest, TResponse>(
+            path,
+            parser,
+            new CallOptions { Headers = HeadersWith(token, requireLeader) },
+            cancellationToken
+        );
 
     public Task<string> GetTextAsync(string path, CancellationToken cancellationToken) =>
         _channel.GetTextAsync(path, new CallOptions { Timeout = _options.CallTimeout }, cancellationToken);
@@ -201,7 +264,8 @@ internal sealed class CallSender : IDisposable
         using var end = new WaitEnd(cancellationToken, Disposed);
         try
         {
-            await Task.Delay(BackOff.After(pauses, _options.ResumePause), _options.Time, end.Token).ConfigureAwait(false);
+            await Task.Delay(BackOff.After(pauses, _options.ResumePause), _options.Time, end.Token)
+                .ConfigureAwait(false);
         }
         catch (OperationCanceledException ended) when (end.Replace(ended) is { } replaced)
         {
@@ -209,7 +273,8 @@ internal sealed class CallSender : IDisposable
         }
     }
 
-    public void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(Disposed.IsCancellationRequested, typeof(KvClient));
+    public void ThrowIfDisposed() =>
+        ObjectDisposedException.ThrowIf(Disposed.IsCancellationRequested, typeof(KvClient));
 
     public void Dispose()
     {
@@ -231,10 +296,19 @@ internal sealed class CallSender : IDisposable
 
     /// <summary>The time that a call has left, at least zero. Null: no limit.</summary>
     public TimeSpan? Remaining(long started, TimeSpan? timeout) =>
-        timeout is { } limit ? TimeSpan.FromTicks(Math.Max(0, Math.Max(0, limit.Ticks) - _options.Time.GetElapsedTime(started).Ticks)) : null;
+        timeout is { } limit
+            ? TimeSpan.FromTicks(Math.Max(0, Math.Max(0, limit.Ticks) - _options.Time.GetElapsedTime(started).Ticks))
+            : null;
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
-        string path, TRequest request, MessageParser<TResponse> parser, CallKind kind, TimeSpan? timeout, Action? onDoubt, CancellationToken cancellationToken)
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CallKind kind,
+        TimeSpan? timeout,
+        Action? onDoubt,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
@@ -244,7 +318,10 @@ internal sealed class CallSender : IDisposable
         string? token = null;
         var isInDoubt = false;
         // etcd loses a write that a follower passed to a frozen leader, and says so only after 7 s. A second attempt is faster.
-        var patience = kind == CallKind.IdempotentWrite && _options.SilenceTimeout is { Ticks: > 0 } silence ? LongTimes.Pause(silence) : (TimeSpan?)null;
+        var patience =
+            kind == CallKind.IdempotentWrite && _options.SilenceTimeout is { Ticks: > 0 } silence
+                ? LongTimes.Pause(silence)
+                : (TimeSpan?)null;
         try
         {
             while (true)
@@ -263,7 +340,9 @@ internal sealed class CallSender : IDisposable
                         Timeout = isImpatient ? patience : Remaining(started, timeout),
                         OnSending = observed is null ? null : observed.OnSending,
                     };
-                    var answer = await _channel.UnaryAsync(path, request, parser, call, cancellationToken).ConfigureAwait(false);
+                    var answer = await _channel
+                        .UnaryAsync(path, request, parser, call, cancellationToken)
+                        .ConfigureAwait(false);
                     observed?.End(failure: null);
                     return answer;
                 }
@@ -278,8 +357,15 @@ internal sealed class CallSender : IDisposable
 
                     var isOverdue = isImpatient && failure is { Code: StatusCode.DeadlineExceeded, IsOfLogIn: false };
                     patience = isOverdue ? LongTimes.Pause(2 * patience!.Value) : patience;
-                    repeats ??= new CallRepeats(this, kind == CallKind.Write ? RepeatRule.Never : RepeatRule.IfUnavailable, timeout, started);
-                    await repeats.PauseOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken).ConfigureAwait(false);
+                    repeats ??= new CallRepeats(
+                        this,
+                        kind == CallKind.Write ? RepeatRule.Never : RepeatRule.IfUnavailable,
+                        timeout,
+                        started
+                    );
+                    await repeats
+                        .PauseOrThrowAsync(path, isOverdue ? Overdue(failure) : failure, token, cancellationToken)
+                        .ConfigureAwait(false);
                 }
             }
         }
@@ -297,19 +383,28 @@ internal sealed class CallSender : IDisposable
     }
 
     private static GrpcException Overdue(GrpcException late) =>
-        new(new GrpcStatus(StatusCode.Unavailable, "the member did not answer in time"), inner: late) { NeverSent = late.NeverSent, Endpoint = late.Endpoint };
+        new(new GrpcStatus(StatusCode.Unavailable, "the member did not answer in time"), inner: late)
+        {
+            NeverSent = late.NeverSent,
+            Endpoint = late.Endpoint,
+        };
 
     private void Report(string path, Exception failure, ObservedCall? observed)
     {
         // A refusal is an answer that the caller may expect, so only outages and failed log-ins are warnings.
-        var isOutage = failure is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded } or GrpcException { IsOfLogIn: true };
+        var isOutage =
+            failure
+            is GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded }
+                or GrpcException { IsOfLogIn: true };
         Telemetry.Log.CallFailed(isOutage ? LogLevel.Warning : LogLevel.Debug, path, WithEndpoint(failure));
         observed?.End(failure);
     }
 
     /// <summary>A server's error does not name the endpoint, because programs compare its text. The log needs the endpoint.</summary>
     private static string WithEndpoint(Exception failure) =>
-        failure is GrpcException { Detail: null, Endpoint: { } endpoint } and not KvConfigurationException ? $"{failure.Message} (at {endpoint})" : failure.Message;
+        failure is GrpcException { Detail: null, Endpoint: { } endpoint } and not KvConfigurationException
+            ? $"{failure.Message} (at {endpoint})"
+            : failure.Message;
 
     private Metadata HeadersWith(string? token, bool requireLeader = false, string? traceParent = null)
     {

@@ -31,9 +31,11 @@ internal sealed class CleanUps(KvClientOptions options)
     {
         var isRepeated = Interlocked.Increment(ref _leases) <= LeasesMax;
         await RepeatAsync(
-            lease,
-            () => leases is LeaseCalls own ? own.RevokeIdempotentAsync(lease) : leases.RevokeAsync(lease),
-            failure => isRepeated && failure.IsPassing()).ConfigureAwait(false);
+                lease,
+                () => leases is LeaseCalls own ? own.RevokeIdempotentAsync(lease) : leases.RevokeAsync(lease),
+                failure => isRepeated && failure.IsPassing()
+            )
+            .ConfigureAwait(false);
         Interlocked.Decrement(ref _leases);
     }
 
@@ -50,7 +52,8 @@ internal sealed class CleanUps(KvClientOptions options)
                 await (pauses == 0 ? attempt() : InTurnAsync(attempt)).ConfigureAwait(false);
                 return;
             }
-            catch (Exception needless) when (needless is ObjectDisposedException or GrpcException { Code: StatusCode.NotFound })
+            catch (Exception needless)
+                when (needless is ObjectDisposedException or GrpcException { Code: StatusCode.NotFound })
             {
                 return;
             }
@@ -70,7 +73,10 @@ internal sealed class CleanUps(KvClientOptions options)
     public async Task WaitAsync(Task cleanUp, LeaseId lease, CancellationToken cancellationToken = default)
     {
         using var late = new CancellationTokenSource(WaitMax, options.Time);
-        await cleanUp.WaitAsync(late.Token).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await cleanUp
+            .WaitAsync(late.Token)
+            .WaitAsync(cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!cleanUp.IsCompleted && !cancellationToken.IsCancellationRequested)
             _log.CleanUpDelayed(lease);
     }
@@ -92,7 +98,12 @@ internal sealed class CleanUps(KvClientOptions options)
     /// <summary>Waits until the work ends or the caller cancels. A later failure of the work is ignored.</summary>
     public static Task UntilCanceledAsync(Task work, CancellationToken caller)
     {
-        _ = work.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+        _ = work.ContinueWith(
+            static task => task.Exception,
+            CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted,
+            TaskScheduler.Default
+        );
         return work.WaitAsync(caller);
     }
 

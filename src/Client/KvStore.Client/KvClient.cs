@@ -22,16 +22,12 @@ public sealed class KvClient : IKvClient
 
     /// <summary>Creates a client for these endpoints. It uses TLS only for endpoints with https.</summary>
     public KvClient(params string[] endpoints)
-        : this(new KvClientOptions { Endpoints = endpoints })
-    {
-    }
+        : this(new KvClientOptions { Endpoints = endpoints }) { }
 
     /// <summary>Creates a client with these options. It connects with the first call.</summary>
     /// <exception cref="ArgumentException">There is no endpoint, or one is invalid.</exception>
     public KvClient(KvClientOptions options)
-        : this(new CallSender(options), KeyPrefix.None, isView: false)
-    {
-    }
+        : this(new CallSender(options), KeyPrefix.None, isView: false) { }
 
     private KvClient(CallSender sender, KeyPrefix prefix, bool isView)
     {
@@ -124,7 +120,8 @@ public sealed class KvClient : IKvClient
     async Task<IHeldLock> IKvClient.LockAsync(KvBytes name, TimeSpan timeToLive, CancellationToken cancellationToken) =>
         await Locks.LockAsync(this, name, timeToLive, cancellationToken).ConfigureAwait(false);
 
-    Task<KvEntry?> IKvClient.LeaderAsync(KvBytes election, CancellationToken cancellationToken) => Elections.LeaderAsync(this, election, cancellationToken);
+    Task<KvEntry?> IKvClient.LeaderAsync(KvBytes election, CancellationToken cancellationToken) =>
+        Elections.LeaderAsync(this, election, cancellationToken);
 
     IAsyncEnumerable<KvEntry?> IKvClient.ObserveLeaderAsync(KvBytes election, CancellationToken cancellationToken) =>
         Elections.ObserveLeaderAsync(this, election, cancellationToken);

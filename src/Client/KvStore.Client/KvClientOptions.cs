@@ -30,7 +30,11 @@ public sealed record KvClientOptions
     /// Maximum time of a unary call, including repeats. Null: no limit. The default is longer than an election and the server's own limit (7 s for a write)
     /// together.
     /// </summary>
-    public TimeSpan? CallTimeout { get; init => field = OrNone(value); } = TimeSpan.FromSeconds(30);
+    public TimeSpan? CallTimeout
+    {
+        get;
+        init => field = OrNone(value);
+    } = TimeSpan.FromSeconds(30);
 
     /// <summary>
     /// Maximum time to connect to a member. After 250 ms, the client also tries the next member, so this limit matters only if no member answers.
@@ -42,7 +46,11 @@ public sealed record KvClientOptions
     /// While calls are running, the client sends a ping after this time without data, to detect lost members. Null: no pings. Servers do not accept more than one
     /// ping every 5 s.
     /// </summary>
-    public TimeSpan? KeepAliveTime { get; init => field = OrNone(value); } = TimeSpan.FromSeconds(10);
+    public TimeSpan? KeepAliveTime
+    {
+        get;
+        init => field = OrNone(value);
+    } = TimeSpan.FromSeconds(10);
 
     /// <summary>How long to wait for the answer to a ping before closing the connection.</summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(6);
@@ -52,7 +60,11 @@ public sealed record KvClientOptions
     /// either, but another member or connection answers, reads, watches and locks continue there, and open writes fail with an unknown outcome. Null: only pings
     /// detect lost members.
     /// </summary>
-    public TimeSpan? SilenceTimeout { get; init => field = OrNone(value); } = TimeSpan.FromSeconds(3);
+    public TimeSpan? SilenceTimeout
+    {
+        get;
+        init => field = OrNone(value);
+    } = TimeSpan.FromSeconds(3);
 
     /// <summary>Maximum size of a response, in bytes.</summary>
     public int ReceiveBytesMax { get; init; } = int.MaxValue;

@@ -14,12 +14,17 @@ public static class PassingErrors
     {
         ArgumentNullException.ThrowIfNull(failure);
         // A call that its own caller has cancelled throws OperationCanceledException, so this Canceled is the server's.
-        return failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled || IsBusy(failure.Status.Message);
+        return failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Canceled
+            || IsBusy(failure.Status.Message);
     }
 
     /// <summary>Whether a stream may be opened again. One that ended without a status is reported as internal, as in etcd's client.</summary>
-    public static bool MayResume(this GrpcException failure) => failure.IsPassing() || failure.NeverSent || failure.Code == StatusCode.Internal;
+    public static bool MayResume(this GrpcException failure) =>
+        failure.IsPassing() || failure.NeverSent || failure.Code == StatusCode.Internal;
 
     private static bool IsBusy(string text) =>
-        text == EtcdErrors.TooManyRequests.Text || text == EtcdErrors.ProposalDropped.Text || text == KvStoreErrors.AuditLogBehind.Text || KvStoreErrors.IsOfRate(text);
+        text == EtcdErrors.TooManyRequests.Text
+        || text == EtcdErrors.ProposalDropped.Text
+        || text == KvStoreErrors.AuditLogBehind.Text
+        || KvStoreErrors.IsOfRate(text);
 }

@@ -5,7 +5,10 @@ namespace KvStore.Client;
 /// <summary>Ends a stream or a long wait when its caller cancels it or the client is disposed, and tells which of the two happened.</summary>
 internal sealed class WaitEnd(CancellationToken caller, CancellationToken disposed) : IDisposable
 {
-    private readonly CancellationTokenSource _either = CancellationTokenSource.CreateLinkedTokenSource(caller, disposed);
+    private readonly CancellationTokenSource _either = CancellationTokenSource.CreateLinkedTokenSource(
+        caller,
+        disposed
+    );
 
     public CancellationToken Token => _either.Token;
 
@@ -13,7 +16,9 @@ internal sealed class WaitEnd(CancellationToken caller, CancellationToken dispos
     public Exception? Replace(Exception ended)
     {
         if (!caller.IsCancellationRequested)
-            return disposed.IsCancellationRequested && ended is OperationCanceledException or GrpcException ? new ObjectDisposedException(typeof(KvClient).FullName) : null;
+            return disposed.IsCancellationRequested && ended is OperationCanceledException or GrpcException
+                ? new ObjectDisposedException(typeof(KvClient).FullName)
+                : null;
         // Callers compare the exception's token with their own.
         return ended switch
         {

@@ -16,9 +16,20 @@ internal static class WriteOutcomes
     [
         .. new[]
         {
-            EtcdErrors.TooManyRequests, EtcdErrors.ProposalDropped, EtcdErrors.MemberNotEnoughStarted, EtcdErrors.PasswordTooLong,
-            EtcdErrors.ElectionNotLeader, EtcdErrors.LeaderFieldMissing, EtcdErrors.EmptyKey, EtcdErrors.LeaseNotFound, EtcdErrors.NoSpace,
-            EtcdErrors.RequestTooLarge, EtcdErrors.PermissionDenied, EtcdErrors.InvalidAuthToken, EtcdErrors.UserEmpty, EtcdErrors.AuthOldRevision,
+            EtcdErrors.TooManyRequests,
+            EtcdErrors.ProposalDropped,
+            EtcdErrors.MemberNotEnoughStarted,
+            EtcdErrors.PasswordTooLong,
+            EtcdErrors.ElectionNotLeader,
+            EtcdErrors.LeaderFieldMissing,
+            EtcdErrors.EmptyKey,
+            EtcdErrors.LeaseNotFound,
+            EtcdErrors.NoSpace,
+            EtcdErrors.RequestTooLarge,
+            EtcdErrors.PermissionDenied,
+            EtcdErrors.InvalidAuthToken,
+            EtcdErrors.UserEmpty,
+            EtcdErrors.AuthOldRevision,
         }.Select(static error => error.Text),
         "mutex: session is expired",
     ];
@@ -32,10 +43,17 @@ internal static class WriteOutcomes
         var text = failure.Status.Message;
         return failure.Code switch
         {
-            StatusCode.InvalidArgument or StatusCode.NotFound or StatusCode.AlreadyExists or StatusCode.PermissionDenied
-                or StatusCode.FailedPrecondition or StatusCode.OutOfRange or StatusCode.Unimplemented or StatusCode.Unauthenticated => true,
+            StatusCode.InvalidArgument
+            or StatusCode.NotFound
+            or StatusCode.AlreadyExists
+            or StatusCode.PermissionDenied
+            or StatusCode.FailedPrecondition
+            or StatusCode.OutOfRange
+            or StatusCode.Unimplemented
+            or StatusCode.Unauthenticated => true,
             // gRPC has this code also for an answer that is too large, with the same text as for a request. Only the size tells them apart.
-            StatusCode.ResourceExhausted => failure.InnerException is null && (IsOfStore(text) || NamesSizeOf(request, text)),
+            StatusCode.ResourceExhausted => failure.InnerException is null
+                && (IsOfStore(text) || NamesSizeOf(request, text)),
             StatusCode.DataLoss => text == EtcdErrors.Corrupt.Text,
             StatusCode.Unknown => _refusalsWithoutCode.Contains(text),
             _ => false,
@@ -47,17 +65,29 @@ internal static class WriteOutcomes
 
     /// <summary>The same failure as an unknown outcome. The original is its inner exception.</summary>
     public static GrpcException AsUnknown(GrpcException failure) =>
-        new(failure.Status with { Code = StatusCode.Unavailable }, failure.Trailers, failure) { Endpoint = failure.Endpoint, Detail = failure.Detail };
+        new(failure.Status with { Code = StatusCode.Unavailable }, failure.Trailers, failure)
+        {
+            Endpoint = failure.Endpoint,
+            Detail = failure.Detail,
+        };
 
     /// <summary>Whether <see cref="AsUnknown"/> made this from an error that is no sign of an outage, and so may come again each time.</summary>
     public static bool MayLast(GrpcException failure) =>
-        failure.InnerException is GrpcException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) } original
+        failure.InnerException
+            is GrpcException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) } original
         && original.Status.Message == failure.Status.Message;
 
     private static bool IsOfStore(string text) =>
-        text.StartsWith("etcdserver: ", StringComparison.Ordinal) || text.StartsWith("kvstore: ", StringComparison.Ordinal)
+        text.StartsWith("etcdserver: ", StringComparison.Ordinal)
+        || text.StartsWith("kvstore: ", StringComparison.Ordinal)
         || text == GrpcTexts.OutOfMemory;
 
-    private static bool NamesSizeOf(IMessage request, string text) => text.StartsWith(
-        string.Create(CultureInfo.InvariantCulture, $"grpc: received message larger than max ({request.CalculateSize()} vs. "), StringComparison.Ordinal);
+    private static bool NamesSizeOf(IMessage request, string text) =>
+        text.StartsWith(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"grpc: received message larger than max ({request.CalculateSize()} vs. "
+            ),
+            StringComparison.Ordinal
+        );
 }

@@ -16,21 +16,35 @@ internal sealed class ClientListener : IAsyncDisposable
     public ClientListener(EtcdServices services, ReservedPorts ports)
     {
         var limits = new GrpcKestrelOptions();
-        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory });
+        var builder = WebApplication.CreateEmptyBuilder(
+            new WebApplicationOptions { ContentRootPath = AppContext.BaseDirectory }
+        );
         builder.Services.AddSingleton<IHostLifetime, NoSignals>();
-        builder.WebHost.UseKestrelCore().UseSockets(sockets => sockets.CreateBoundListenSocket = ports.SocketOf).ConfigureKestrel(kestrel =>
-        {
-            GrpcKestrel.Configure(kestrel, limits);
-            foreach (var address in ports.Addresses)
-                kestrel.Listen(address, listen => listen.UseClearText(limits));
-        });
-        var grpc = new GrpcMiddleware(services.Table, new GrpcMiddlewareOptions
-        {
-            Stopping = _stopping.Token,
-            Admit = call => NoPeers.AddsMember(call) ? NoPeers.Refusal : services.Admit(call),
-            OnFinished = (call, status) => services.Record(call, status, TimeProvider.System.GetTimestamp()),
-        });
-        var http = new HttpEndpoints(services, () => MetricsAsync(services), variables: null, new JsonGateway(grpc), grpc.Options.Answers);
+        builder
+            .WebHost.UseKestrelCore()
+            .UseSockets(sockets => sockets.CreateBoundListenSocket = ports.SocketOf)
+            .ConfigureKestrel(kestrel =>
+            {
+                GrpcKestrel.Configure(kestrel, limits);
+                foreach (var address in ports.Addresses)
+                    kestrel.Listen(address, listen => listen.UseClearText(limits));
+            });
+        var grpc = new GrpcMiddleware(
+            services.Table,
+            new GrpcMiddlewareOptions
+            {
+                Stopping = _stopping.Token,
+                Admit = call => NoPeers.AddsMember(call) ? NoPeers.Refusal : services.Admit(call),
+                OnFinished = (call, status) => services.Record(call, status, TimeProvider.System.GetTimestamp()),
+            }
+        );
+        var http = new HttpEndpoints(
+            services,
+            () => MetricsAsync(services),
+            variables: null,
+            new JsonGateway(grpc),
+            grpc.Options.Answers
+        );
         _application = builder.Build();
         _application.UseGrpc(grpc).Run(http.AnswerAsync);
     }

@@ -19,7 +19,11 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     {
         _ports = new ReservedPorts(options.Addresses ?? [new IPEndPoint(IPAddress.Loopback, options.Port)]);
         Endpoints = [.. _ports.Addresses.Select(static address => $"http://{address}")];
-        _state = new MemberState(options.Name, options.AdvertisedUrls ?? Endpoints, new MovableClock(options.IsClockFrozen));
+        _state = new MemberState(
+            options.Name,
+            options.AdvertisedUrls ?? Endpoints,
+            new MovableClock(options.IsClockFrozen)
+        );
     }
 
     /// <summary>The URL for clients, such as <c>http://127.0.0.1:41873</c>. A restart does not change it.</summary>
@@ -37,11 +41,15 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     internal Task Ended => _member?.Ended ?? Task.CompletedTask;
 
     /// <summary>Starts an empty server on a free port, and returns when it is ready.</summary>
-    public static Task<KvStoreTestServer> StartAsync(CancellationToken cancellationToken = default) => StartAsync(new KvStoreTestServerOptions(), cancellationToken);
+    public static Task<KvStoreTestServer> StartAsync(CancellationToken cancellationToken = default) =>
+        StartAsync(new KvStoreTestServerOptions(), cancellationToken);
 
     /// <summary>Starts an empty server, and returns when it is ready.</summary>
     /// <exception cref="IOException">The port is in use.</exception>
-    public static async Task<KvStoreTestServer> StartAsync(KvStoreTestServerOptions options, CancellationToken cancellationToken = default)
+    public static async Task<KvStoreTestServer> StartAsync(
+        KvStoreTestServerOptions options,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(options);
         var server = new KvStoreTestServer(options);
@@ -62,13 +70,15 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     /// clients cannot renew their leases in between. As in a real cluster, leases do not age while the server is stopped.
     /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The time is negative, or leads beyond the year 9999.</exception>
-    public Task AdvanceAsync(TimeSpan time, CancellationToken cancellationToken = default) => InTurnAsync(
-        () =>
-        {
-            _state.Clock.Advance(time);
-            return _member?.SettleAsync().WaitAsync(cancellationToken) ?? Task.CompletedTask;
-        },
-        cancellationToken);
+    public Task AdvanceAsync(TimeSpan time, CancellationToken cancellationToken = default) =>
+        InTurnAsync(
+            () =>
+            {
+                _state.Clock.Advance(time);
+                return _member?.SettleAsync().WaitAsync(cancellationToken) ?? Task.CompletedTask;
+            },
+            cancellationToken
+        );
 
     /// <summary>Begins an outage: connections break, and clients cannot connect. The server keeps its data and its port. Does nothing if it is stopped.</summary>
     public Task StopAsync(CancellationToken cancellationToken = default) => InTurnAsync(CloseAsync, cancellationToken);
@@ -77,16 +87,18 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     /// Stops the server if it runs, starts it with its data, and returns when it is ready. As after a real restart, the time of each lease
     /// starts again from its last checkpoint or its full time to live, plus one second.
     /// </summary>
-    public Task RestartAsync(CancellationToken cancellationToken = default) => InTurnAsync(
-        async () =>
-        {
-            await CloseAsync().ConfigureAwait(false);
-            _member = new MemoryMember(_state);
-            await _member.UntilReadyAsync(cancellationToken).ConfigureAwait(false);
-            _listener = new ClientListener(_member.Services, _ports);
-            await _listener.StartAsync(cancellationToken).ConfigureAwait(false);
-        },
-        cancellationToken);
+    public Task RestartAsync(CancellationToken cancellationToken = default) =>
+        InTurnAsync(
+            async () =>
+            {
+                await CloseAsync().ConfigureAwait(false);
+                _member = new MemoryMember(_state);
+                await _member.UntilReadyAsync(cancellationToken).ConfigureAwait(false);
+                _listener = new ClientListener(_member.Services, _ports);
+                await _listener.StartAsync(cancellationToken).ConfigureAwait(false);
+            },
+            cancellationToken
+        );
 
     /// <summary>Stops the server and frees its port. If the member had an internal error, throws that exception.</summary>
     public async ValueTask DisposeAsync()

@@ -29,7 +29,9 @@ internal sealed class MemoryMember : IAsyncDisposable
 
     public MemoryMember(MemberState state)
     {
-        var release = typeof(MemoryMember).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion;
+        var release = typeof(MemoryMember)
+            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()
+            ?.InformationalVersion;
         var api = new ApiOptions { Time = TimeProvider.System, Release = release };
         var peers = new NoPeers();
         var started = Stopwatch.GetTimestamp();
@@ -53,12 +55,33 @@ internal sealed class MemoryMember : IAsyncDisposable
             Name = state.Name,
             ClientUrls = state.ClientUrls,
             Wal = new WalOptions { SegmentBytes = SegmentBytes },
-            Applier = new ApplierOptions { IsAwaitedHere = _calls.IsAwaited, ResponseBytesFree = _calls.ResponseBytesFree, Tokens = _tokens },
+            Applier = new ApplierOptions
+            {
+                IsAwaitedHere = _calls.IsAwaited,
+                ResponseBytesFree = _calls.ResponseBytesFree,
+                Tokens = _tokens,
+            },
         };
         // etcd's default peer URL and token give etcd's default IDs. Nothing listens at this URL.
-        _node = KvNode.Start(platform, options, BootstrapPlan.Found([(state.Name, ["http://localhost:2380"])], "etcd-cluster", state.Name));
-        var security = new CallerSecurity { Passwords = BcryptPasswords.Instance, Tokens = _tokens, BcryptCost = BcryptCost };
-        Services = new EtcdServices(_node, _calls, new RequestIds(_node.Status.Self, (ulong)Random.Shared.NextInt64()), peers, api, security);
+        _node = KvNode.Start(
+            platform,
+            options,
+            BootstrapPlan.Found([(state.Name, ["http://localhost:2380"])], "etcd-cluster", state.Name)
+        );
+        var security = new CallerSecurity
+        {
+            Passwords = BcryptPasswords.Instance,
+            Tokens = _tokens,
+            BcryptCost = BcryptCost,
+        };
+        Services = new EtcdServices(
+            _node,
+            _calls,
+            new RequestIds(_node.Status.Self, (ulong)Random.Shared.NextInt64()),
+            peers,
+            api,
+            security
+        );
         _ticks = api.Time.CreateTimer(_ => Tick(), state: null, options.TickInterval, options.TickInterval);
     }
 
@@ -70,8 +93,7 @@ internal sealed class MemoryMember : IAsyncDisposable
     /// <summary>Sends the ticks that the member needs to elect itself, without waiting for the timer.</summary>
     public async Task UntilReadyAsync(CancellationToken cancellationToken)
     {
-        do
-            await SettleAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        do await SettleAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
         while (_node.Status is not { IsPublished: true, HasLeader: true });
     }
 

@@ -9,7 +9,8 @@ internal sealed class MovableClock(bool isFrozen) : TimeProvider
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
-    public override long GetTimestamp() => Interlocked.Read(ref _addedTicks) + (isFrozen ? 0 : System.GetElapsedTime(_started).Ticks);
+    public override long GetTimestamp() =>
+        Interlocked.Read(ref _addedTicks) + (isFrozen ? 0 : System.GetElapsedTime(_started).Ticks);
 
     public override DateTimeOffset GetUtcNow() => _startedUtc.AddTicks(GetTimestamp());
 

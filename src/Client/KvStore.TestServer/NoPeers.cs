@@ -9,23 +9,26 @@ namespace KvStore.TestServer;
 /// <summary>The network of a member that stays alone.</summary>
 internal sealed class NoPeers : IPeerNetwork, IPeerCalls
 {
-    public static GrpcStatus Refusal { get; } = new(StatusCode.FailedPrecondition, "kvstore: a member in memory cannot have other members");
+    public static GrpcStatus Refusal { get; } =
+        new(StatusCode.FailedPrecondition, "kvstore: a member in memory cannot have other members");
 
     /// <summary>Such a call must be refused: the new member could never answer, so the cluster would lose its majority for ever.</summary>
-    public static bool AddsMember(GrpcCall call) => call.Method.Path is "/etcdserverpb.Cluster/MemberAdd" or "/kvstore.membership.Membership/Join";
+    public static bool AddsMember(GrpcCall call) =>
+        call.Method.Path is "/etcdserverpb.Cluster/MemberAdd" or "/kvstore.membership.Membership/Join";
 
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) => false;
 
-    public void SetPeer(MemberId member, IReadOnlyList<string> urls)
-    {
-    }
+    public void SetPeer(MemberId member, IReadOnlyList<string> urls) { }
 
-    public void RemovePeer(MemberId member)
-    {
-    }
+    public void RemovePeer(MemberId member) { }
 
-    public ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        throw new GrpcException(Refusal.Code, Refusal.Message);
+    public ValueTask<ReadOnlyMemory<byte>> CallAsync(
+        MemberId to,
+        string method,
+        ReadOnlyMemory<byte> request,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    ) => throw new GrpcException(Refusal.Code, Refusal.Message);
 
     public TimeSpan? ConnectedFor(MemberId member) => null;
 }

@@ -13,12 +13,20 @@ internal sealed class PooledLanes : ILaneFactory
 {
     private readonly List<Func<bool>> _lanes = [];
     private readonly ConcurrentQueue<TaskCompletionSource> _idleWaiters = new();
-    private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
+    );
 
     /// <summary>Completes after <see cref="Stop"/>, or fails with the exception of a lane.</summary>
     public Task Ended { get; private set; } = Task.CompletedTask;
 
-    public ILane<TMessage> Create<TMessage>(string name, int capacity, int batchMax, ILaneHandler<TMessage> handler, LaneRunPolicy policy)
+    public ILane<TMessage> Create<TMessage>(
+        string name,
+        int capacity,
+        int batchMax,
+        ILaneHandler<TMessage> handler,
+        LaneRunPolicy policy
+    )
     {
         var lane = new Lane<TMessage>(_wakes.Writer, capacity, batchMax, handler);
         _lanes.Add(lane.TryHandleBatch);
@@ -62,7 +70,7 @@ internal sealed class PooledLanes : ILaneFactory
 
     private void HandleAll()
     {
-        for (var isBusy = true; isBusy;)
+        for (var isBusy = true; isBusy; )
         {
             isBusy = false;
             foreach (var tryHandleBatch in _lanes)
@@ -77,7 +85,12 @@ internal sealed class PooledLanes : ILaneFactory
             act();
     }
 
-    private sealed class Lane<TMessage>(ChannelWriter<bool> wakes, int capacity, int batchMax, ILaneHandler<TMessage> handler) : ILane<TMessage>
+    private sealed class Lane<TMessage>(
+        ChannelWriter<bool> wakes,
+        int capacity,
+        int batchMax,
+        ILaneHandler<TMessage> handler
+    ) : ILane<TMessage>
     {
         private readonly Channel<TMessage> _inbox = Channel.CreateBounded<TMessage>(capacity);
         private readonly List<TMessage> _batch = [];

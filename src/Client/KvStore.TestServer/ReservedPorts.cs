@@ -71,7 +71,9 @@ internal sealed class ReservedPorts : IDisposable
         {
             // As in etcd, 0.0.0.0 is every address of both families.
             var isEverywhere = address.Address.Equals(IPAddress.Any) && Socket.OSSupportsIPv6;
-            var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(isEverywhere ? new IPEndPoint(IPAddress.IPv6Any, address.Port) : address);
+            var socket = SocketTransportOptions.CreateDefaultBoundListenSocket(
+                isEverywhere ? new IPEndPoint(IPAddress.IPv6Any, address.Port) : address
+            );
             var bound = new IPEndPoint(address.Address, ((IPEndPoint)socket.LocalEndPoint!).Port);
             _sockets[bound] = socket;
             return bound;

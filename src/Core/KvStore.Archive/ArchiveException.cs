@@ -9,9 +9,11 @@ public sealed class ArchiveException(string message) : Exception(message)
     /// <summary>True if the moment that was asked for is older than the history.</summary>
     public bool IsTooEarly { get; internal init; }
 
-    internal static ArchiveException Damaged(string name, string how) => new($"{name} is damaged: {how}") { IsDamage = true };
+    internal static ArchiveException Damaged(string name, string how) =>
+        new($"{name} is damaged: {how}") { IsDamage = true };
 
     internal static ArchiveException Missing(string name) => new($"{name} is missing") { IsDamage = true };
 
-    internal static ArchiveException Foreign(string name, string why) => new($"{name} does not belong here: {why}") { IsDamage = true };
+    internal static ArchiveException Foreign(string name, string why) =>
+        new($"{name} does not belong here: {why}") { IsDamage = true };
 }

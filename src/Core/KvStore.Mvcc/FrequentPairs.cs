@@ -43,7 +43,9 @@ internal sealed class FrequentPairs(int slots)
     {
         var table = _slots ??= new Slot[slots];
         // An odd factor spreads the pairs of one transaction, while consecutive revisions never share a slot.
-        return ref table[unchecked((ulong)revision.Main.Value + ((ulong)revision.Sub * 0x9E3779B9)) % (ulong)table.Length];
+        return ref table[
+            unchecked((ulong)revision.Main.Value + ((ulong)revision.Sub * 0x9E3779B9)) % (ulong)table.Length
+        ];
     }
 
     private struct Slot

@@ -7,7 +7,14 @@ namespace KvStore.Mvcc;
 /// One read of past events from the <c>R</c> table, for unsynced watchers. If the index can name the wanted changes cheaply, only these are
 /// fetched. Otherwise the table is scanned. The limits count all that is loaded, wanted or not, because they bound the time of a read.
 /// </summary>
-internal sealed class HistoryReading(IndexSlabs slabs, IndexVersion version, IOrderedStore store, int revisionsMax, long bytesMax, bool withPrevious)
+internal sealed class HistoryReading(
+    IndexSlabs slabs,
+    IndexVersion version,
+    IOrderedStore store,
+    int revisionsMax,
+    long bytesMax,
+    bool withPrevious
+)
 {
     /// <summary>Smaller than the blocks for new events, which would be mostly empty after a short read.</summary>
     private const int BlockBytes = 16 * 1024;
@@ -22,7 +29,9 @@ internal sealed class HistoryReading(IndexSlabs slabs, IndexVersion version, IOr
     private long _bytes;
 
     public Revision Read(WantedKeys keys, Revision from, Revision to, List<KeyEvent> events) =>
-        ChangeSearch.Find(slabs, version, keys, from) is { } changes ? Fetch(changes, to, events) : Scan(keys, from, to, events);
+        ChangeSearch.Find(slabs, version, keys, from) is { } changes
+            ? Fetch(changes, to, events)
+            : Scan(keys, from, to, events);
 
     private Revision Fetch(List<(ItemRevision Revision, uint Record)> changes, Revision to, List<KeyEvent> events)
     {

@@ -16,7 +16,8 @@ public readonly record struct KeyEvent(
     ItemRevision Revision,
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> KeyValue,
-    ItemRevision? Previous);
+    ItemRevision? Previous
+);
 
 /// <summary>The numbers of <c>mvccpb.Event.EventType</c>.</summary>
 public enum KeyEventType : byte

@@ -80,7 +80,11 @@ public sealed class KvHash
         {
             var revision = StoreKeys.ReadRevisionKey(scan.Key);
             if (Counts(revision, scan.Value, out _))
-                yield return (revision.Main, scan.Value[KeyValueWire.KeyOf(scan.Value, out _)].ToArray(), Crc32C.Append(Crc32C.Of(scan.Key), scan.Value));
+                yield return (
+                    revision.Main,
+                    scan.Value[KeyValueWire.KeyOf(scan.Value, out _)].ToArray(),
+                    Crc32C.Append(Crc32C.Of(scan.Key), scan.Value)
+                );
         }
     }
 
@@ -100,9 +104,12 @@ public sealed class KvHash
     /// </summary>
     private static bool KeepsAny(MvccView view, Revision at)
     {
-        for (var live = view.Seek([0], [0], at); live.MoveNext();)
+        for (var live = view.Seek([0], [0], at); live.MoveNext(); )
         {
-            var isPutAgain = live.Version.Created == at && at > view.Compacted && view.TryGet(live.Key, new Revision(at.Value - 1), out _);
+            var isPutAgain =
+                live.Version.Created == at
+                && at > view.Compacted
+                && view.TryGet(live.Key, new Revision(at.Value - 1), out _);
             if (!isPutAgain)
                 return true;
         }
@@ -132,6 +139,10 @@ public sealed class KvHash
     {
         var key = stored[KeyValueWire.KeyOf(stored, out isTombstone)];
         return revision.Main > _view.Compacted
-            || (!isTombstone && _view.TryGet(key, _anyKept ? Revision : _view.Compacted, out var version) && version.Modified == revision);
+            || (
+                !isTombstone
+                && _view.TryGet(key, _anyKept ? Revision : _view.Compacted, out var version)
+                && version.Modified == revision
+            );
     }
 }

@@ -29,7 +29,10 @@ public abstract class MvccReader
     public bool TryGet(ReadOnlySpan<byte> key, Revision at, out KeyVersion version)
     {
         var main = MainOf(at);
-        if (IndexSearch.TryFind(_slabs, Root, key, out var newest) && IndexSearch.TryResolve(_slabs, newest, main, out var record))
+        if (
+            IndexSearch.TryFind(_slabs, Root, key, out var newest)
+            && IndexSearch.TryResolve(_slabs, newest, main, out var record)
+        )
         {
             version = MetaOf(in _slabs.Records[record]);
             return true;
@@ -83,34 +86,38 @@ public abstract class MvccReader
     {
         var start = destination.WrittenCount;
         Check.That(TryCopyKeyValue(version.Modified, destination), "every version that a reader can reach is stored");
-        Check.That(destination.WrittenCount - start == version.StoredBytes, "the index has the correct length of the stored pair");
+        Check.That(
+            destination.WrittenCount - start == version.StoredBytes,
+            "the index has the correct length of the stored pair"
+        );
     }
 
     /// <summary>Appends the stored pair of a revision, for <c>prev_kv</c>. If compaction has removed it, returns false and appends nothing.</summary>
     public abstract bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 
     /// <summary>Call this before reading a long list: neighbouring pairs are then found by stepping instead of searching, starting with the first.</summary>
-    public virtual void ExpectList()
-    {
-    }
+    public virtual void ExpectList() { }
 
-    internal static KeyVersion MetaOf(in VersionRecord record) => new(
-        new ItemRevision(new Revision(record.Main), record.Sub),
-        new Revision(record.Created),
-        record.Version,
-        new LeaseId(record.Lease),
-        record.StoredBytes);
+    internal static KeyVersion MetaOf(in VersionRecord record) =>
+        new(
+            new ItemRevision(new Revision(record.Main), record.Sub),
+            new Revision(record.Created),
+            record.Version,
+            new LeaseId(record.Lease),
+            record.StoredBytes
+        );
 
-    private protected virtual void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
-    {
-    }
+    private protected virtual void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) { }
 
     /// <summary>Converts a revision for the index. A read below the compacted revision could reach memory that the sweep has freed.</summary>
     private protected long MainOf(Revision at)
     {
         if (at == Revision.Zero || at == Current)
             return IndexSearch.Latest;
-        Check.That(at >= Compacted && at < Current, "a past revision is read between the compacted and the current one");
+        Check.That(
+            at >= Compacted && at < Current,
+            "a past revision is read between the compacted and the current one"
+        );
         return at.Value;
     }
 }
@@ -124,4 +131,10 @@ public abstract class MvccReader
 /// The length of the stored <c>mvccpb.KeyValue</c>: exactly the number of bytes that <see cref="MvccReader.CopyKeyValue"/> appends,
 /// so that a length prefix can be written first.
 /// </param>
-public readonly record struct KeyVersion(ItemRevision Modified, Revision Created, long Version, LeaseId Lease, int StoredBytes);
+public readonly record struct KeyVersion(
+    ItemRevision Modified,
+    Revision Created,
+    long Version,
+    LeaseId Lease,
+    int StoredBytes
+);

@@ -83,9 +83,20 @@ public sealed class MvccView : MvccReader, IDisposable
     /// <paramref name="from"/> must not be below <see cref="MvccReader.Compacted"/>, and <paramref name="to"/> not above
     /// <see cref="MvccReader.Current"/>.
     /// </summary>
-    public Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events)
+    public Revision ReadEvents(
+        WantedKeys keys,
+        Revision from,
+        Revision to,
+        int revisionsMax,
+        long bytesMax,
+        bool withPrevious,
+        List<KeyEvent> events
+    )
     {
-        Check.That(from >= Compacted && to <= Current, "history is read between the compacted and the current revision");
+        Check.That(
+            from >= Compacted && to <= Current,
+            "history is read between the compacted and the current revision"
+        );
         var reading = new HistoryReading(_slabs, Version, _store, revisionsMax, bytesMax, withPrevious);
         return reading.Read(keys, from, to, events);
     }
@@ -96,7 +107,10 @@ public sealed class MvccView : MvccReader, IDisposable
     public KvHash BeginHash(Revision at, bool isForMembers = false)
     {
         var revision = at == Revision.Zero ? Current : at;
-        Check.That(revision >= Compacted && revision <= Current, "the hashed revision is between the compacted and the current one");
+        Check.That(
+            revision >= Compacted && revision <= Current,
+            "the hashed revision is between the compacted and the current one"
+        );
         return new KvHash(this, _store, revision, isForMembers ? Revision.Zero : StoredRevisions.ReadBump(_store));
     }
 

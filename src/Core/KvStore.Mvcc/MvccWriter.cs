@@ -62,7 +62,15 @@ public sealed class MvccWriter : MvccReader
         {
             var superseded = (long)_state.Superseded.Count * SupersededQueue.EntryBytes;
             var live = Root.Height == 0 ? _slabs.Leaves[Root.Node].LiveCount : _slabs.Inners[Root.Node].Total().Live;
-            return new IndexMemory(_slabs.UsedBytes + superseded, _slabs.AllocatedBytes + superseded, live, _slabs.Keys.UsedBytes) { OldVersions = _state.Superseded.Count };
+            return new IndexMemory(
+                _slabs.UsedBytes + superseded,
+                _slabs.AllocatedBytes + superseded,
+                live,
+                _slabs.Keys.UsedBytes
+            )
+            {
+                OldVersions = _state.Superseded.Count,
+            };
         }
     }
 
@@ -78,7 +86,8 @@ public sealed class MvccWriter : MvccReader
     public long ChangeBytesMax { get; }
 
     /// <summary>The maximum number of bytes that a put adds to the batch, including a later deletion of the key in the same command.</summary>
-    public static long BytesOfPut(int keyBytes, long valueBytes) => PutBytesMax + (2L * keyBytes) + valueBytes + BytesOfDelete(keyBytes);
+    public static long BytesOfPut(int keyBytes, long valueBytes) =>
+        PutBytesMax + (2L * keyBytes) + valueBytes + BytesOfDelete(keyBytes);
 
     /// <summary>The maximum number of bytes that the deletion of one key adds to the batch. The key is in both rows.</summary>
     public static long BytesOfDelete(int keyBytes) => DeleteBytesMax + (2L * keyBytes);
@@ -89,7 +98,7 @@ public sealed class MvccWriter : MvccReader
         if (end.IsEmpty)
             return BytesOfDelete(key.Length);
         var bytes = 0L;
-        for (var cursor = Seek(key, end, Revision.Zero); cursor.MoveNext();)
+        for (var cursor = Seek(key, end, Revision.Zero); cursor.MoveNext(); )
             bytes += BytesOfDelete(cursor.Key.Length);
         return bytes;
     }
@@ -124,7 +133,9 @@ public sealed class MvccWriter : MvccReader
         AddToBatch(key, in record, pair.Span);
         AddToIndex(key, in record);
         var revision = MetaOf(in record).Modified;
-        _events.Add(new KeyEvent(KeyEventType.Put, revision, KeyIn(pair), pair, IndexSearch.VersionBefore(_slabs, in record)));
+        _events.Add(
+            new KeyEvent(KeyEventType.Put, revision, KeyIn(pair), pair, IndexSearch.VersionBefore(_slabs, in record))
+        );
         return new PutOutcome(revision, previous);
     }
 
@@ -142,18 +153,21 @@ public sealed class MvccWriter : MvccReader
         }
 
         // Find all keys first and delete them afterwards, because a cursor is invalid after a change.
-        for (var cursor = Seek(key, end, Revision.Zero); cursor.MoveNext();)
+        for (var cursor = Seek(key, end, Revision.Zero); cursor.MoveNext(); )
         {
             var pair = _blocks.Take(KeyValueWire.SizeOfDeleted(cursor.Key, _state.Current.Next.Value, out _));
             KeyValueWire.WriteDeleted(pair.Span, cursor.Key, _state.Current.Next.Value);
             var deletedKey = KeyIn(pair);
             _deleted.Add(new DeletedKey(deletedKey, cursor.Version));
-            _events.Add(new KeyEvent(
-                KeyEventType.Delete,
-                new ItemRevision(_state.Current.Next, _nextSub + _deleted.Count - 1),
-                deletedKey,
-                pair,
-                VersionBeforeTxn(cursor.Key, cursor.Version)));
+            _events.Add(
+                new KeyEvent(
+                    KeyEventType.Delete,
+                    new ItemRevision(_state.Current.Next, _nextSub + _deleted.Count - 1),
+                    deletedKey,
+                    pair,
+                    VersionBeforeTxn(cursor.Key, cursor.Version)
+                )
+            );
         }
 
         for (var i = 0; i < _deleted.Count; i++)
@@ -178,7 +192,10 @@ public sealed class MvccWriter : MvccReader
     /// </summary>
     public void ScheduleCompact(Revision revision)
     {
-        Check.That(!_inTxn && revision > Compacted && revision <= Current, "a compaction is above the last one and not above the current revision");
+        Check.That(
+            !_inTxn && revision > Compacted && revision <= Current,
+            "a compaction is above the last one and not above the current revision"
+        );
         MetaRecords.PutRevision(Batch, MetaRecords.ScheduledKey, revision);
         _state.Scheduled = revision;
     }
@@ -214,7 +231,8 @@ public sealed class MvccWriter : MvccReader
     /// <summary>True if no batch is open. The sweep writes only between batches.</summary>
     internal bool IsIdle => !_inTxn && Batch.Count == 0 && _state.Scheduled == _state.Versions.Published.Compacted;
 
-    private protected override void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => Meter.Expect(Count(key, end, Revision.Zero));
+    private protected override void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
+        Meter.Expect(Count(key, end, Revision.Zero));
 
     private uint NewestOf(ReadOnlySpan<byte> key, out KeyVersion? previous)
     {
@@ -279,7 +297,8 @@ public sealed class MvccWriter : MvccReader
     private bool TryCopyPending(ItemRevision revision, ByteWriter destination)
     {
         // The events of the batch are in revision order.
-        int low = 0, high = _events.Count;
+        int low = 0,
+            high = _events.Count;
         while (low < high)
         {
             var middle = (low + high) >> 1;

@@ -83,7 +83,10 @@ internal sealed class StoreLoading
         _slabs.Records[number] = record;
         if (previous != 0)
         {
-            Check.That(MvccReader.MetaOf(in _slabs.Records[previous]).Modified < MvccReader.MetaOf(in record).Modified, "the versions of a key are read in ascending order");
+            Check.That(
+                MvccReader.MetaOf(in _slabs.Records[previous]).Modified < MvccReader.MetaOf(in record).Modified,
+                "the versions of a key are read in ascending order"
+            );
             _slabs.Records[previous].Next = number;
         }
 
@@ -142,7 +145,9 @@ internal sealed class StoreLoading
                 to++;
             var sameTxn = entries.AsSpan(from, to - from);
             if (sameTxn.Length > 1)
-                sameTxn.Sort((left, right) => _slabs.Records[left.Record].Sub.CompareTo(_slabs.Records[right.Record].Sub));
+                sameTxn.Sort(
+                    (left, right) => _slabs.Records[left.Record].Sub.CompareTo(_slabs.Records[right.Record].Sub)
+                );
             foreach (ref var entry in sameTxn)
                 queue.Add(entry);
         }
@@ -160,4 +165,5 @@ internal sealed record LoadedStore(
     Revision Scheduled,
     Revision Finished,
     long RetainedBytes,
-    SupersededQueue Superseded);
+    SupersededQueue Superseded
+);

@@ -27,7 +27,8 @@ public sealed class WantedKeys
     public bool Contains(ReadOnlySpan<byte> key)
     {
         // Finds the first range that begins after the key.
-        int low = 0, high = _ranges.Count;
+        int low = 0,
+            high = _ranges.Count;
         while (low < high)
         {
             var middle = (low + high) / 2;

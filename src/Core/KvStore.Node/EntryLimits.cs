@@ -11,8 +11,16 @@ public sealed class EntryLimits
     private const long NoLimit = long.MaxValue / 4;
 
     /// <summary>What one transaction may write beyond the bytes of its request.</summary>
-    public long TxnBytesMax { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = NoLimit;
+    public long TxnBytesMax
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = NoLimit;
 
     /// <summary>The keys, together with what one deletion needs.</summary>
-    public long DeletionBytesMax { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); } = NoLimit;
+    public long DeletionBytesMax
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = NoLimit;
 }

@@ -38,7 +38,11 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         var prng = new Prng(platform.Seed);
         Applier MakeApplier(OpenStore store) => new(store.Mvcc, store.Store, options.Applier, platform.Trace);
         var restored = MemberRestore.Open(
-            new StartPlatform(platform.Files, platform.Stores, platform.Trace, platform.Lanes.Beside, platform.Changes), options, plan, MakeApplier);
+            new StartPlatform(platform.Files, platform.Stores, platform.Trace, platform.Lanes.Beside, platform.Changes),
+            options,
+            plan,
+            MakeApplier
+        );
         var self = restored.Identity.Member;
         Opened = OpenedData.Of(restored, plan, options);
         _log = restored.Log;
@@ -58,9 +62,27 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         // A member with data ignores the plan: after a restore from a snapshot, it may belong to another cluster than its flags say.
         var isPlanned = (plan.Cluster, plan.Self) == (restored.Identity.Cluster, self);
         var peers = new PeerTable(platform.Network, self, isPlanned ? plan.Members : [], restored.Applier.Cluster);
-        var consensusLane = new ConsensusLane(platform, options, raft, sender, peers, consensusTo, _status, _stores, Vitals, prng.Fork());
+        var consensusLane = new ConsensusLane(
+            platform,
+            options,
+            raft,
+            sender,
+            peers,
+            consensusTo,
+            _status,
+            _stores,
+            Vitals,
+            prng.Fork()
+        );
         var applyLane = new ApplyLane(platform, options, _stores, restored.Applier, MakeApplier, applyTo, Vitals);
-        _watchLane = new WatchLane(new MvccWatchHistory(restored.Store.Mvcc), options.WatchWith(prng.Fork()), platform.Trace) { Meter = Vitals.Watch };
+        _watchLane = new WatchLane(
+            new MvccWatchHistory(restored.Store.Mvcc),
+            options.WatchWith(prng.Fork()),
+            platform.Trace
+        )
+        {
+            Meter = Vitals.Watch,
+        };
         _backgroundLane = new BackgroundLane(
             options,
             platform.Trace,
@@ -68,22 +90,75 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             restored.Catalog,
             restored.Store,
             backgroundTo,
-            new SnapshotSender(options, self, restored.Catalog, sender, backgroundTo.Consensus, platform.Trace, prng.NextUInt64() >> 1),
-            new SnapshotReceiver(options, new SnapshotRoom(options, self, platform.Files, Vitals), restored.Catalog, sender, backgroundTo.Consensus, platform.Trace),
+            new SnapshotSender(
+                options,
+                self,
+                restored.Catalog,
+                sender,
+                backgroundTo.Consensus,
+                platform.Trace,
+                prng.NextUInt64() >> 1
+            ),
+            new SnapshotReceiver(
+                options,
+                new SnapshotRoom(options, self, platform.Files, Vitals),
+                restored.Catalog,
+                sender,
+                backgroundTo.Consensus,
+                platform.Trace
+            ),
             new KvHashQueue(options, platform.Replies),
-            new StoreCopies(options, restored.Catalog, platform.Replies))
+            new StoreCopies(options, restored.Catalog, platform.Replies)
+        )
         {
             Meter = Vitals.Background,
             BeforeAdopt = platform.BeforePromise + platform.BeforeAdopt,
         };
 
         var trimmer = new LogTrimmer(options, _log, platform.Files, platform.Trace);
-        _logHandler = new LogLane(_log, trimmer, sender, logTo, Vitals.Log, new FirstPromise(restored.Raft.HardState, platform.BeforePromise));
-        _consensus = platform.Lanes.Create("consensus", options.ConsensusInboxMax, options.ConsensusBatchMax, consensusLane, LaneRunPolicy.AnyPoster);
-        _logLane = platform.Lanes.Create("log", options.LogInboxMax, options.LogInboxMax, _logHandler, LaneRunPolicy.LoneCallers);
-        _apply = platform.Lanes.Create("apply", options.ApplyInboxMax, options.ApplyBatchMax, applyLane, LaneRunPolicy.Callers);
-        _watch = platform.Lanes.Create("watch", options.WatchInboxMax, options.WatchBatchMax, _watchLane, LaneRunPolicy.Callers);
-        _background = platform.Lanes.Create("background", options.BackgroundInboxMax, options.BackgroundInboxMax, _backgroundLane, LaneRunPolicy.OwnThread);
+        _logHandler = new LogLane(
+            _log,
+            trimmer,
+            sender,
+            logTo,
+            Vitals.Log,
+            new FirstPromise(restored.Raft.HardState, platform.BeforePromise)
+        );
+        _consensus = platform.Lanes.Create(
+            "consensus",
+            options.ConsensusInboxMax,
+            options.ConsensusBatchMax,
+            consensusLane,
+            LaneRunPolicy.AnyPoster
+        );
+        _logLane = platform.Lanes.Create(
+            "log",
+            options.LogInboxMax,
+            options.LogInboxMax,
+            _logHandler,
+            LaneRunPolicy.LoneCallers
+        );
+        _apply = platform.Lanes.Create(
+            "apply",
+            options.ApplyInboxMax,
+            options.ApplyBatchMax,
+            applyLane,
+            LaneRunPolicy.Callers
+        );
+        _watch = platform.Lanes.Create(
+            "watch",
+            options.WatchInboxMax,
+            options.WatchBatchMax,
+            _watchLane,
+            LaneRunPolicy.Callers
+        );
+        _background = platform.Lanes.Create(
+            "background",
+            options.BackgroundInboxMax,
+            options.BackgroundInboxMax,
+            _backgroundLane,
+            LaneRunPolicy.OwnThread
+        );
 
         consensusTo.Log.Attach(_logLane);
         consensusTo.Apply.Attach(_apply);
@@ -156,18 +231,21 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     public void MergeStore() => _stores.Current.Store.Merge();
 
-    public bool TryPropose(RequestId id, ReadOnlyMemory<byte> command) => _consensus.TryPost(ConsensusMessage.Propose(id, command));
+    public bool TryPropose(RequestId id, ReadOnlyMemory<byte> command) =>
+        _consensus.TryPost(ConsensusMessage.Propose(id, command));
 
-    public bool TryPropose(Proposal[] group) => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
+    public bool TryPropose(Proposal[] group) =>
+        _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
 
     /// <summary>The caller's thread never waits for a file here: it may be a health check, or a renewal that must go on to the next leader.</summary>
-    public bool TryAsk(RequestId id, NodeRequest request) => request.Lane switch
-    {
-        NodeLane.Consensus => _consensus.TryPost(ConsensusMessage.Ask(id, request), PostingThread.Shared),
-        NodeLane.Apply => _apply.TryPost(new ApplyMessage.Ask(id, request), PostingThread.Shared),
-        // A closed node accepts requests without a caller: it has already closed the copies that they would return.
-        _ => _background.TryPost(new BackgroundMessage.Ask(id, request)) || (_isClosed && id.IsNone),
-    };
+    public bool TryAsk(RequestId id, NodeRequest request) =>
+        request.Lane switch
+        {
+            NodeLane.Consensus => _consensus.TryPost(ConsensusMessage.Ask(id, request), PostingThread.Shared),
+            NodeLane.Apply => _apply.TryPost(new ApplyMessage.Ask(id, request), PostingThread.Shared),
+            // A closed node accepts requests without a caller: it has already closed the copies that they would return.
+            _ => _background.TryPost(new BackgroundMessage.Ask(id, request)) || (_isClosed && id.IsNone),
+        };
 
     public bool TryPost(in WatchMessage message) => _watchLane.TryPost(message);
 
@@ -185,14 +263,27 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             Vitals.OnSnapshotPart();
         return decoded.Kind switch
         {
-            PeerFrameKind.Raft => _consensus.TryPost(ConsensusMessage.Peer(new PeerArrival(decoded.Message)), PostingThread.Shared),
-            PeerFrameKind.Snapshot => _background.TryPost(new BackgroundMessage.SnapshotFrame(from, decoded.Part!), PostingThread.Shared),
-            PeerFrameKind.CatchUp => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.CatchUpReported(from, decoded.Report!)), PostingThread.Shared),
-            _ => _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.RemovalReported(from)), PostingThread.Shared),
+            PeerFrameKind.Raft => _consensus.TryPost(
+                ConsensusMessage.Peer(new PeerArrival(decoded.Message)),
+                PostingThread.Shared
+            ),
+            PeerFrameKind.Snapshot => _background.TryPost(
+                new BackgroundMessage.SnapshotFrame(from, decoded.Part!),
+                PostingThread.Shared
+            ),
+            PeerFrameKind.CatchUp => _consensus.TryPost(
+                ConsensusMessage.Of(new ConsensusEvent.CatchUpReported(from, decoded.Report!)),
+                PostingThread.Shared
+            ),
+            _ => _consensus.TryPost(
+                ConsensusMessage.Of(new ConsensusEvent.RemovalReported(from)),
+                PostingThread.Shared
+            ),
         };
     }
 
-    public void OnUnreachable(MemberId member) => _consensus.TryPost(ConsensusMessage.PeerUnreachable(member), PostingThread.Shared);
+    public void OnUnreachable(MemberId member) =>
+        _consensus.TryPost(ConsensusMessage.PeerUnreachable(member), PostingThread.Shared);
 
     /// <summary>Closes the log and the stores. Call this only after the lanes have ended.</summary>
     public void Dispose()
@@ -203,19 +294,20 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         _log.Dispose();
     }
 
-    private static RaftOptions RaftOptionsFor(NodeOptions options, MemberId self, IPeerNetwork network) => new()
-    {
-        Self = self,
-        PriorityOf = member => member == self ? options.Priority : network.PriorityOf(member),
-        ElectionTicksMin = options.ElectionTicks,
-        ElectionTicksMax = (2 * options.ElectionTicks) - 1,
-        PreVote = options.PreVote,
-        ElectsEarly = options.ElectsEarly,
-        UncommittedBytesMax = options.UncommittedBytesMax,
-        ApplyBatchBytesMax = options.ApplyBatchBytesMax,
-        BacklogBytesMax = options.BacklogBytesMax,
-        InflightBytesMax = options.InflightBytesMax,
-        ChunkEntriesMax = options.LogChunkEntriesMax,
-        PendingReadsMax = options.WaitingReadsMax,
-    };
+    private static RaftOptions RaftOptionsFor(NodeOptions options, MemberId self, IPeerNetwork network) =>
+        new()
+        {
+            Self = self,
+            PriorityOf = member => member == self ? options.Priority : network.PriorityOf(member),
+            ElectionTicksMin = options.ElectionTicks,
+            ElectionTicksMax = (2 * options.ElectionTicks) - 1,
+            PreVote = options.PreVote,
+            ElectsEarly = options.ElectsEarly,
+            UncommittedBytesMax = options.UncommittedBytesMax,
+            ApplyBatchBytesMax = options.ApplyBatchBytesMax,
+            BacklogBytesMax = options.BacklogBytesMax,
+            InflightBytesMax = options.InflightBytesMax,
+            ChunkEntriesMax = options.LogChunkEntriesMax,
+            PendingReadsMax = options.WaitingReadsMax,
+        };
 }

@@ -29,10 +29,21 @@ internal static class MembershipCodec
             Replaces = isReplacement ? 0 : change.Replaces.Value,
         };
         record.PeerUrls.Add(MemberIdentity.Ordered(change.PeerUrls));
-        var command = new MembershipCommand { RequestId = request.Value, LearnersMax = (uint)learnersMax, Joint = isReplacement };
+        var command = new MembershipCommand
+        {
+            RequestId = request.Value,
+            LearnersMax = (uint)learnersMax,
+            Joint = isReplacement,
+        };
         command.Steps.Add(new MembershipStep { Kind = (StepKind)change.Kind, Member = record });
         if (isReplacement)
-            command.Steps.Add(new MembershipStep { Kind = StepKind.Remove, Member = new MemberRecord { Id = change.Replaces.Value } });
+            command.Steps.Add(
+                new MembershipStep
+                {
+                    Kind = StepKind.Remove,
+                    Member = new MemberRecord { Id = change.Replaces.Value },
+                }
+            );
         return command;
     }
 
@@ -60,7 +71,11 @@ internal static class MembershipCodec
         var member = command.Steps[0].Member;
         var last = command.Steps[^1].Member;
         // The only joint change is one that replaces a voter by a learner.
-        if (command.Joint && (command.Steps[0].Kind, command.Steps[1].Kind, member.Id == last.Id) != (StepKind.Promote, StepKind.Remove, false))
+        if (
+            command.Joint
+            && (command.Steps[0].Kind, command.Steps[1].Kind, member.Id == last.Id)
+                != (StepKind.Promote, StepKind.Remove, false)
+        )
             return null;
         return new MembershipRequest
         {
@@ -105,7 +120,8 @@ internal static class MembershipCodec
             steps.Add(new Raft.SingleChange(VotesAfter(step.Kind), new MemberId(step.Member.Id)));
         return new MembershipChange
         {
-            Steps = steps, Transition = command.Joint ? MembershipTransition.JointAutoLeave : MembershipTransition.Auto,
+            Steps = steps,
+            Transition = command.Joint ? MembershipTransition.JointAutoLeave : MembershipTransition.Auto,
         };
     }
 
@@ -126,16 +142,23 @@ internal static class MembershipCodec
         }
 
         return table.IsJoint
-            ? new Membership { Voters = voters, OutgoingVoters = outgoing, Learners = learners, AutoLeave = true }
+            ? new Membership
+            {
+                Voters = voters,
+                OutgoingVoters = outgoing,
+                Learners = learners,
+                AutoLeave = true,
+            }
             : new Membership { Voters = voters, Learners = learners };
     }
 
     /// <summary>Raft only counts votes. So a promoted learner is a new voter, and changed addresses or settings have no effect.</summary>
-    private static SingleChangeKind VotesAfter(StepKind kind) => kind switch
-    {
-        StepKind.AddVoter or StepKind.Promote => SingleChangeKind.AddVoter,
-        StepKind.AddLearner => SingleChangeKind.AddLearner,
-        StepKind.Remove => SingleChangeKind.Remove,
-        _ => SingleChangeKind.Update,
-    };
+    private static SingleChangeKind VotesAfter(StepKind kind) =>
+        kind switch
+        {
+            StepKind.AddVoter or StepKind.Promote => SingleChangeKind.AddVoter,
+            StepKind.AddLearner => SingleChangeKind.AddLearner,
+            StepKind.Remove => SingleChangeKind.Remove,
+            _ => SingleChangeKind.Update,
+        };
 }

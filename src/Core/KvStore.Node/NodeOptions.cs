@@ -284,7 +284,8 @@ public sealed record NodeOptions
     /// The maximum size of a chunk in bytes. The rest of a longer record is sent in the next chunk, so records of any length are
     /// possible. The value is the largest frame that older members accept; they cannot join the parts of a record.
     /// </summary>
-    public int SnapshotChunkBytesMax { get; init; } = RequestSizes.FormerFrameBytesMax - PeerCodec.AroundOneEntryBytesMax;
+    public int SnapshotChunkBytesMax { get; init; } =
+        RequestSizes.FormerFrameBytesMax - PeerCodec.AroundOneEntryBytesMax;
 
     /// <summary>
     /// The maximum number of unacknowledged chunks to one member. 4 MiB is enough for a delay of 100 ms at 40 MB/s, and does not overload a slow disk.
@@ -337,11 +338,34 @@ public sealed record NodeOptions
     internal void Validate()
     {
         Check.That(DataDirectory.Length > 0, "DataDirectory is not empty");
-        Check.That(TickInterval > TimeSpan.Zero && ElectionTicks > 1, "TickInterval is positive, and an election timeout has at least two ticks");
-        Check.That(CommandBytesMax > 0 && HeldProposalsMax > 0 && WaitingReadsMax > 0 && ReadQuestionsMax > 0 && WaitingHashesMax > 0, "the limits for proposals and reads are positive");
-        Check.That(SnapshotChunkBytes > 0 && SnapshotChunkBytesMax >= SnapshotChunkBytes && SnapshotWindowChunks > 0 && SnapshotSendsMax > 0 && StoreCopiesMax > 0, "the limits for snapshots are positive");
-        Check.That(2 * SnapshotChunkBytes <= ChunkCompression.PlainBytesMax, "a member accepts the longest compressed chunk");
-        Check.That(SweepVersionsMax > 0 && HashRevisionsMax > 0 && HashBytesMax > 0 && RevokesAtOnceMax > 0, "the limits for one step of work are positive");
+        Check.That(
+            TickInterval > TimeSpan.Zero && ElectionTicks > 1,
+            "TickInterval is positive, and an election timeout has at least two ticks"
+        );
+        Check.That(
+            CommandBytesMax > 0
+                && HeldProposalsMax > 0
+                && WaitingReadsMax > 0
+                && ReadQuestionsMax > 0
+                && WaitingHashesMax > 0,
+            "the limits for proposals and reads are positive"
+        );
+        Check.That(
+            SnapshotChunkBytes > 0
+                && SnapshotChunkBytesMax >= SnapshotChunkBytes
+                && SnapshotWindowChunks > 0
+                && SnapshotSendsMax > 0
+                && StoreCopiesMax > 0,
+            "the limits for snapshots are positive"
+        );
+        Check.That(
+            2 * SnapshotChunkBytes <= ChunkCompression.PlainBytesMax,
+            "a member accepts the longest compressed chunk"
+        );
+        Check.That(
+            SweepVersionsMax > 0 && HashRevisionsMax > 0 && HashBytesMax > 0 && RevokesAtOnceMax > 0,
+            "the limits for one step of work are positive"
+        );
         Check.That(PublishRetryInterval > TimeSpan.Zero, "PublishRetryInterval is positive");
         Check.That(SweepPause >= TimeSpan.Zero, "SweepPause is not negative");
     }

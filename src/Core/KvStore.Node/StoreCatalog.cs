@@ -196,8 +196,14 @@ internal sealed class StoreCatalog
     private string Path(string name) => _directory + "/" + name;
 
     private static bool IsUnfinishedCopy(string name) =>
-        name.StartsWith(StoreName, StringComparison.Ordinal) && name.EndsWith(UnfinishedCopy, StringComparison.Ordinal)
-        && ulong.TryParse(name.AsSpan(StoreName.Length..^UnfinishedCopy.Length), NumberStyles.None, CultureInfo.InvariantCulture, out _);
+        name.StartsWith(StoreName, StringComparison.Ordinal)
+        && name.EndsWith(UnfinishedCopy, StringComparison.Ordinal)
+        && ulong.TryParse(
+            name.AsSpan(StoreName.Length..^UnfinishedCopy.Length),
+            NumberStyles.None,
+            CultureInfo.InvariantCulture,
+            out _
+        );
 
     private void Load()
     {
@@ -232,7 +238,8 @@ internal sealed class StoreCatalog
         var space = text.IndexOf(' ', StringComparison.Ordinal);
         return (new LogIndex(Number(text.AsSpan(0, space))), new Term(Number(text.AsSpan(space + 1))));
 
-        static ulong Number(ReadOnlySpan<char> digits) => ulong.Parse(digits, NumberStyles.None, CultureInfo.InvariantCulture);
+        static ulong Number(ReadOnlySpan<char> digits) =>
+            ulong.Parse(digits, NumberStyles.None, CultureInfo.InvariantCulture);
     }
 
     private string[] ReadLines()
@@ -243,7 +250,10 @@ internal sealed class StoreCatalog
         var text = Encoding.ASCII.GetString(bytes, 0, read);
         var end = text.IndexOf("sum ", StringComparison.Ordinal);
         if (end < 0 || text[end..] != SumLine(text[..end]))
-            throw new StorageException(StorageFailure.Corrupt, Path(FileName) + ": the catalog of stores is damaged: its checksum does not match");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                Path(FileName) + ": the catalog of stores is damaged: its checksum does not match"
+            );
         return text[..end].Split('\n', StringSplitOptions.RemoveEmptyEntries);
     }
 

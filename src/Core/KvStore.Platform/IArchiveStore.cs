@@ -14,9 +14,7 @@ public interface IArchiveStore
     byte[]? Read(string name);
 
     /// <summary>Announces a later <see cref="Read"/>, so that a store far away can fetch several objects at once.</summary>
-    void Expect(string name)
-    {
-    }
+    void Expect(string name) { }
 
     /// <summary>Like <see cref="Read"/> for each. A store far away may fetch them at once.</summary>
     IReadOnlyList<byte[]?> ReadAll(List<string> names) => names.ConvertAll(Read);

@@ -19,7 +19,13 @@ public interface ILaneFactory
     /// <param name="batchMax">The maximum number of messages in one call of the handler.</param>
     /// <param name="handler">The only consumer. Called only after <see cref="Start"/>.</param>
     /// <param name="policy">Which other threads may run the handler, besides the lane's own.</param>
-    ILane<TMessage> Create<TMessage>(string name, int capacity, int batchMax, ILaneHandler<TMessage> handler, LaneRunPolicy policy);
+    ILane<TMessage> Create<TMessage>(
+        string name,
+        int capacity,
+        int batchMax,
+        ILaneHandler<TMessage> handler,
+        LaneRunPolicy policy
+    );
 
     /// <summary>Starts all lanes created so far.</summary>
     void Start();

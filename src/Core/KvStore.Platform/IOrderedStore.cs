@@ -25,7 +25,8 @@ public interface IOrderedStore : IDisposable
     IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive);
 
     /// <summary>Like <see cref="Scan"/>, for reading all of a large table: the store may read ahead on a thread of its own.</summary>
-    IStoreScan ScanAhead(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) => Scan(fromInclusive, toExclusive);
+    IStoreScan ScanAhead(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
+        Scan(fromInclusive, toExclusive);
 
     /// <summary>Makes every batch written before this call durable. May take long; other calls continue meanwhile.</summary>
     void Flush();

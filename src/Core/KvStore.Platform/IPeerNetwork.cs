@@ -80,7 +80,15 @@ public enum PeerFeatures
     ReadReplicas = 128,
 
     /// <summary>All that this release knows.</summary>
-    All = Fitness | ProposalsInTerm | RenewalGroups | CompressedSnapshots | CatchUpReports | CallBacks | ComparedTables | ReadReplicas,
+    All =
+        Fitness
+        | ProposalsInTerm
+        | RenewalGroups
+        | CompressedSnapshots
+        | CatchUpReports
+        | CallBacks
+        | ComparedTables
+        | ReadReplicas,
 }
 
 /// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>

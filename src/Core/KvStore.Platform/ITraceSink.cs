@@ -13,11 +13,7 @@ public sealed class NoTrace : ITraceSink
 {
     public static readonly NoTrace Instance = new();
 
-    private NoTrace()
-    {
-    }
+    private NoTrace() { }
 
-    public void Emit(in TraceEvent traceEvent)
-    {
-    }
+    public void Emit(in TraceEvent traceEvent) { }
 }

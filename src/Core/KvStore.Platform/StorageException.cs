@@ -4,19 +4,13 @@ namespace KvStore.Platform;
 public sealed class StorageException : Exception
 {
     public StorageException()
-        : this(StorageFailure.Io, "storage failed")
-    {
-    }
+        : this(StorageFailure.Io, "storage failed") { }
 
     public StorageException(string message)
-        : this(StorageFailure.Io, message)
-    {
-    }
+        : this(StorageFailure.Io, message) { }
 
     public StorageException(string message, Exception inner)
-        : this(StorageFailure.Io, message, inner)
-    {
-    }
+        : this(StorageFailure.Io, message, inner) { }
 
     public StorageException(StorageFailure failure, string message, Exception? inner = null)
         : base(message, inner) => Failure = failure;

@@ -16,7 +16,8 @@ public sealed class WorkMeter
     private long _expected;
 
     /// <summary>The number of finished batches, and the steps of the batch in progress. Any thread.</summary>
-    public (long Batches, long Steps) Reading => (Volatile.Read(ref _batches), Volatile.Read(ref _steps) + Volatile.Read(ref _expected));
+    public (long Batches, long Steps) Reading =>
+        (Volatile.Read(ref _batches), Volatile.Read(ref _steps) + Volatile.Read(ref _expected));
 
     public void Count(long steps)
     {

@@ -17,7 +17,10 @@ public sealed class ByteWriter : IBufferWriter<byte>
     private byte[] _buffer;
 
     public ByteWriter(int initialCapacity = 256) =>
-        _buffer = initialCapacity < LargeArrays.RetriedBytesMin ? new byte[initialCapacity] : LargeArrays.Allocate(initialCapacity);
+        _buffer =
+            initialCapacity < LargeArrays.RetriedBytesMin
+                ? new byte[initialCapacity]
+                : LargeArrays.Allocate(initialCapacity);
 
     public int WrittenCount { get; private set; }
 
@@ -37,7 +40,11 @@ public sealed class ByteWriter : IBufferWriter<byte>
     /// </summary>
     public void Clear(int keptBytesMax)
     {
-        if (Capacity > keptBytesMax || Capacity > LargeArrays.Limit?.KeptBytesMax || (Capacity > UnusedBytesMax && WrittenCount < Capacity / 256))
+        if (
+            Capacity > keptBytesMax
+            || Capacity > LargeArrays.Limit?.KeptBytesMax
+            || (Capacity > UnusedBytesMax && WrittenCount < Capacity / 256)
+        )
             Release();
         else
             Clear();
@@ -59,7 +66,8 @@ public sealed class ByteWriter : IBufferWriter<byte>
         WrittenCount = length;
     }
 
-    public byte[] ToArray() => WrittenCount < LargeArrays.RetriedBytesMin ? WrittenSpan.ToArray() : LargeArrays.CopyOf(WrittenSpan);
+    public byte[] ToArray() =>
+        WrittenCount < LargeArrays.RetriedBytesMin ? WrittenSpan.ToArray() : LargeArrays.CopyOf(WrittenSpan);
 
     public void Advance(int count)
     {

@@ -23,17 +23,11 @@ public static class Check
 /// <summary>An invariant of the process is broken. Do not catch this to continue: the process stops.</summary>
 public sealed class InvariantBrokenException : Exception
 {
-    public InvariantBrokenException()
-    {
-    }
+    public InvariantBrokenException() { }
 
     public InvariantBrokenException(string invariant)
-        : base("invariant broken: " + invariant)
-    {
-    }
+        : base("invariant broken: " + invariant) { }
 
     public InvariantBrokenException(string invariant, Exception inner)
-        : base("invariant broken: " + invariant, inner)
-    {
-    }
+        : base("invariant broken: " + invariant, inner) { }
 }

@@ -18,8 +18,11 @@ public readonly record struct ItemRevision(Revision Main, long Sub) : IComparabl
     }
 
     public static bool operator <(ItemRevision left, ItemRevision right) => left.CompareTo(right) < 0;
+
     public static bool operator >(ItemRevision left, ItemRevision right) => left.CompareTo(right) > 0;
+
     public static bool operator <=(ItemRevision left, ItemRevision right) => left.CompareTo(right) <= 0;
+
     public static bool operator >=(ItemRevision left, ItemRevision right) => left.CompareTo(right) >= 0;
 
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Main.Value}_{Sub}");
@@ -57,6 +60,7 @@ public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
     public int CompareTo(LogIndex other) => Value.CompareTo(other.Value);
 
     public static LogIndex Min(LogIndex left, LogIndex right) => left.Value < right.Value ? left : right;
+
     public static LogIndex Max(LogIndex left, LogIndex right) => left.Value > right.Value ? left : right;
 
     public static LogIndex operator +(LogIndex index, ulong count) => new(index.Value + count);
@@ -69,8 +73,11 @@ public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
     }
 
     public static bool operator <(LogIndex left, LogIndex right) => left.Value < right.Value;
+
     public static bool operator >(LogIndex left, LogIndex right) => left.Value > right.Value;
+
     public static bool operator <=(LogIndex left, LogIndex right) => left.Value <= right.Value;
+
     public static bool operator >=(LogIndex left, LogIndex right) => left.Value >= right.Value;
 
     public override string ToString() => Value.ToString(System.Globalization.CultureInfo.InvariantCulture);
@@ -111,8 +118,11 @@ public readonly record struct Revision(long Value) : IComparable<Revision>
     public int CompareTo(Revision other) => Value.CompareTo(other.Value);
 
     public static bool operator <(Revision left, Revision right) => left.Value < right.Value;
+
     public static bool operator >(Revision left, Revision right) => left.Value > right.Value;
+
     public static bool operator <=(Revision left, Revision right) => left.Value <= right.Value;
+
     public static bool operator >=(Revision left, Revision right) => left.Value >= right.Value;
 
     public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
@@ -128,8 +138,11 @@ public readonly record struct Term(ulong Value) : IComparable<Term>
     public int CompareTo(Term other) => Value.CompareTo(other.Value);
 
     public static bool operator <(Term left, Term right) => left.Value < right.Value;
+
     public static bool operator >(Term left, Term right) => left.Value > right.Value;
+
     public static bool operator <=(Term left, Term right) => left.Value <= right.Value;
+
     public static bool operator >=(Term left, Term right) => left.Value >= right.Value;
 
     public override string ToString() => Value.ToString(System.Globalization.CultureInfo.InvariantCulture);

@@ -9,11 +9,16 @@ public readonly record struct Instant(long Ticks) : IComparable<Instant>
     public int CompareTo(Instant other) => Ticks.CompareTo(other.Ticks);
 
     public static Instant operator +(Instant instant, TimeSpan span) => new(instant.Ticks + span.Ticks);
+
     public static Instant operator -(Instant instant, TimeSpan span) => new(instant.Ticks - span.Ticks);
+
     public static TimeSpan operator -(Instant left, Instant right) => new(left.Ticks - right.Ticks);
 
     public static bool operator <(Instant left, Instant right) => left.Ticks < right.Ticks;
+
     public static bool operator >(Instant left, Instant right) => left.Ticks > right.Ticks;
+
     public static bool operator <=(Instant left, Instant right) => left.Ticks <= right.Ticks;
+
     public static bool operator >=(Instant left, Instant right) => left.Ticks >= right.Ticks;
 }

@@ -25,11 +25,11 @@ public sealed class LargeArrays : ArrayPool<byte>
     /// <summary>A few seconds, in which closed connections free their memory.</summary>
     private const int AttemptsMax = 20;
 
-    private readonly WeakReference<byte[]>?[] _kept = new WeakReference<byte[]>?[(BitOperations.Log2(PooledBytesMax) + 1) * KeptOfEachSize];
+    private readonly WeakReference<byte[]>?[] _kept = new WeakReference<byte[]>?[
+        (BitOperations.Log2(PooledBytesMax) + 1) * KeptOfEachSize
+    ];
 
-    private LargeArrays()
-    {
-    }
+    private LargeArrays() { }
 
     public static LargeArrays Pool { get; } = new();
 
@@ -78,7 +78,11 @@ public sealed class LargeArrays : ArrayPool<byte>
         var length = (int)BitOperations.RoundUpToPowerOf2((uint)minimumLength);
         foreach (ref var slot in SlotsOf(length))
         {
-            if (slot is not null && Interlocked.Exchange(ref slot, null) is { } kept && kept.TryGetTarget(out var array))
+            if (
+                slot is not null
+                && Interlocked.Exchange(ref slot, null) is { } kept
+                && kept.TryGetTarget(out var array)
+            )
                 return array;
         }
 
@@ -105,7 +109,8 @@ public sealed class LargeArrays : ArrayPool<byte>
         }
     }
 
-    private Span<WeakReference<byte[]>?> SlotsOf(int length) => _kept.AsSpan(BitOperations.Log2((uint)length) * KeptOfEachSize, KeptOfEachSize);
+    private Span<WeakReference<byte[]>?> SlotsOf(int length) =>
+        _kept.AsSpan(BitOperations.Log2((uint)length) * KeptOfEachSize, KeptOfEachSize);
 }
 
 /// <summary>How a process keeps to a limited heap. Any thread may call the two functions.</summary>

@@ -87,11 +87,18 @@ public static class Wire
     // Inlined, and no argument is passed on by reference, so that the caller's loop stays in registers: a request is read several times.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool TryReadField(
-        scoped ref ReadOnlySpan<byte> source, out int field, out WireType type, out ulong number, out ReadOnlySpan<byte> bytes)
+        scoped ref ReadOnlySpan<byte> source,
+        out int field,
+        out WireType type,
+        out ulong number,
+        out ReadOnlySpan<byte> bytes
+    )
     {
-        var head = source is [< 0x80 and var tag, < 0x80 and var small, ..] && (WireType)(tag & 7) is WireType.Varint or WireType.LengthDelimited
-            ? new FieldHead(tag, 2, small)
-            : ReadHead(source);
+        var head =
+            source is [< 0x80 and var tag, < 0x80 and var small, ..]
+            && (WireType)(tag & 7) is WireType.Varint or WireType.LengthDelimited
+                ? new FieldHead(tag, 2, small)
+                : ReadHead(source);
         field = (int)(head.Tag >> 3);
         type = (WireType)(head.Tag & 7);
         number = head.Number;
@@ -117,8 +124,14 @@ public static class Wire
         var (number, length) = (WireType)(tag & 7) switch
         {
             WireType.Varint or WireType.LengthDelimited => ReadVarint(rest),
-            WireType.Fixed64 when rest.Length >= sizeof(ulong) => (BinaryPrimitives.ReadUInt64LittleEndian(rest), sizeof(ulong)),
-            WireType.Fixed32 when rest.Length >= sizeof(uint) => (BinaryPrimitives.ReadUInt32LittleEndian(rest), sizeof(uint)),
+            WireType.Fixed64 when rest.Length >= sizeof(ulong) => (
+                BinaryPrimitives.ReadUInt64LittleEndian(rest),
+                sizeof(ulong)
+            ),
+            WireType.Fixed32 when rest.Length >= sizeof(uint) => (
+                BinaryPrimitives.ReadUInt32LittleEndian(rest),
+                sizeof(uint)
+            ),
             _ => (0UL, 0),
         };
         return length == 0 ? default : new FieldHead((uint)tag, tagLength + length, number);

@@ -7,7 +7,8 @@ public static class KvStoreErrors
     public const string StalledPrefix = "kvstore: stalled: ";
 
     /// <summary>The error in a member's status that says why it has raised the NOSPACE alarm below its quota.</summary>
-    public const string KeysBeyondMemory = "kvstore: the keys do not fit into this member's memory: compact, delete keys, or raise its memory limit";
+    public const string KeysBeyondMemory =
+        "kvstore: the keys do not fit into this member's memory: compact, delete keys, or raise its memory limit";
 
     /// <summary>Begins the error of a member without a vote that has stopped serving, in its status and for its clients.</summary>
     public const string WithdrawnPrefix = "kvstore: this member has stopped serving: ";
@@ -16,41 +17,65 @@ public static class KvStoreErrors
     public const string DataDiffers = "its data differs from the voters'";
 
     public static readonly EtcdError ReplicaIsNotPromoted = new(
-        GrpcCode.FailedPrecondition, "kvstore: a read replica is not promoted: first make it a learner with `kvctl member update ID --read-replica=false`");
+        GrpcCode.FailedPrecondition,
+        "kvstore: a read replica is not promoted: first make it a learner with `kvctl member update ID --read-replica=false`"
+    );
 
-    public static readonly EtcdError OnlyLearnersAreReplicas =
-        new(GrpcCode.FailedPrecondition, "kvstore: this member votes, and a vote cannot be taken away: remove it, and add it again as a read replica");
+    public static readonly EtcdError OnlyLearnersAreReplicas = new(
+        GrpcCode.FailedPrecondition,
+        "kvstore: this member votes, and a vote cannot be taken away: remove it, and add it again as a read replica"
+    );
 
-    public static readonly EtcdError OnlyVotersAreReplaced =
-        new(GrpcCode.FailedPrecondition, "kvstore: only a voting member can be replaced: remove this learner and add another");
+    public static readonly EtcdError OnlyVotersAreReplaced = new(
+        GrpcCode.FailedPrecondition,
+        "kvstore: only a voting member can be replaced: remove this learner and add another"
+    );
 
-    public static readonly EtcdError ReplacementUnderWay =
-        new(GrpcCode.FailedPrecondition, "kvstore: this member is already being replaced by another learner: remove that learner first");
+    public static readonly EtcdError ReplacementUnderWay = new(
+        GrpcCode.FailedPrecondition,
+        "kvstore: this member is already being replaced by another learner: remove that learner first"
+    );
 
-    public static readonly EtcdError UrlsOfAnother =
-        new(GrpcCode.FailedPrecondition, "kvstore: these peer URLs already belong to another voting member");
+    public static readonly EtcdError UrlsOfAnother = new(
+        GrpcCode.FailedPrecondition,
+        "kvstore: these peer URLs already belong to another voting member"
+    );
 
-    public static readonly EtcdError AuditLogBehind =
-        new(GrpcCode.ResourceExhausted, "kvstore: this member cannot write its audit log, so the call had no effect: use another member or try again later");
+    public static readonly EtcdError AuditLogBehind = new(
+        GrpcCode.ResourceExhausted,
+        "kvstore: this member cannot write its audit log, so the call had no effect: use another member or try again later"
+    );
 
     /// <summary>Unavailable is the code by which clients know that a write may have taken effect.</summary>
-    public static readonly EtcdError AppliedWithoutResponse =
-        new(GrpcCode.Unavailable, "kvstore: the request was applied, but its response is too large for this member: read the keys in pages");
+    public static readonly EtcdError AppliedWithoutResponse = new(
+        GrpcCode.Unavailable,
+        "kvstore: the request was applied, but its response is too large for this member: read the keys in pages"
+    );
 
-    public static readonly EtcdError ResponseBeyondMemory =
-        new(GrpcCode.ResourceExhausted, "kvstore: the response is too large for this member's memory: read the keys in pages");
+    public static readonly EtcdError ResponseBeyondMemory = new(
+        GrpcCode.ResourceExhausted,
+        "kvstore: the response is too large for this member's memory: read the keys in pages"
+    );
 
-    public static readonly EtcdError DeletionBeyondMemory =
-        new(GrpcCode.ResourceExhausted, "kvstore: this member has too little memory to delete so many keys at once: delete smaller ranges");
+    public static readonly EtcdError DeletionBeyondMemory = new(
+        GrpcCode.ResourceExhausted,
+        "kvstore: this member has too little memory to delete so many keys at once: delete smaller ranges"
+    );
 
-    public static readonly EtcdError TxnBeyondMemory =
-        new(GrpcCode.ResourceExhausted, "kvstore: this member has too little memory to write so much in one transaction: use smaller transactions");
+    public static readonly EtcdError TxnBeyondMemory = new(
+        GrpcCode.ResourceExhausted,
+        "kvstore: this member has too little memory to write so much in one transaction: use smaller transactions"
+    );
 
-    public static readonly EtcdError NoSpaceForCopy =
-        new(GrpcCode.ResourceExhausted, "kvstore: not enough disk space on this member to take a snapshot");
+    public static readonly EtcdError NoSpaceForCopy = new(
+        GrpcCode.ResourceExhausted,
+        "kvstore: not enough disk space on this member to take a snapshot"
+    );
 
-    public static readonly EtcdError NoSpaceForMerge =
-        new(GrpcCode.ResourceExhausted, "kvstore: not enough free disk space to defragment this member: it needs the size of the database files plus 192 MiB for the log");
+    public static readonly EtcdError NoSpaceForMerge = new(
+        GrpcCode.ResourceExhausted,
+        "kvstore: not enough free disk space to defragment this member: it needs the size of the database files plus 192 MiB for the log"
+    );
 
     /// <summary>The member's log gives the reason.</summary>
     public static readonly EtcdError MergeFailed = new(GrpcCode.Internal, "kvstore: defragmenting this member failed");
@@ -58,5 +83,7 @@ public static class KvStoreErrors
     /// <summary>The words by which clients tell the refusal of a prefix's rate, which passes, from that of its size.</summary>
     public const string RateWords = "per second on each member";
 
-    public static bool IsOfRate(string text) => text.StartsWith("kvstore: ", StringComparison.Ordinal) && text.Contains(RateWords + "; write ", StringComparison.Ordinal);
+    public static bool IsOfRate(string text) =>
+        text.StartsWith("kvstore: ", StringComparison.Ordinal)
+        && text.Contains(RateWords + "; write ", StringComparison.Ordinal);
 }

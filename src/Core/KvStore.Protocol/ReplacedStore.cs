@@ -12,13 +12,17 @@ public static class ReplacedStore
 
     /// <param name="current">The header of a linearizable read.</param>
     /// <param name="seen">A higher revision that the store had before.</param>
-    public static WatchResponse Cancellation(ResponseHeader current, long seen) => new()
-    {
-        Header = current,
-        Canceled = true,
-        CompactRevision = current.Revision,
-        CancelReason = FormattableString.Invariant($"{Heading}its revision went back from {seen} to {current.Revision}"),
-    };
+    public static WatchResponse Cancellation(ResponseHeader current, long seen) =>
+        new()
+        {
+            Header = current,
+            Canceled = true,
+            CompactRevision = current.Revision,
+            CancelReason = FormattableString.Invariant(
+                $"{Heading}its revision went back from {seen} to {current.Revision}"
+            ),
+        };
 
-    public static bool IsCancellation(WatchResponse answer) => answer.CancelReason.StartsWith(Heading, StringComparison.Ordinal);
+    public static bool IsCancellation(WatchResponse answer) =>
+        answer.CancelReason.StartsWith(Heading, StringComparison.Ordinal);
 }

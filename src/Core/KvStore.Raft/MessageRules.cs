@@ -9,19 +9,28 @@ internal static class MessageRules
     private const ulong NumberMax = 1UL << 62;
 
     /// <summary>These messages do not carry the sender's term, so they never change the receiver's term.</summary>
-    public static bool CarriesNoTerm(RaftMessageKind kind) => kind is RaftMessageKind.Propose or RaftMessageKind.ReadIndex
-        or RaftMessageKind.ReadIndexResponse or RaftMessageKind.TransferLeadership;
+    public static bool CarriesNoTerm(RaftMessageKind kind) =>
+        kind
+            is RaftMessageKind.Propose
+                or RaftMessageKind.ReadIndex
+                or RaftMessageKind.ReadIndexResponse
+                or RaftMessageKind.TransferLeadership;
 
     /// <summary>Only the leader of the message's term sends these messages.</summary>
-    public static bool IsOfLeader(RaftMessageKind kind) => kind is RaftMessageKind.Append or RaftMessageKind.Heartbeat or RaftMessageKind.Commit;
+    public static bool IsOfLeader(RaftMessageKind kind) =>
+        kind is RaftMessageKind.Append or RaftMessageKind.Heartbeat or RaftMessageKind.Commit;
 
     /// <summary>The last entry that the sender of a request for votes, or of its rejection, knows to be committed. Zero for other messages.</summary>
-    public static (LogIndex Index, Term Term) CommittedIn(in RaftMessage message) => message.Kind switch
-    {
-        RaftMessageKind.VoteResponse or RaftMessageKind.PreVoteResponse when message.Reject => (message.Index, message.LogTerm),
-        RaftMessageKind.Vote or RaftMessageKind.PreVote => (message.Commit, message.CommitTerm),
-        _ => default,
-    };
+    public static (LogIndex Index, Term Term) CommittedIn(in RaftMessage message) =>
+        message.Kind switch
+        {
+            RaftMessageKind.VoteResponse or RaftMessageKind.PreVoteResponse when message.Reject => (
+                message.Index,
+                message.LogTerm
+            ),
+            RaftMessageKind.Vote or RaftMessageKind.PreVote => (message.Commit, message.CommitTerm),
+            _ => default,
+        };
 
     /// <summary>The reason why a message is invalid, or null if it is valid.</summary>
     public static string? Fault(in RaftMessage message, MemberId self)
@@ -34,8 +43,13 @@ internal static class MessageRules
             return "a message of an unknown kind";
         if (CarriesNoTerm(message.Kind) != (message.Term == Term.Zero))
             return "a message with a wrong term";
-        if (message.Term.Value > NumberMax || message.CommitTerm.Value > NumberMax || message.Index.Value > NumberMax || message.HintIndex.Value > NumberMax
-            || message.Commit.Value > NumberMax)
+        if (
+            message.Term.Value > NumberMax
+            || message.CommitTerm.Value > NumberMax
+            || message.Index.Value > NumberMax
+            || message.HintIndex.Value > NumberMax
+            || message.Commit.Value > NumberMax
+        )
             return "a message with an impossible number";
         return message.Kind switch
         {

@@ -29,7 +29,10 @@ internal sealed class Precedence
     /// <summary>A request for a vote goes before those for pre-votes: its sender has enough of these, and does not ask again.</summary>
     public void Remember(in RaftMessage question)
     {
-        if (_question is not { } other || (IsVote(question), Rank(question)).CompareTo((IsVote(other), Rank(other))) > 0)
+        if (
+            _question is not { } other
+            || (IsVote(question), Rank(question)).CompareTo((IsVote(other), Rank(other))) > 0
+        )
             _question = question;
     }
 
@@ -54,5 +57,6 @@ internal sealed class Precedence
 
     private static bool IsVote(in RaftMessage question) => question.Kind == RaftMessageKind.Vote;
 
-    private static (ulong Term, ulong Index, ulong Id) Rank(in RaftMessage question) => (question.LogTerm.Value, question.Index.Value, question.From.Value);
+    private static (ulong Term, ulong Index, ulong Id) Rank(in RaftMessage question) =>
+        (question.LogTerm.Value, question.Index.Value, question.From.Value);
 }

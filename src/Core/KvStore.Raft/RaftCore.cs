@@ -20,6 +20,7 @@ public sealed class RaftCore
     private readonly Leader _leader;
     private IRole _role;
     private MemberId _vote;
+
     // One Ready is being filled, while the caller may still read the other one.
     private Ready _filling = new();
     private Ready _taken = new();
@@ -80,7 +81,10 @@ public sealed class RaftCore
     public bool TakesNoEntries { get; set; }
 
     /// <summary>The fitness of the best other voter, as far as the leader knows. Sick if there is none, or no leader.</summary>
-    public Fitness FitnessOfOthers => Role == RaftRole.Leader ? _leader.BestFitnessWithout(Self) : Leader.IsNone ? Fitness.Sick : _follower.FitnessOfOthers;
+    public Fitness FitnessOfOthers =>
+        Role == RaftRole.Leader ? _leader.BestFitnessWithout(Self)
+        : Leader.IsNone ? Fitness.Sick
+        : _follower.FitnessOfOthers;
 
     /// <summary>True if entries or a vote were handed out, and are not reported as persisted yet.</summary>
     public bool IsPersisting => Log.Tail.HasOutstanding;
@@ -121,7 +125,11 @@ public sealed class RaftCore
     internal int ElectionTimeout { get; private set; }
 
     /// <summary>True if this member is a voter and not sick, with no committed membership change to apply and no snapshot to install.</summary>
-    internal bool MayCampaign => Membership.IsVoter(Self) && Fitness != Fitness.Sick && Installing is null && Quarantine is null
+    internal bool MayCampaign =>
+        Membership.IsVoter(Self)
+        && Fitness != Fitness.Sick
+        && Installing is null
+        && Quarantine is null
         && Log.LastMembershipWithin(Log.Applied, Log.Committed) is null;
 
     /// <summary>Call this once per tick.</summary>
@@ -162,7 +170,10 @@ public sealed class RaftCore
     /// <summary>Proposes a membership change. <paramref name="data"/> is its encoding, empty only for <see cref="MembershipChange.LeaveJoint"/>.</summary>
     public ProposeResult ProposeMembership(MembershipChange change, ReadOnlyMemory<byte> data)
     {
-        Check.That(change.IsLeaveJoint == data.IsEmpty, "a membership change has no data only if it leaves a joint membership");
+        Check.That(
+            change.IsLeaveJoint == data.IsEmpty,
+            "a membership change has no data only if it leaves a joint membership"
+        );
         if (Quarantine is not null)
             return ProposeResult.NoLeader;
         if (Role == RaftRole.Leader && !MembershipChanger.TryApply(Membership, change, out _, out _))
@@ -183,7 +194,12 @@ public sealed class RaftCore
         if (!MembershipChanger.TryApply(Membership, change, out var next, out _))
             return Membership;
         Membership = next;
-        Trace(TraceKind.MembershipChanged, (ulong)next.Voters.Count, (ulong)next.Learners.Count, (ulong)next.OutgoingVoters.Count);
+        Trace(
+            TraceKind.MembershipChanged,
+            (ulong)next.Voters.Count,
+            (ulong)next.Learners.Count,
+            (ulong)next.OutgoingVoters.Count
+        );
         if (Role == RaftRole.Leader)
             _leader.OnMembershipChanged();
         return next;
@@ -223,7 +239,14 @@ public sealed class RaftCore
     /// <summary>Offers a complete snapshot, which a member sent in <paramref name="term"/>. False if it is not needed and can be deleted.</summary>
     public bool OfferSnapshot(in SnapshotMetadata snapshot, MemberId from, Term term)
     {
-        if (Quarantine is not null || from.IsNone || from == Self || term < Term || snapshot.Index == LogIndex.Zero || snapshot.Term > term)
+        if (
+            Quarantine is not null
+            || from.IsNone
+            || from == Self
+            || term < Term
+            || snapshot.Index == LogIndex.Zero
+            || snapshot.Term > term
+        )
             return false;
         if (term == Term && Role == RaftRole.Leader)
         {
@@ -284,7 +307,8 @@ public sealed class RaftCore
     /// Frees the data of applied entries. A leader keeps up to <paramref name="bytesMax"/> for peers that it is sending to. A peer that
     /// needs the others gets them through <see cref="Ready.AppendsFromDisk"/>.
     /// </summary>
-    public void UnloadLog(long bytesMax) => Log.Unload(Role == RaftRole.Leader ? _leader.SentToAll : Log.Applied, bytesMax);
+    public void UnloadLog(long bytesMax) =>
+        Log.Unload(Role == RaftRole.Leader ? _leader.SentToAll : Log.Applied, bytesMax);
 
     /// <summary>Reports the appends that were sent for one of <see cref="Ready.AppendsFromDisk"/>: the last entry and the cost of each.</summary>
     public void SentFromDisk(in RaftMessage append, ReadOnlySpan<(LogIndex Last, long Bytes)> sent)
@@ -300,7 +324,8 @@ public sealed class RaftCore
     public ulong? CallRoll() => Quarantine is null && Role == RaftRole.Leader ? _leader.CallRoll() : null;
 
     /// <summary>True if a member has answered since <see cref="CallRoll"/> returned the number.</summary>
-    public bool HasAnswered(MemberId member, ulong roll) => Role == RaftRole.Leader && _leader.HasAnswered(member, roll);
+    public bool HasAnswered(MemberId member, ulong roll) =>
+        Role == RaftRole.Leader && _leader.HasAnswered(member, roll);
 
     /// <summary>Adds the status of all members, this one included. Adds nothing if this member is not the leader.</summary>
     public void CopyPeersTo(List<PeerStatus> destination)
@@ -327,9 +352,17 @@ public sealed class RaftCore
 
     internal void StepRole(in RaftMessage message) => _role.Step(message);
 
-    internal RaftMessage To(MemberId member, RaftMessageKind kind) => new() { Kind = kind, From = Self, To = member, Term = Term };
+    internal RaftMessage To(MemberId member, RaftMessageKind kind) =>
+        new()
+        {
+            Kind = kind,
+            From = Self,
+            To = member,
+            Term = Term,
+        };
 
-    internal void Send(in RaftMessage message) => (message.PromisesDurability ? Out.AfterPersistList : Out.NowList).Add(message);
+    internal void Send(in RaftMessage message) =>
+        (message.PromisesDurability ? Out.AfterPersistList : Out.NowList).Add(message);
 
     internal void Trace(TraceKind kind, ulong a = 0, ulong b = 0, ulong c = 0, string? detail = null) =>
         Out.TraceList.Add(new TraceEvent(kind, a, b, c, detail));
@@ -356,7 +389,8 @@ public sealed class RaftCore
     /// </summary>
     internal bool TickElectionTimer(int ticksIfSlow)
     {
-        ElectionElapsed = Fitness == Fitness.Sick ? Math.Min(ElectionElapsed + 1, ElectionTimeout) : ElectionElapsed + 1;
+        ElectionElapsed =
+            Fitness == Fitness.Sick ? Math.Min(ElectionElapsed + 1, ElectionTimeout) : ElectionElapsed + 1;
         return ElectionElapsed >= ElectionTimeout + (Fitness == Fitness.Fit ? 0 : ticksIfSlow);
     }
 
@@ -452,7 +486,10 @@ public sealed class RaftCore
     // and its next heartbeat restores the normal state.
     private void LoseSightOfLeader()
     {
-        var left = Math.Min(ElectionTimeout - ElectionElapsed, (int)_prng.Between(ElectionTicksUnseen, Options.ElectionTicksMin));
+        var left = Math.Min(
+            ElectionTimeout - ElectionElapsed,
+            (int)_prng.Between(ElectionTicksUnseen, Options.ElectionTicksMin)
+        );
         SetLeader(MemberId.None);
         ElectionElapsed = ElectionTimeout - left;
     }
@@ -463,7 +500,10 @@ public sealed class RaftCore
     private void ResetElectionTimer()
     {
         ElectionElapsed = 0;
-        ElectionTimeout = Options.PreVote && !Leader.IsNone ? Options.ElectionTicksMin : (int)_prng.Between(Options.ElectionTicksMin, Options.ElectionTicksMax);
+        ElectionTimeout =
+            Options.PreVote && !Leader.IsNone
+                ? Options.ElectionTicksMin
+                : (int)_prng.Between(Options.ElectionTicksMin, Options.ElectionTicksMax);
         if (!Leader.IsNone)
             _precedence.Reset();
     }
@@ -487,7 +527,10 @@ public sealed class RaftCore
         }
 
         // A pre-vote request and its approval carry a term that no member has entered yet.
-        if (message.Kind == RaftMessageKind.PreVote || (message.Kind == RaftMessageKind.PreVoteResponse && !message.Reject))
+        if (
+            message.Kind == RaftMessageKind.PreVote
+            || (message.Kind == RaftMessageKind.PreVoteResponse && !message.Reject)
+        )
             return true;
         BecomeFollower(message.Term, MessageRules.IsOfLeader(message.Kind) ? message.From : MemberId.None);
         return true;
@@ -502,7 +545,17 @@ public sealed class RaftCore
     private void AnswerEarlierTerm(in RaftMessage message)
     {
         if (message.Kind is RaftMessageKind.PreVote or RaftMessageKind.Vote)
-            Send(To(message.From, message.Kind == RaftMessageKind.PreVote ? RaftMessageKind.PreVoteResponse : RaftMessageKind.VoteResponse) with { Reject = true });
+            Send(
+                To(
+                    message.From,
+                    message.Kind == RaftMessageKind.PreVote
+                        ? RaftMessageKind.PreVoteResponse
+                        : RaftMessageKind.VoteResponse
+                ) with
+                {
+                    Reject = true,
+                }
+            );
         else if (MessageRules.IsOfLeader(message.Kind))
             Send(To(message.From, RaftMessageKind.AppendResponse));
     }
@@ -521,13 +574,15 @@ public sealed class RaftCore
         if (granted && Role == RaftRole.PreCandidate && (!isPreVote || _precedence.TryGiveWay(Log, Self, message)))
             BecomeFollower(Term, MemberId.None);
 
-        Send(To(message.From, isPreVote ? RaftMessageKind.PreVoteResponse : RaftMessageKind.VoteResponse) with
-        {
-            Term = granted ? message.Term : Term,
-            Reject = !granted,
-            Index = granted ? LogIndex.Zero : Log.Committed,
-            LogTerm = granted ? Term.Zero : Log.TermAt(Log.Committed) ?? Term.Zero,
-        });
+        Send(
+            To(message.From, isPreVote ? RaftMessageKind.PreVoteResponse : RaftMessageKind.VoteResponse) with
+            {
+                Term = granted ? message.Term : Term,
+                Reject = !granted,
+                Index = granted ? LogIndex.Zero : Log.Committed,
+                LogTerm = granted ? Term.Zero : Log.TermAt(Log.Committed) ?? Term.Zero,
+            }
+        );
     }
 
     // A committed entry stays committed, so this is safe from any member and in any term. It solves two problems. A candidate with
@@ -582,9 +637,16 @@ public sealed class RaftCore
         if (Installing is null)
             Log.TakeEntriesToApply(ready.ApplyList, Options.ApplyBatchBytesMax);
         // The commit index on disk is never above the last entry on disk. Otherwise a torn end of the log would look like lost entries.
-        var state = new HardState(Term, _vote, LogIndex.Max(_handedOut.Commit, LogIndex.Min(Log.Committed, Log.Tail.Persisted)));
+        var state = new HardState(
+            Term,
+            _vote,
+            LogIndex.Max(_handedOut.Commit, LogIndex.Min(Log.Committed, Log.Tail.Persisted))
+        );
         // A member that forgets a committed membership change would count the old majority, and might need the vote of a removed member (RAFT-16).
-        var mustSync = ready.AppendList.Count > 0 || state.Term != _handedOut.Term || state.Vote != _handedOut.Vote
+        var mustSync =
+            ready.AppendList.Count > 0
+            || state.Term != _handedOut.Term
+            || state.Vote != _handedOut.Vote
             || Log.LastMembershipWithin(_handedOut.Commit, state.Commit) is not null;
         ready.HardState = state == _handedOut ? null : state;
         _handedOut = state;

@@ -42,11 +42,19 @@ public readonly record struct RaftMessage
 
     /// <summary>True if the message may be sent only after the state that it reports is on disk.</summary>
     /// <remarks>A rejected pre-vote spreads the sender's term. From a candidate whose disk hangs, it would only end the others' election.</remarks>
-    public bool PromisesDurability => Kind is RaftMessageKind.Vote or RaftMessageKind.VoteResponse or RaftMessageKind.AppendResponse
+    public bool PromisesDurability =>
+        Kind is RaftMessageKind.Vote or RaftMessageKind.VoteResponse or RaftMessageKind.AppendResponse
         || (Kind == RaftMessageKind.PreVoteResponse && Reject);
 
     /// <summary>True if the message is small and urgent enough for the control channel. Commit is not, because it must not overtake its entries.</summary>
-    public bool IsControl => Kind is not (RaftMessageKind.Append or RaftMessageKind.Commit or RaftMessageKind.AppendResponse or RaftMessageKind.Propose);
+    public bool IsControl =>
+        Kind
+            is not (
+                RaftMessageKind.Append
+                or RaftMessageKind.Commit
+                or RaftMessageKind.AppendResponse
+                or RaftMessageKind.Propose
+            );
 }
 
 /// <summary>The kind of a message between members. The numbers are on the wire.</summary>

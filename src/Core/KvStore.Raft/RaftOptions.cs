@@ -82,10 +82,19 @@ public sealed record RaftOptions
     internal void Validate()
     {
         Check.That(!Self.IsNone, "a member has an id");
-        Check.That(HeartbeatTicks > 0 && ElectionTicksMin > HeartbeatTicks, "the election timeout is longer than a heartbeat");
+        Check.That(
+            HeartbeatTicks > 0 && ElectionTicksMin > HeartbeatTicks,
+            "the election timeout is longer than a heartbeat"
+        );
         Check.That(ElectionTicksMax >= ElectionTicksMin, "the bounds of the election timeout are in order");
-        Check.That(InflightMessagesMax > 0 && InflightBytesMax > 0 && AppendBytesMax > 0, "the limits of replication are positive");
-        Check.That(UncommittedBytesMax > 0 && ApplyBatchBytesMax > 0 && BacklogBytesMax > 0, "the limits in bytes are positive");
+        Check.That(
+            InflightMessagesMax > 0 && InflightBytesMax > 0 && AppendBytesMax > 0,
+            "the limits of replication are positive"
+        );
+        Check.That(
+            UncommittedBytesMax > 0 && ApplyBatchBytesMax > 0 && BacklogBytesMax > 0,
+            "the limits in bytes are positive"
+        );
         Check.That(PendingReadsMax > 0 && ReadRoundsMax > 0 && ReadRetryTicks > 0, "the limits of reads are positive");
     }
 }

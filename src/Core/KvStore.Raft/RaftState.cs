@@ -33,12 +33,16 @@ public sealed record RaftState
         // A founding member starts with log entries that make it a member, or after a first entry that all founding members have.
         Check.That(
             LogIndex.Max(Start.Index, Applied) > LogIndex.Zero || Membership.Voters.Count == 0,
-            "a membership comes from the start of the log or from entries that were applied");
+            "a membership comes from the start of the log or from entries that were applied"
+        );
         Check.That(Applied >= Start.Index, "the state machine has applied all entries removed from the log");
         // The store may have been flushed after the last hard state (R11). All entries that it applied were committed.
         var known = LogIndex.Max(LogIndex.Max(HardState.Commit, Applied), log.CommittedByMembership());
         log.Tail.RestoreCommit(LogIndex.Max(HardState.Commit, Start.Index));
-        log.Restore(LogIndex.Max(LogIndex.Min(known, log.LastIndex), Start.Index), LogIndex.Min(Applied, log.LastIndex));
+        log.Restore(
+            LogIndex.Max(LogIndex.Min(known, log.LastIndex), Start.Index),
+            LogIndex.Min(Applied, log.LastIndex)
+        );
         return known;
     }
 }

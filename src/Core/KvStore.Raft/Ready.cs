@@ -78,9 +78,18 @@ public sealed class Ready
     public IReadOnlyList<TraceEvent> TraceEvents => TraceList;
 
     internal bool IsEmpty =>
-        HardState is null && AppendList.Count == 0 && NowList.Count == 0 && AfterPersistList.Count == 0 && ApplyList.Count == 0
-        && ReadList.Count == 0 && RefusedList.Count == 0 && SnapshotToInstall is null && SnapshotList.Count == 0
-        && TraceList.Count == 0 && FromDiskList.Count == 0 && !LeaderChanged;
+        HardState is null
+        && AppendList.Count == 0
+        && NowList.Count == 0
+        && AfterPersistList.Count == 0
+        && ApplyList.Count == 0
+        && ReadList.Count == 0
+        && RefusedList.Count == 0
+        && SnapshotToInstall is null
+        && SnapshotList.Count == 0
+        && TraceList.Count == 0
+        && FromDiskList.Count == 0
+        && !LeaderChanged;
 
     internal void Clear()
     {
@@ -107,7 +116,13 @@ public sealed class Ready
 /// <param name="AppendBytesMax">The cost of the entries of one append; a larger entry is sent alone.</param>
 /// <param name="AppendsMax">The number of appends for which the peer's window has room.</param>
 /// <param name="BytesMax">No further append is begun after entries of this cost.</param>
-public readonly record struct DiskAppends(RaftMessage First, LogIndex Last, long AppendBytesMax, int AppendsMax, long BytesMax);
+public readonly record struct DiskAppends(
+    RaftMessage First,
+    LogIndex Last,
+    long AppendBytesMax,
+    int AppendsMax,
+    long BytesMax
+);
 
 /// <summary>
 /// Identifies one Ready whose contents must be on disk. Marks increase. Reporting one also reports all earlier ones, because the log is written in order.

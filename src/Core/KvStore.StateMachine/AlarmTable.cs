@@ -50,7 +50,8 @@ public sealed class AlarmTable
     /// differed and no majority agreed.
     /// </summary>
     public static bool Suspects(IReadOnlyList<Alarm> alarms, MemberId member) =>
-        Names(alarms, member) || (Names(alarms, MemberId.None) && alarms.Count(static alarm => alarm.Kind == AlarmKind.Corrupt) == 1);
+        Names(alarms, member)
+        || (Names(alarms, MemberId.None) && alarms.Count(static alarm => alarm.Kind == AlarmKind.Corrupt) == 1);
 
     /// <summary>
     /// The reason why an alarm forbids a command, or null if it may run. NOSPACE forbids commands that need space. CORRUPT forbids
@@ -114,8 +115,14 @@ public sealed class AlarmTable
         return new AlarmTable([.. alarms]);
     }
 
-    private static bool IsOfKeysOrLeases(CommandKind kind) => kind is CommandKind.Put or CommandKind.DeleteRange or CommandKind.Txn
-        or CommandKind.Compaction or CommandKind.LeaseGrant or CommandKind.LeaseRevoke;
+    private static bool IsOfKeysOrLeases(CommandKind kind) =>
+        kind
+            is CommandKind.Put
+                or CommandKind.DeleteRange
+                or CommandKind.Txn
+                or CommandKind.Compaction
+                or CommandKind.LeaseGrant
+                or CommandKind.LeaseRevoke;
 
     private static void WriteKey(Span<byte> key, Alarm alarm)
     {

@@ -132,7 +132,9 @@ public sealed class Applier
         _response.Begin(command.Request);
         var sweep = Revision.Zero;
         // Alarms apply to every caller. While an alarm is active, the caller's permissions are still checked (#22386).
-        var error = Alarms.Refusal(command) ?? _auth.Refusal(command, Leases) ?? Dispatch(command, entry.Index, now, ref sweep);
+        var error = Alarms.Refusal(command)
+            ?? _auth.Refusal(command, Leases)
+            ?? Dispatch(command, entry.Index, now, ref sweep);
         var reply = new Reply
         {
             Request = command.Request,
@@ -149,19 +151,26 @@ public sealed class Applier
         switch (command.Kind)
         {
             case CommandKind.Put:
-                return PutFields.TryRead(command.Operation, out var put) ? _keys.ApplyPut(put) : EtcdErrors.MalformedRequest;
+                return PutFields.TryRead(command.Operation, out var put)
+                    ? _keys.ApplyPut(put)
+                    : EtcdErrors.MalformedRequest;
             case CommandKind.DeleteRange:
                 return DeleteRangeFields.TryRead(command.Operation, out var delete)
                     ? _keys.ApplyDeleteRange(delete)
                     : EtcdErrors.MalformedRequest;
             case CommandKind.Txn:
-                return TxnFields.TryRead(command.Operation, out var txn) ? _txns.Apply(txn) : EtcdErrors.MalformedRequest;
+                return TxnFields.TryRead(command.Operation, out var txn)
+                    ? _txns.Apply(txn)
+                    : EtcdErrors.MalformedRequest;
             case CommandKind.Compaction:
                 return ApplyCompaction(command.Operation, ref sweep);
             case CommandKind.LeaseGrant:
                 return Counted(_leases.ApplyGrant(command.Operation, now, _response.Body), ref _leasesGranted);
             case CommandKind.LeaseRevoke:
-                return Counted(_leases.ApplyRevoke(command.Operation, expired: command.Request.IsNone), ref _leasesRevoked);
+                return Counted(
+                    _leases.ApplyRevoke(command.Operation, expired: command.Request.IsNone),
+                    ref _leasesRevoked
+                );
             case CommandKind.LeaseCheckpoint:
                 return _leases.ApplyCheckpoint(command.Operation);
             case CommandKind.Alarm:
@@ -170,11 +179,14 @@ public sealed class Applier
                 return _limits.ApplySet(command.Kind, command.Operation, _response.Body);
             case CommandKind.LimitRemove:
                 return _limits.ApplyRemove(command.Operation);
-            case CommandKind.MemberAttributes when Protocol.Commands.MemberAttributes.Parser.TryParse(command.Operation, out var attributes):
+            case CommandKind.MemberAttributes
+                when Protocol.Commands.MemberAttributes.Parser.TryParse(command.Operation, out var attributes):
                 ApplyAttributes(attributes);
                 return null;
             default:
-                return AuthApplier.Handles(command.Kind) ? _auth.Apply(command, index, _response.Body) : _cluster.Apply(command);
+                return AuthApplier.Handles(command.Kind)
+                    ? _auth.Apply(command, index, _response.Body)
+                    : _cluster.Apply(command);
         }
     }
 
@@ -184,7 +196,15 @@ public sealed class Applier
         if (attributes.AuthAlignment is { } alignment)
             _auth.Align(alignment);
         if (attributes.HashState != 0)
-            Marks = new StateMark(attributes.HashState, _writer.Current, _writer.Compacted, Auth, Alarms, Cluster.Members, Leases.CopyTtls()).After(Marks);
+            Marks = new StateMark(
+                attributes.HashState,
+                _writer.Current,
+                _writer.Compacted,
+                Auth,
+                Alarms,
+                Cluster.Members,
+                Leases.CopyTtls()
+            ).After(Marks);
     }
 
     private static EtcdError? Counted(EtcdError? error, ref long count)
@@ -275,9 +295,24 @@ public sealed record ApplierOptions
 /// <param name="Txns">Transactions with more than one operation.</param>
 /// <param name="LeasesGranted">Granted leases.</param>
 /// <param name="LeasesRevoked">Leases revoked by a client or after their expiry.</param>
-public readonly record struct ApplyCounts(WriteCounts Writes, long Reads, long Txns, long LeasesGranted, long LeasesRevoked)
+public readonly record struct ApplyCounts(
+    WriteCounts Writes,
+    long Reads,
+    long Txns,
+    long LeasesGranted,
+    long LeasesRevoked
+)
 {
-    public ApplyCounts Plus(in ApplyCounts more) => new(
-        new WriteCounts(Writes.Puts + more.Writes.Puts, Writes.PutBytes + more.Writes.PutBytes, Writes.DeleteRanges + more.Writes.DeleteRanges),
-        Reads + more.Reads, Txns + more.Txns, LeasesGranted + more.LeasesGranted, LeasesRevoked + more.LeasesRevoked);
+    public ApplyCounts Plus(in ApplyCounts more) =>
+        new(
+            new WriteCounts(
+                Writes.Puts + more.Writes.Puts,
+                Writes.PutBytes + more.Writes.PutBytes,
+                Writes.DeleteRanges + more.Writes.DeleteRanges
+            ),
+            Reads + more.Reads,
+            Txns + more.Txns,
+            LeasesGranted + more.LeasesGranted,
+            LeasesRevoked + more.LeasesRevoked
+        );
 }

@@ -29,8 +29,10 @@ public readonly ref struct CommandFields
 
     public static bool TryRead(ReadOnlySpan<byte> encoded, out CommandFields command)
     {
-        ulong request = 0, micros = 0;
-        ReadOnlySpan<byte> caller = default, operation = default;
+        ulong request = 0,
+            micros = 0;
+        ReadOnlySpan<byte> caller = default,
+            operation = default;
         var kind = CommandKind.None;
         command = default;
         while (!encoded.IsEmpty)
@@ -39,18 +41,32 @@ public readonly ref struct CommandFields
                 return false;
             switch (field)
             {
-                case RequestIdField when type == Wire.WireType.Varint: request = number; break;
-                case CallerField when type == Wire.WireType.LengthDelimited: caller = bytes; break;
-                case MicrosField when type == Wire.WireType.Varint: micros = number; break;
+                case RequestIdField when type == Wire.WireType.Varint:
+                    request = number;
+                    break;
+                case CallerField when type == Wire.WireType.LengthDelimited:
+                    caller = bytes;
+                    break;
+                case MicrosField when type == Wire.WireType.Varint:
+                    micros = number;
+                    break;
                 case >= (int)CommandKind.Put when type == Wire.WireType.LengthDelimited:
                     kind = (CommandKind)field;
                     operation = bytes;
                     break;
-                default: break;
+                default:
+                    break;
             }
         }
 
-        command = new CommandFields { Request = new RequestId(request), Caller = caller, Micros = (long)micros, Kind = kind, Operation = operation };
+        command = new CommandFields
+        {
+            Request = new RequestId(request),
+            Caller = caller,
+            Micros = (long)micros,
+            Kind = kind,
+            Operation = operation,
+        };
         return true;
     }
 }
@@ -95,7 +111,13 @@ public static class CommandWriter
     /// <param name="caller">The encoded <c>kvstore.command.Caller</c>; empty while authentication is disabled.</param>
     /// <param name="kind">The kind of the request.</param>
     /// <param name="encoded">The encoded request of that kind, checked by <see cref="RequestValidator"/>.</param>
-    public static void Write(ByteWriter destination, RequestId request, ReadOnlySpan<byte> caller, CommandKind kind, ReadOnlySpan<byte> encoded)
+    public static void Write(
+        ByteWriter destination,
+        RequestId request,
+        ReadOnlySpan<byte> caller,
+        CommandKind kind,
+        ReadOnlySpan<byte> encoded
+    )
     {
         Check.That(kind != CommandKind.None, "a command has a kind");
         destination.WriteInt64Field(1, (long)request.Value);

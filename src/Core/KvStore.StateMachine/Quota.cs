@@ -30,7 +30,8 @@ public readonly record struct Quota
     /// True if a request with this cost still fits; a request without cost always does. <paramref name="usedBytes"/> is the
     /// published size of the database.
     /// </summary>
-    public bool Allows(long usedBytes, long costBytes) => IsOff || costBytes == 0 || usedBytes + costBytes < _limitBytes;
+    public bool Allows(long usedBytes, long costBytes) =>
+        IsOff || costBytes == 0 || usedBytes + costBytes < _limitBytes;
 
     public static long CostOf(in PutFields put) => PutOverheadBytes + put.Key.Length + put.Value.Length;
 
@@ -46,7 +47,11 @@ public readonly record struct Quota
                 continue;
             if (op.Kind == OpKind.Put && PutFields.TryRead(op.Request, out var put))
                 cost += CostOf(put);
-            else if (op.Kind == OpKind.Txn && depth < RequestValidator.NestedTxnsMax && TxnFields.TryRead(op.Request, out var nested))
+            else if (
+                op.Kind == OpKind.Txn
+                && depth < RequestValidator.NestedTxnsMax
+                && TxnFields.TryRead(op.Request, out var nested)
+            )
                 cost += Math.Max(CostOf(nested.Success, depth + 1), CostOf(nested.Failure, depth + 1));
         }
 

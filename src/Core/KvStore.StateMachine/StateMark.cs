@@ -9,7 +9,14 @@ namespace KvStore.StateMachine;
 /// only in memory. Immutable.
 /// </summary>
 public sealed record StateMark(
-    ulong Id, Revision Revision, Revision Compacted, AuthTable Auth, AlarmTable Alarms, MemberTable Members, IReadOnlyList<(LeaseId Id, long TtlSeconds)> Leases)
+    ulong Id,
+    Revision Revision,
+    Revision Compacted,
+    AuthTable Auth,
+    AlarmTable Alarms,
+    MemberTable Members,
+    IReadOnlyList<(LeaseId Id, long TtlSeconds)> Leases
+)
 {
     /// <summary>Each member of a large cluster may ask at the same time.</summary>
     private const int KeptMax = 8;

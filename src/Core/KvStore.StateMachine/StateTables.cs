@@ -55,22 +55,33 @@ public static class StateTables
         numbers.Clear();
         while (!value.IsEmpty)
         {
-            if (!Wire.TryReadField(ref value, out var field, out var type, out var number, out _) || field > 3 || type != Wire.WireType.Varint)
+            if (
+                !Wire.TryReadField(ref value, out var field, out var type, out var number, out _)
+                || field > 3
+                || type != Wire.WireType.Varint
+            )
                 return false;
             numbers[field] = number;
         }
 
         var id = System.Buffers.Binary.BinaryPrimitives.ReadUInt64BigEndian(key);
-        return id == numbers[1] && id != 0 && (long)numbers[2] is > 0 and <= LeaseRules.TtlSecondsMax && (long)numbers[3] >= 0;
+        return id == numbers[1]
+            && id != 0
+            && (long)numbers[2] is > 0 and <= LeaseRules.TtlSecondsMax
+            && (long)numbers[3] >= 0;
     }
 
     /// <summary>True if the record is a valid user. Names must be UTF-8: otherwise two different names could become the same string.</summary>
     public static bool IsUser(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
-        Protocol.Auth.User.Parser.TryParse(value, out var user) && key.SequenceEqual(user.Name.Span)
-        && AreNames(value, Protocol.Auth.User.NameFieldNumber) && AreNames(value, Protocol.Auth.User.RolesFieldNumber);
+        Protocol.Auth.User.Parser.TryParse(value, out var user)
+        && key.SequenceEqual(user.Name.Span)
+        && AreNames(value, Protocol.Auth.User.NameFieldNumber)
+        && AreNames(value, Protocol.Auth.User.RolesFieldNumber);
 
     public static bool IsRole(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
-        Role.Parser.TryParse(value, out var role) && key.SequenceEqual(role.Name.Span) && AreNames(value, Role.NameFieldNumber);
+        Role.Parser.TryParse(value, out var role)
+        && key.SequenceEqual(role.Name.Span)
+        && AreNames(value, Role.NameFieldNumber);
 
     private static bool AreNames(ReadOnlySpan<byte> message, int named)
     {

@@ -6,7 +6,13 @@ namespace KvStore.Wal;
 /// Reads entries of a log from its files, and checks each record as the start does. It needs no index of the files: an entry is the first
 /// record with its index and its term, because an entry that was overwritten has another term.
 /// </summary>
-internal sealed class EntryReader(LogDirectory directory, WalIdentity identity, List<SegmentExtent> segments, EntryPlaces places, TermRuns terms)
+internal sealed class EntryReader(
+    LogDirectory directory,
+    WalIdentity identity,
+    List<SegmentExtent> segments,
+    EntryPlaces places,
+    TermRuns terms
+)
 {
     /// <summary>Below the garbage collector's threshold for large objects.</summary>
     private const int WindowBytes = 64 << 10;
@@ -18,7 +24,8 @@ internal sealed class EntryReader(LogDirectory directory, WalIdentity identity, 
     public void Read(LogIndex next, LogIndex last, long bytesMax, List<LogEntry> destination)
     {
         var (_, sequence, offset) = places.Before(next, segments);
-        long bytes = 0, skipped = 0;
+        long bytes = 0,
+            skipped = 0;
         for (; ; sequence++, offset = 0)
         {
             var name = segments[(int)(sequence - segments[0].Name.Sequence)].Name;
@@ -31,7 +38,10 @@ internal sealed class EntryReader(LogDirectory directory, WalIdentity identity, 
                 {
                     skipped += reader.Payload.Length;
                 }
-                else if (bytes > 0 && bytes + reader.Payload.Length - RecordBuffer.EntryPrefixBytes + LogEntry.OverheadBytes > bytesMax)
+                else if (
+                    bytes > 0
+                    && bytes + reader.Payload.Length - RecordBuffer.EntryPrefixBytes + LogEntry.OverheadBytes > bytesMax
+                )
                 {
                     (offset, bytes) = (reader.CurrentOffset, bytesMax);
                 }
@@ -55,13 +65,19 @@ internal sealed class EntryReader(LogDirectory directory, WalIdentity identity, 
     {
         var offset = reader.NextOffset;
         // The start does not read old segments, so their heads are checked here.
-        if (!reader.MoveNext() || (offset == 0 && Replay.IdentityOf(reader.Payload) != identity)
-            || ((RecordType)reader.Payload[0] == RecordType.Seal && name == segments[^1].Name))
+        if (
+            !reader.MoveNext()
+            || (offset == 0 && Replay.IdentityOf(reader.Payload) != identity)
+            || ((RecordType)reader.Payload[0] == RecordType.Seal && name == segments[^1].Name)
+        )
             throw WalErrors.Damaged(directory.PathOf(name), offset, $"entry {wanted} cannot be read");
         return (RecordType)reader.Payload[0] != RecordType.Seal;
     }
 
     private bool IsEntry(ReadOnlySpan<byte> payload, LogIndex index) =>
-        (RecordType)payload[0] == RecordType.Entry && payload.Length >= RecordBuffer.EntryPrefixBytes
-        && Replay.HeadOf(payload) is var head && head.Index == index && head.Term == terms.At(index);
+        (RecordType)payload[0] == RecordType.Entry
+        && payload.Length >= RecordBuffer.EntryPrefixBytes
+        && Replay.HeadOf(payload) is var head
+        && head.Index == index
+        && head.Term == terms.At(index);
 }

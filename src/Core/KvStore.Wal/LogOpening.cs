@@ -56,7 +56,10 @@ internal sealed class LogOpening
         ReadAll(names[kept..]);
         var recovery = _replay.Finish(_directory, Segments, _tail.TornBytes);
         if (_options.Identity is { } expected && expected != recovery.Identity)
-            throw new StorageException(StorageFailure.Corrupt, $"the log belongs to {recovery.Identity}, not to {expected}");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                $"the log belongs to {recovery.Identity}, not to {expected}"
+            );
         foreach (var name in _stale)
             _directory.Remove(name);
         _directory.Sync();
@@ -84,7 +87,10 @@ internal sealed class LogOpening
             return 0;
         using var file = _directory.OpenForReading(names[^1]);
         var reader = new SegmentReader(file, names[^1].Sequence, HeadBytes);
-        if (!(reader.MoveNext() && reader.MoveNext() && reader.MoveNext()) || LogMark.Read(reader.Payload) is not { } mark)
+        if (
+            !(reader.MoveNext() && reader.MoveNext() && reader.MoveNext())
+            || LogMark.Read(reader.Payload) is not { } mark
+        )
             return 0;
         var count = 0;
         while (count + 1 < names.Count && names[count + 1].FirstIndex <= mark.Index.Next)
@@ -152,7 +158,10 @@ internal sealed class LogOpening
         var window = new FileWindow(file);
         const int ChunkBytes = 1 << 20;
         for (var offset = _provenEnd; offset < Math.Min(EndOffset, window.Length); offset += ChunkBytes)
-            file.WriteAt(offset, window.At(offset, (int)Math.Min(ChunkBytes, Math.Min(EndOffset, window.Length) - offset)));
+            file.WriteAt(
+                offset,
+                window.At(offset, (int)Math.Min(ChunkBytes, Math.Min(EndOffset, window.Length) - offset))
+            );
         if (_tail.TornBytes > 0)
             file.Truncate(EndOffset);
         if (!IsSealed && file.Length < _options.SegmentBytes)

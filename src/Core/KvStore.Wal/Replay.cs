@@ -65,9 +65,14 @@ internal sealed class Replay(long loadedBytesMax)
     public WalRecovery Finish(LogDirectory directory, List<SegmentExtent> segments, long repairedBytes)
     {
         Check.That(Identity is not null, "a log has a head");
-        var start = _unloaded.Index > Snapshot.Index ? new WalSnapshot(_unloaded.Index, _unloaded.Term) : new WalSnapshot(Snapshot.Index, Snapshot.Term);
+        var start =
+            _unloaded.Index > Snapshot.Index
+                ? new WalSnapshot(_unloaded.Index, _unloaded.Term)
+                : new WalSnapshot(Snapshot.Index, Snapshot.Term);
         if (_firstOnDisk > Snapshot.Index.Next)
-            throw Damaged($"the entries {Snapshot.Index.Next} to {_firstOnDisk.Previous} are missing: the log starts after {Snapshot.Index}");
+            throw Damaged(
+                $"the entries {Snapshot.Index.Next} to {_firstOnDisk.Previous} are missing: the log starts after {Snapshot.Index}"
+            );
         DropUpTo(Snapshot.Index);
         var last = LogIndex.Max(Last, Snapshot.Index);
         if (HardState.Commit > last)
@@ -109,7 +114,9 @@ internal sealed class Replay(long loadedBytesMax)
         for (var i = 1; i < runs.Count; i++)
         {
             if (runs[i].Term < runs[i - 1].Term)
-                throw Damaged($"entry {runs[i].First} has term {runs[i].Term}, but the previous entry has term {runs[i - 1].Term}");
+                throw Damaged(
+                    $"entry {runs[i].First} has term {runs[i].Term}, but the previous entry has term {runs[i - 1].Term}"
+                );
         }
     }
 
@@ -125,9 +132,17 @@ internal sealed class Replay(long loadedBytesMax)
     // the new term or a vote in it yet. So the term can be taken from the entries.
     private HardState Completed()
     {
-        var lastTerm = _entries.Count > 0 ? _entries[^1].Term : _unloaded.Index > Snapshot.Index ? _unloaded.Term : Snapshot.Term;
+        var lastTerm =
+            _entries.Count > 0 ? _entries[^1].Term
+            : _unloaded.Index > Snapshot.Index ? _unloaded.Term
+            : Snapshot.Term;
         var commit = LogIndex.Max(HardState.Commit, Snapshot.Index);
-        return HardState.Term < lastTerm ? new HardState(lastTerm, MemberId.None, commit) : HardState with { Commit = commit };
+        return HardState.Term < lastTerm
+            ? new HardState(lastTerm, MemberId.None, commit)
+            : HardState with
+            {
+                Commit = commit,
+            };
     }
 
     private void OnHead(ReadOnlySpan<byte> payload, SegmentName name)
@@ -172,13 +187,19 @@ internal sealed class Replay(long loadedBytesMax)
                 IsSealed = true;
                 break;
             default:
-                throw Damaged($"this version of KvStore does not support records of type {payload[0]} with {payload.Length} bytes");
+                throw Damaged(
+                    $"this version of KvStore does not support records of type {payload[0]} with {payload.Length} bytes"
+                );
         }
     }
 
     private void OnHardState(ReadOnlySpan<byte> payload)
     {
-        var state = new HardState(new Term(Number(payload, 1)), new MemberId(Number(payload, 9)), new LogIndex(Number(payload, 17)));
+        var state = new HardState(
+            new Term(Number(payload, 1)),
+            new MemberId(Number(payload, 9)),
+            new LogIndex(Number(payload, 17))
+        );
         if (state.Term < HardState.Term)
             throw Damaged($"the term decreases from {HardState.Term} to {state.Term}");
         HardState = state;
@@ -224,11 +245,20 @@ internal sealed class Replay(long loadedBytesMax)
     public static LogEntry EntryOf(ReadOnlySpan<byte> payload)
     {
         var head = HeadOf(payload);
-        return new LogEntry(head.Term, head.Index, (LogEntryKind)payload[1], LargeArrays.CopyOf(payload[RecordBuffer.EntryPrefixBytes..]));
+        return new LogEntry(
+            head.Term,
+            head.Index,
+            (LogEntryKind)payload[1],
+            LargeArrays.CopyOf(payload[RecordBuffer.EntryPrefixBytes..])
+        );
     }
 
     public static EntryHead HeadOf(ReadOnlySpan<byte> payload) =>
-        new(new Term(Number(payload, 2)), new LogIndex(Number(payload, 10)), payload.Length - RecordBuffer.EntryPrefixBytes);
+        new(
+            new Term(Number(payload, 2)),
+            new LogIndex(Number(payload, 10)),
+            payload.Length - RecordBuffer.EntryPrefixBytes
+        );
 
     // With the head of its array, and its places in this list and in raft's.
     private static long MemoryOf(in EntryHead entry) => entry.DataBytes + 128L;
@@ -276,7 +306,8 @@ internal sealed class Replay(long loadedBytesMax)
         _first += count;
     }
 
-    private static ulong Number(ReadOnlySpan<byte> payload, int at) => BinaryPrimitives.ReadUInt64LittleEndian(payload[at..]);
+    private static ulong Number(ReadOnlySpan<byte> payload, int at) =>
+        BinaryPrimitives.ReadUInt64LittleEndian(payload[at..]);
 
     private StorageException Damaged(string what) => WalErrors.Damaged(_file, _offset, what);
 

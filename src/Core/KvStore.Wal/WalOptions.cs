@@ -28,7 +28,10 @@ public sealed record WalOptions
 
     internal void Validate()
     {
-        Check.That(SegmentBytes is >= SegmentBytesMin and <= SegmentBytesMax, "SegmentBytes is between 4 KiB and 16 GiB");
+        Check.That(
+            SegmentBytes is >= SegmentBytesMin and <= SegmentBytesMax,
+            "SegmentBytes is between 4 KiB and 16 GiB"
+        );
         Check.That(BufferBytesMax > 0, "BufferBytesMax is positive");
     }
 }

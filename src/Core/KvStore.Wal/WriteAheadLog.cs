@@ -49,7 +49,13 @@ public sealed class WriteAheadLog : IDisposable
     private bool _closed;
 
     private WriteAheadLog(
-        LogDirectory directory, WalOptions options, ITraceSink trace, IDisposable directoryLock, WalRecovery recovered, LogOpening? opening)
+        LogDirectory directory,
+        WalOptions options,
+        ITraceSink trace,
+        IDisposable directoryLock,
+        WalRecovery recovered,
+        LogOpening? opening
+    )
     {
         _directory = directory;
         _options = options;
@@ -79,13 +85,15 @@ public sealed class WriteAheadLog : IDisposable
     public long BytesOnDisk { get; private set; }
 
     /// <summary>True if the directory contains a log, even a damaged one.</summary>
-    public static bool Exists(IFileSystem fileSystem, string directory) => new LogDirectory(fileSystem, directory).List().Count > 0;
+    public static bool Exists(IFileSystem fileSystem, string directory) =>
+        new LogDirectory(fileSystem, directory).List().Count > 0;
 
     /// <summary>
     /// Locks the log of a directory against other processes until the result is disposed. Throws
     /// <see cref="StorageFailure.Locked"/> if another process has it open.
     /// </summary>
-    public static IDisposable Hold(IFileSystem fileSystem, string directory) => new LogDirectory(fileSystem, directory).Lock();
+    public static IDisposable Hold(IFileSystem fileSystem, string directory) =>
+        new LogDirectory(fileSystem, directory).Lock();
 
     /// <summary>Opens the log of a directory, or creates one if there is none. Repairs a torn end; refuses a damaged log.</summary>
     /// <param name="fileSystem">The disk.</param>
@@ -95,7 +103,13 @@ public sealed class WriteAheadLog : IDisposable
     /// <param name="recovered">The contents of the log.</param>
     /// <param name="held">The lock from <see cref="Hold"/>, if the caller has it. The log owns it from now on, and releases it if opening fails.</param>
     public static WriteAheadLog Open(
-        IFileSystem fileSystem, string directory, WalOptions options, ITraceSink trace, out WalRecovery recovered, IDisposable? held = null)
+        IFileSystem fileSystem,
+        string directory,
+        WalOptions options,
+        ITraceSink trace,
+        out WalRecovery recovered,
+        IDisposable? held = null
+    )
     {
         ArgumentNullException.ThrowIfNull(fileSystem);
         ArgumentNullException.ThrowIfNull(options);
@@ -124,12 +138,24 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     private static WriteAheadLog Make(
-        LogDirectory files, WalOptions options, ITraceSink trace, IDisposable directoryLock, string directory, out WalRecovery recovered)
+        LogDirectory files,
+        WalOptions options,
+        ITraceSink trace,
+        IDisposable directoryLock,
+        string directory,
+        out WalRecovery recovered
+    )
     {
-        var identity = options.Identity ?? throw new StorageException(StorageFailure.NotFound, $"there is no log in {directory}");
+        var identity = options.Identity
+            ?? throw new StorageException(StorageFailure.NotFound, $"there is no log in {directory}");
         recovered = new WalRecovery
         {
-            Identity = identity, HardState = default, Start = WalSnapshot.None, Entries = [], WasEmpty = true, RepairedBytes = 0,
+            Identity = identity,
+            HardState = default,
+            Start = WalSnapshot.None,
+            Entries = [],
+            WasEmpty = true,
+            RepairedBytes = 0,
         };
         var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening: null);
         log.BeginSegment(sequence: 1);
@@ -137,7 +163,13 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     private static WriteAheadLog Continue(
-        LogDirectory files, WalOptions options, ITraceSink trace, IDisposable directoryLock, LogOpening opening, WalRecovery recovered)
+        LogDirectory files,
+        WalOptions options,
+        ITraceSink trace,
+        IDisposable directoryLock,
+        LogOpening opening,
+        WalRecovery recovered
+    )
     {
         var log = new WriteAheadLog(files, options, trace, directoryLock, recovered, opening);
         var last = opening.Segments[^1];
@@ -173,7 +205,10 @@ public sealed class WriteAheadLog : IDisposable
     private void AppendEntry(in LogEntry entry, bool isFirst)
     {
         Check.That(entry.Index > Mark, "an appended entry is after the start of the log");
-        Check.That(isFirst ? entry.Index <= LastIndex.Next : entry.Index == LastIndex.Next, "entries of a log are contiguous");
+        Check.That(
+            isFirst ? entry.Index <= LastIndex.Next : entry.Index == LastIndex.Next,
+            "entries of a log are contiguous"
+        );
         if (entry.Index <= LastIndex)
             _terms.CutFrom(entry.Index);
         Check.That(entry.Term >= _terms.At(entry.Index.Previous), "terms never decrease along the log");
@@ -409,6 +444,9 @@ public sealed class WriteAheadLog : IDisposable
     {
         Check.That(!_closed, "the log is not used after it is closed");
         if (_failed)
-            throw new StorageException(StorageFailure.Io, "the log failed earlier; restart the member to recover it from disk");
+            throw new StorageException(
+                StorageFailure.Io,
+                "the log failed earlier; restart the member to recover it from disk"
+            );
     }
 }

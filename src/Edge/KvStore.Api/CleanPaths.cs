@@ -30,9 +30,13 @@ internal static class CleanPaths
     }
 
     /// <summary>Writes Go's page for clients that do not follow the redirect.</summary>
-    public static Task ExplainAsync(HttpContext http) => HttpMethods.IsGet(http.Request.Method)
-        ? http.Response.WriteAsync($"<a href=\"{HtmlEncoder.Default.Encode(http.Response.Headers.Location.ToString())}\">Moved Permanently</a>.\n\n", http.RequestAborted)
-        : Task.CompletedTask;
+    public static Task ExplainAsync(HttpContext http) =>
+        HttpMethods.IsGet(http.Request.Method)
+            ? http.Response.WriteAsync(
+                $"<a href=\"{HtmlEncoder.Default.Encode(http.Response.Headers.Location.ToString())}\">Moved Permanently</a>.\n\n",
+                http.RequestAborted
+            )
+            : Task.CompletedTask;
 
     /// <summary>Resolves "." and ".." and removes empty parts. A slash at the end stays.</summary>
     public static string Clean(string path)

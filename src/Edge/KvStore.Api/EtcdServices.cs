@@ -25,7 +25,14 @@ public sealed class EtcdServices : IDisposable
     /// <param name="peers">Calls to the leader.</param>
     /// <param name="options">Limits and names.</param>
     /// <param name="security">How callers are authenticated. The server owns the objects in it.</param>
-    public EtcdServices(IKvNode node, PendingCalls calls, RequestIds ids, IPeerCalls peers, ApiOptions options, CallerSecurity security)
+    public EtcdServices(
+        IKvNode node,
+        PendingCalls calls,
+        RequestIds ids,
+        IPeerCalls peers,
+        ApiOptions options,
+        CallerSecurity security
+    )
     {
         var headers = new ResponseHeaders(node);
         var nodeCalls = new NodeCalls(node, calls, ids, peers, options, security);
@@ -42,7 +49,13 @@ public sealed class EtcdServices : IDisposable
         var obstacles = new WriteObstacles(node, options);
         _rules = new RequestRules(node, _leaders);
         Calls = nodeCalls;
-        Comparison = new MemberComparison(node, nodeCalls, peers, new StateAnswers(node, nodeCalls, measures.HashOfRevision, options.Time), options.Time);
+        Comparison = new MemberComparison(
+            node,
+            nodeCalls,
+            peers,
+            new StateAnswers(node, nodeCalls, measures.HashOfRevision, options.Time),
+            options.Time
+        );
         Corruption = new CorruptionCheck(node, nodeCalls, Comparison, options.Time);
         NonVoter = new NonVoterGuard(node, quota.Keys);
         PeerCalls = new PeerCalls(leader, leases, Comparison.Answers, promotion, progress, NonVoter);
@@ -51,7 +64,16 @@ public sealed class EtcdServices : IDisposable
         _passwords = new PasswordHasher(security, options.Refusals);
         var reads = new KvReads(node, nodeCalls, headers, measures, options);
         var streams = new RangeStreams(node, reads, headers, measures, options);
-        var kv = new KvService(node, nodeCalls, reads, streams, quota, new LimitGuard(node, nodeCalls, accounts, options), headers, options);
+        var kv = new KvService(
+            node,
+            nodeCalls,
+            reads,
+            streams,
+            quota,
+            new LimitGuard(node, nodeCalls, accounts, options),
+            headers,
+            options
+        );
         _recorder = calls.Stages is { } stages ? new CallRecorder(stages, nodeCalls.Identity, options) : null;
         var watch = new WatchService(node, nodeCalls, headers, _leaders, measures, _recorder, options);
         var lease = new LeaseService(node, nodeCalls, leases, _leaders, quota, headers, options);
@@ -61,14 +83,28 @@ public sealed class EtcdServices : IDisposable
         var auth = new AuthService(node, nodeCalls, _passwords, headers);
         Table.MapGrpcService(KV.Descriptor, () => [kv.Bind()]);
         Table.MapGrpcService(Protocol.Etcd.Watch.Descriptor, () => [watch.Bind()]);
-        Table.MapGrpcService(Protocol.Etcd.Lease.Descriptor, () => [lease.BindKeepAlive(), Protocol.Etcd.Lease.BindService(lease)]);
+        Table.MapGrpcService(Protocol.Etcd.Lease.Descriptor, () =>
+            [lease.BindKeepAlive(), Protocol.Etcd.Lease.BindService(lease)]
+        );
         Table.MapGrpcService(Protocol.Etcd.Cluster.Descriptor, () => [Protocol.Etcd.Cluster.BindService(cluster)]);
-        Table.MapGrpcService(Protocol.Memberships.Membership.Descriptor, () => [Protocol.Memberships.Membership.BindService(membership)]);
-        Table.MapGrpcService(Protocol.Etcd.Maintenance.Descriptor, () => [Protocol.Etcd.Maintenance.BindService(maintenance)], hasFiniteStreams: true);
+        Table.MapGrpcService(Protocol.Memberships.Membership.Descriptor, () =>
+            [Protocol.Memberships.Membership.BindService(membership)]
+        );
+        Table.MapGrpcService(
+            Protocol.Etcd.Maintenance.Descriptor,
+            () => [Protocol.Etcd.Maintenance.BindService(maintenance)],
+            hasFiniteStreams: true
+        );
         Table.MapGrpcService(Protocol.Lock.Lock.Descriptor, () => [Protocol.Lock.Lock.BindService(new LockService())]);
-        Table.MapGrpcService(Protocol.PrefixLimits.Limits.Descriptor, () => [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, nodeCalls, peers, headers))]);
-        Table.MapGrpcService(Protocol.Election.Election.Descriptor, () => [Protocol.Election.Election.BindService(new ElectionService())]);
-        Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () => [auth.BindLogIn(), Protocol.Etcd.Auth.BindService(auth)]);
+        Table.MapGrpcService(Protocol.PrefixLimits.Limits.Descriptor, () =>
+            [Protocol.PrefixLimits.Limits.BindService(new LimitService(node, nodeCalls, peers, headers))]
+        );
+        Table.MapGrpcService(Protocol.Election.Election.Descriptor, () =>
+            [Protocol.Election.Election.BindService(new ElectionService())]
+        );
+        Table.MapGrpcService(Protocol.Etcd.Auth.Descriptor, () =>
+            [auth.BindLogIn(), Protocol.Etcd.Auth.BindService(auth)]
+        );
         var serving = new HealthService(Table.HasService, node, _leaders, obstacles, options);
         Table.MapGrpcService(Protocol.Health.Health.Descriptor, () => [Protocol.Health.Health.BindService(serving)]);
         _top = new TopService(node, nodeCalls, _recorder, headers, options);
@@ -77,7 +113,16 @@ public sealed class EtcdServices : IDisposable
         var health = new HealthCounts();
         HealthEndpoint = new HealthEndpoint(node, nodeCalls, _leaders, obstacles, health, options.Events);
         VersionEndpoint = new VersionEndpoint(node, options);
-        Metrics = new MemberMetrics(node, calls, Table, security.Tokens, health, measures, new LimitMetrics(node, accounts), () => leases.Renewals);
+        Metrics = new MemberMetrics(
+            node,
+            calls,
+            Table,
+            security.Tokens,
+            health,
+            measures,
+            new LimitMetrics(node, accounts),
+            () => leases.Renewals
+        );
     }
 
     public GrpcServiceTable Table { get; }

@@ -11,14 +11,21 @@ namespace KvStore.Api;
 /// <param name="variables">Writes the page of /debug/vars. Null: there is no such page.</param>
 /// <param name="gateway">Null with --enable-grpc-gateway=false.</param>
 /// <param name="answers">The memory limit for answers that clients have not read yet.</param>
-public sealed class HttpEndpoints(EtcdServices services, Func<Task<string>> metrics, Func<string>? variables, JsonGateway? gateway, AnswerBudget answers)
+public sealed class HttpEndpoints(
+    EtcdServices services,
+    Func<Task<string>> metrics,
+    Func<string>? variables,
+    JsonGateway? gateway,
+    AnswerBudget answers
+)
 {
     private const string PlainText = "text/plain; charset=utf-8";
 
     /// <summary>The paths of all checks and of each single one.</summary>
     private static readonly HashSet<string> Checks =
     [
-        "/livez", "/readyz",
+        "/livez",
+        "/readyz",
         .. HealthEndpoint.LivenessChecks.Select(name => "/livez/" + name),
         .. HealthEndpoint.ReadinessChecks.Select(name => "/readyz/" + name),
     ];
@@ -33,7 +40,11 @@ public sealed class HttpEndpoints(EtcdServices services, Func<Task<string>> metr
             path = GatewayRoutes.Prefix + path[GatewayRoutes.BetaPrefix.Length..];
         if (gateway is not null && path.StartsWith(GatewayRoutes.Prefix, StringComparison.Ordinal))
             return gateway.AnswerAsync(http, path);
-        return AnswerPlainAsync(http, path, isKnown: path == "/version" || (path == "/debug/vars" && variables is not null) || IsKnownToMetrics(path));
+        return AnswerPlainAsync(
+            http,
+            path,
+            isKnown: path == "/version" || (path == "/debug/vars" && variables is not null) || IsKnownToMetrics(path)
+        );
     }
 
     /// <summary>Answers requests on --listen-metrics-urls: only health and metrics.</summary>
@@ -80,17 +91,24 @@ public sealed class HttpEndpoints(EtcdServices services, Func<Task<string>> metr
             default:
                 var slash = path.IndexOf('/', 1);
                 var only = slash < 0 ? null : path[(slash + 1)..];
-                return services.HealthEndpoint.AnswerChecksAsync(path.StartsWith("/readyz", StringComparison.Ordinal), only, excluded, request.Query.ContainsKey("verbose"));
+                return services.HealthEndpoint.AnswerChecksAsync(
+                    path.StartsWith("/readyz", StringComparison.Ordinal),
+                    only,
+                    excluded,
+                    request.Query.ContainsKey("verbose")
+                );
         }
     }
 
-    private async ValueTask<HttpAnswer> MetricsAsync() => new(200, "text/plain; version=0.0.4; charset=utf-8", await metrics().ConfigureAwait(false));
+    private async ValueTask<HttpAnswer> MetricsAsync() =>
+        new(200, "text/plain; version=0.0.4; charset=utf-8", await metrics().ConfigureAwait(false));
 
     private static bool IsMetrics(string? path) => path == "/metrics";
 
     /// <summary>As in Prometheus' library, the weight in the header is ignored.</summary>
     private static bool TakesGzip(HttpRequest request) =>
-        request.Headers.AcceptEncoding.SelectMany(static value => (value ?? "").Split(',', StringSplitOptions.TrimEntries))
+        request
+            .Headers.AcceptEncoding.SelectMany(static value => (value ?? "").Split(',', StringSplitOptions.TrimEntries))
             .Any(static encoding => encoding == "gzip" || encoding.StartsWith("gzip;", StringComparison.Ordinal));
 
     private static byte[] Compressed(byte[] body)

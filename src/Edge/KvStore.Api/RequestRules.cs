@@ -33,19 +33,24 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     /// C15: a member whose data may be wrong does not show it. The KV service checks this itself, after it has waited for the leader. While
     /// no member is named, each gives its snapshot, because the operator needs them to find the right data.
     /// </summary>
-    private bool IsRefusedAsCorrupt(RpcMethod method, MemberId self) => node.Applied is { Alarms.Count: > 0 } applied && method.Path switch
-    {
-        "/etcdserverpb.Watch/Watch" or "/etcdserverpb.Lease/LeaseTimeToLive" or "/etcdserverpb.Lease/LeaseLeases" => applied.IsSuspected(self),
-        "/etcdserverpb.Maintenance/Snapshot" => applied.IsNamedCorrupt(self),
-        _ => false,
-    };
+    private bool IsRefusedAsCorrupt(RpcMethod method, MemberId self) =>
+        node.Applied is { Alarms.Count: > 0 } applied
+        && method.Path switch
+        {
+            "/etcdserverpb.Watch/Watch" or "/etcdserverpb.Lease/LeaseTimeToLive" or "/etcdserverpb.Lease/LeaseLeases" =>
+                applied.IsSuspected(self),
+            "/etcdserverpb.Maintenance/Snapshot" => applied.IsNamedCorrupt(self),
+            _ => false,
+        };
 
     /// <summary>As in etcd, a learner answers serializable ranges (the handler checks that) and the snapshot stream.</summary>
-    private static bool IsAllowedOnLearner(RpcMethod method) => IsAboutTheMember(method) || method.Path is "/etcdserverpb.Maintenance/Snapshot" or "/etcdserverpb.KV/Range";
+    private static bool IsAllowedOnLearner(RpcMethod method) =>
+        IsAboutTheMember(method) || method.Path is "/etcdserverpb.Maintenance/Snapshot" or "/etcdserverpb.KV/Range";
 
-    private static bool IsAboutTheMember(RpcMethod method) => method.Path is
-        "/etcdserverpb.Maintenance/Status" or
-        TopService.Path or
-        "/grpc.health.v1.Health/Check" or
-        "/grpc.health.v1.Health/Watch";
+    private static bool IsAboutTheMember(RpcMethod method) =>
+        method.Path
+            is "/etcdserverpb.Maintenance/Status"
+                or TopService.Path
+                or "/grpc.health.v1.Health/Check"
+                or "/grpc.health.v1.Health/Watch";
 }

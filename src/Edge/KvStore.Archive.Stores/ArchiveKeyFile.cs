@@ -19,7 +19,9 @@ public static class ArchiveKeyFile
             using var file = File.OpenRead(path);
             var bytes = new byte[BytesMax + 1];
             var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-            return length <= BytesMax ? TextOf(bytes[..length]) : throw new FormatException("it is too large for a key file");
+            return length <= BytesMax
+                ? TextOf(bytes[..length])
+                : throw new FormatException("it is too large for a key file");
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException or ArgumentException)
         {
@@ -34,6 +36,9 @@ public static class ArchiveKeyFile
         if (bytes.Length == RawKeyBytes && !Utf8.IsValid(bytes))
             throw new FormatException("it has a key's 32 bytes, but not as text; convert it with `base64`");
         // A new key is put before the old file with `cat`. That file's byte-order mark, and the zeros of its UTF-16, are then in the middle.
-        return string.Concat(SavedFiles.Decode(bytes).Where(static letter => letter is not ('\0' or '\uFEFF' or '\uFFFD'))).ReplaceLineEndings("\n");
+        return string.Concat(
+                SavedFiles.Decode(bytes).Where(static letter => letter is not ('\0' or '\uFEFF' or '\uFFFD'))
+            )
+            .ReplaceLineEndings("\n");
     }
 }

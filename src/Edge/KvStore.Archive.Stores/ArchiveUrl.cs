@@ -28,8 +28,12 @@ public abstract record ArchiveUrl(string Text)
     public string? LocalPath => (this as OfDirectory)?.Root;
 
     /// <summary>True for files in this directory or below it.</summary>
-    public bool IsInside(string directory) => this is OfDirectory files
-        && (files.Root + "/").StartsWith(Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory)) + "/", StringComparison.Ordinal);
+    public bool IsInside(string directory) =>
+        this is OfDirectory files
+        && (files.Root + "/").StartsWith(
+            Path.TrimEndingDirectorySeparator(Path.GetFullPath(directory)) + "/",
+            StringComparison.Ordinal
+        );
 
     public sealed override string ToString() => Text;
 
@@ -44,13 +48,17 @@ public abstract record ArchiveUrl(string Text)
     private static OfBucket ParseS3(string text)
     {
         if (Uri.UnescapeDataString(text).Contains('@', StringComparison.Ordinal))
-            throw new FormatException("credentials do not belong into the URL; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+            throw new FormatException(
+                "credentials do not belong into the URL; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+            );
         var parts = text[S3Scheme.Length..].Split('?', 2);
         var path = parts[0].Split('/', StringSplitOptions.RemoveEmptyEntries).Select(Uri.UnescapeDataString).ToList();
         if (path is [var bucket, ..] && UnusableKindOf(bucket) is { } kind)
             throw new FormatException($"the URL has {kind}; give the name of a general purpose bucket");
         if (parts[0] is "" or ['/', ..] || !IsName(path[0]))
-            throw new FormatException("the name of a bucket has only letters, digits, dots, hyphens and underscores; give a host with ?endpoint=URL");
+            throw new FormatException(
+                "the name of a bucket has only letters, digits, dots, hyphens and underscores; give a host with ?endpoint=URL"
+            );
         if (path.Exists(static folder => folder is "." or ".." || folder.Any(char.IsControl)))
             throw new FormatException("the prefix must not have . or .. as a part, or a control character");
         var url = new OfBucket(text, path[0], string.Concat(path.Skip(1).Select(static folder => folder + "/")));
@@ -60,9 +68,17 @@ public abstract record ArchiveUrl(string Text)
             {
                 ["endpoint", var endpoint] when IsEndpoint(endpoint) => url with { Endpoint = endpoint },
                 ["region", var region] when IsName(region) => url with { Region = region },
-                ["path-style", var value] when value is "true" or "false" => url with { HasPathStyle = value == "true" },
-                ["conditional-writes", var value] when value is "true" or "false" => url with { WritesConditionally = value == "true" },
-                _ => throw new FormatException("the options are endpoint=http[s]://HOST[:PORT], region=NAME, path-style=false and conditional-writes=false"),
+                ["path-style", var value] when value is "true" or "false" => url with
+                {
+                    HasPathStyle = value == "true",
+                },
+                ["conditional-writes", var value] when value is "true" or "false" => url with
+                {
+                    WritesConditionally = value == "true",
+                },
+                _ => throw new FormatException(
+                    "the options are endpoint=http[s]://HOST[:PORT], region=NAME, path-style=false and conditional-writes=false"
+                ),
             };
         }
 
@@ -75,18 +91,23 @@ public abstract record ArchiveUrl(string Text)
         bool Ends(string suffix) => bucket.EndsWith(suffix, StringComparison.Ordinal);
         return bucket switch
         {
-            _ when Ends("--x-s3") || Ends("--xa-s3") => "a directory bucket (S3 Express One Zone), which cannot list objects from a given name on",
+            _ when Ends("--x-s3") || Ends("--xa-s3") =>
+                "a directory bucket (S3 Express One Zone), which cannot list objects from a given name on",
             _ when Ends("--table-s3") => "a table bucket (S3 Tables), which cannot list objects",
             _ when Ends("--ol-s3") => "an Object Lambda access point, which cannot store objects",
-            _ when Ends(".mrap") => "a Multi-Region Access Point, whose buckets could each accept another object under one name",
-            _ when bucket.StartsWith("arn:", StringComparison.Ordinal) => "an ARN, which is not supported (an access point's alias is)",
+            _ when Ends(".mrap") =>
+                "a Multi-Region Access Point, whose buckets could each accept another object under one name",
+            _ when bucket.StartsWith("arn:", StringComparison.Ordinal) =>
+                "an ARN, which is not supported (an access point's alias is)",
             _ => null,
         };
     }
 
-    private static bool IsName(string text) => text.Length > 0 && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_');
+    private static bool IsName(string text) =>
+        text.Length > 0 && text.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_');
 
-    private static bool IsEndpoint(string text) => Uri.TryCreate(text, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", Query: "" };
+    private static bool IsEndpoint(string text) =>
+        Uri.TryCreate(text, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", Query: "" };
 
     internal sealed record OfDirectory(string Text, string Root) : ArchiveUrl(Text)
     {

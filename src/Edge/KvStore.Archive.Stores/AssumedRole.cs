@@ -17,7 +17,12 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
     private readonly Func<IAmazonSecurityTokenService, CancellationToken, Task<Credentials>> _assume;
 
     private AssumedRole(
-        string role, AWSCredentials signer, TokenService tokens, Secrets secrets, Func<IAmazonSecurityTokenService, CancellationToken, Task<Credentials>> assume)
+        string role,
+        AWSCredentials signer,
+        TokenService tokens,
+        Secrets secrets,
+        Func<IAmazonSecurityTokenService, CancellationToken, Task<Credentials>> assume
+    )
     {
         (_role, _signer, _tokens, _secrets, _assume) = (role, signer, tokens, secrets, assume);
         // A third of the shortest session that STS gives.
@@ -25,20 +30,29 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
     }
 
     /// <summary>The token's file is read at each renewal, because Kubernetes replaces it.</summary>
-    public static AssumedRole OfWebIdentity(AssumeRoleWithWebIdentityCredentials found, TokenService tokens, Secrets secrets) =>
-        new(found.RoleArn, new AnonymousAWSCredentials(), tokens, secrets, async (service, limit) =>
+    public static AssumedRole OfWebIdentity(
+        AssumeRoleWithWebIdentityCredentials found,
+        TokenService tokens,
+        Secrets secrets
+    ) => new(found.RoleArn, new AnonymousAWSCredentials(), tokens, secrets, async (service, limit) =>
         {
             var request = new AssumeRoleWithWebIdentityRequest
             {
                 RoleArn = found.RoleArn,
                 RoleSessionName = found.RoleSessionName,
-                WebIdentityToken = secrets.Note((await File.ReadAllTextAsync(found.WebIdentityTokenFile, limit).ConfigureAwait(false)).Trim()),
+                WebIdentityToken = secrets.Note(
+                    (await File.ReadAllTextAsync(found.WebIdentityTokenFile, limit).ConfigureAwait(false)).Trim()
+                ),
             };
             return (await service.AssumeRoleWithWebIdentityAsync(request, limit).ConfigureAwait(false)).Credentials;
         });
 
-    public static AssumedRole OfSource(AssumeRoleAWSCredentials found, AWSCredentials source, TokenService tokens, Secrets secrets) =>
-        new(found.RoleArn, source, tokens, secrets, async (service, limit) =>
+    public static AssumedRole OfSource(
+        AssumeRoleAWSCredentials found,
+        AWSCredentials source,
+        TokenService tokens,
+        Secrets secrets
+    ) => new(found.RoleArn, source, tokens, secrets, async (service, limit) =>
         {
             secrets.Note(await source.GetCredentialsAsync().ConfigureAwait(false));
             var request = new AssumeRoleRequest
@@ -51,7 +65,8 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
             return (await service.AssumeRoleAsync(request, limit).ConfigureAwait(false)).Credentials;
         });
 
-    protected override CredentialsRefreshState GenerateNewCredentials() => GenerateNewCredentialsAsync().GetAwaiter().GetResult();
+    protected override CredentialsRefreshState GenerateNewCredentials() =>
+        GenerateNewCredentialsAsync().GetAwaiter().GetResult();
 
     protected override async Task<CredentialsRefreshState> GenerateNewCredentialsAsync()
     {
@@ -62,8 +77,13 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
             var config = _tokens.Configure();
             where = " at " + TokenService.HostOf(config);
             using var service = new AmazonSecurityTokenServiceClient(_signer, config);
-            return await _assume(service, limit.Token).ConfigureAwait(false) is { AccessKeyId: not null, Expiration: { } end } given
-                ? new CredentialsRefreshState(new ImmutableCredentials(given.AccessKeyId, given.SecretAccessKey, given.SessionToken), end)
+            return
+                await _assume(service, limit.Token).ConfigureAwait(false)
+                    is { AccessKeyId: not null, Expiration: { } end } given
+                ? new CredentialsRefreshState(
+                    new ImmutableCredentials(given.AccessKeyId, given.SecretAccessKey, given.SessionToken),
+                    end
+                )
                 : throw new AmazonClientException("the answer has no credentials");
         }
         catch (Exception failed) when (failed is not OutOfMemoryException)

@@ -10,7 +10,10 @@ internal static class ConfiguredRegion
 
     /// <summary>Null if there is none. It does not ask the machine's metadata.</summary>
     public static string? Find() =>
-        Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false)?.SystemName;
+        Variable("AWS_REGION")
+        ?? Variable("AWS_DEFAULT_REGION")
+        ?? FallbackRegionFactory.GetRegionEndpoint(includeInstanceMetadata: false)?.SystemName;
 
-    private static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+    private static string? Variable(string name) =>
+        Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
 }

@@ -16,7 +16,10 @@ internal static class CredentialSearch
     /// <exception cref="AmazonClientException">The first source that the operator has set cannot be used.</exception>
     internal static void CheckFirstSource(ICredentialProfileSource profiles)
     {
-        if (Variable("AWS_ACCESS_KEY_ID") is not null && (Variable("AWS_SECRET_ACCESS_KEY") ?? Variable("AWS_SECRET_KEY")) is not null)
+        if (
+            Variable("AWS_ACCESS_KEY_ID") is not null
+            && (Variable("AWS_SECRET_ACCESS_KEY") ?? Variable("AWS_SECRET_KEY")) is not null
+        )
             return;
         if (Variable("AWS_WEB_IDENTITY_TOKEN_FILE") is { } tokenFile && Variable("AWS_ROLE_ARN") is not null)
             CheckTokenFile(tokenFile, "AWS_WEB_IDENTITY_TOKEN_FILE");
@@ -27,11 +30,15 @@ internal static class CredentialSearch
     private static void CheckProfile(CredentialProfile profile, ICredentialProfileSource profiles, HashSet<string> seen)
     {
         var options = profile.Options;
-        if ((options.SsoSession ?? options.SsoStartUrl ?? options.SsoAccountId ?? options.SsoRoleName) is not null
-            || options is { RoleArn: not null, MfaSerial: not null })
+        if (
+            (options.SsoSession ?? options.SsoStartUrl ?? options.SsoAccountId ?? options.SsoRoleName) is not null
+            || options is { RoleArn: not null, MfaSerial: not null }
+        )
         {
-            throw new AmazonClientException("profiles with SSO or MFA are not supported; "
-                + $"use one with `credential_process = aws configure export-credentials --profile {profile.Name} --format process`");
+            throw new AmazonClientException(
+                "profiles with SSO or MFA are not supported; "
+                    + $"use one with `credential_process = aws configure export-credentials --profile {profile.Name} --format process`"
+            );
         }
 
         if (options.WebIdentityTokenFile is { } tokenFile)
@@ -49,5 +56,6 @@ internal static class CredentialSearch
             throw new AmazonClientException($"{setting} must be an absolute path");
     }
 
-    private static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
+    private static string? Variable(string name) =>
+        Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value : null;
 }

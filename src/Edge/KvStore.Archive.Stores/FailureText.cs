@@ -16,15 +16,21 @@ internal static partial class FailureText
 
     public static string Of(Exception failed, Secrets secrets)
     {
-        var text = secrets.HideIn(failed is AmazonServiceException { StatusCode: not 0 } answer ? OfAnswer(answer) : OfCauses(failed));
+        var text = secrets.HideIn(
+            failed is AmazonServiceException { StatusCode: not 0 } answer ? OfAnswer(answer) : OfCauses(failed)
+        );
         text = Blanks().Replace(text, " ").TrimEnd(' ', ':');
         return text.Length <= LettersMax ? text : text[..LettersMax] + "...";
     }
 
     private static string OfAnswer(AmazonServiceException answer)
     {
-        var explanation = answer.Message.StartsWith(NoMessage, StringComparison.Ordinal) ? (answer as AmazonS3Exception)?.ResponseBody : answer.Message;
-        var hint = answer.ErrorCode is "SecondLevelDomainForbidden" or "PathStyleDomainForbidden" ? " (add path-style=false to the URL)" : "";
+        var explanation = answer.Message.StartsWith(NoMessage, StringComparison.Ordinal)
+            ? (answer as AmazonS3Exception)?.ResponseBody
+            : answer.Message;
+        var hint = answer.ErrorCode is "SecondLevelDomainForbidden" or "PathStyleDomainForbidden"
+            ? " (add path-style=false to the URL)"
+            : "";
         return $"status {(int)answer.StatusCode}, {answer.ErrorCode ?? answer.StatusCode.ToString()}{hint}: {explanation}";
     }
 

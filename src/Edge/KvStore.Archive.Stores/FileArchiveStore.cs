@@ -30,61 +30,62 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
     }
 
     public byte[]? Read(string name) => Guard(name, () =>
-    {
-        try
         {
-            return File.ReadAllBytes(PathOf(name));
-        }
-        catch (IOException missing) when (missing is FileNotFoundException or DirectoryNotFoundException)
-        {
-            return null;
-        }
-    });
+            try
+            {
+                return File.ReadAllBytes(PathOf(name));
+            }
+            catch (IOException missing) when (missing is FileNotFoundException or DirectoryNotFoundException)
+            {
+                return null;
+            }
+        });
 
     public IReadOnlyList<ListedObject> List(string folder, string after) => Guard(folder, () =>
-    {
-        var found = new List<ListedObject>();
-        foreach (var path in Entries(PathOf(folder), Directory.GetFiles).Order(StringComparer.Ordinal))
         {
-            var name = $"{folder}/{Path.GetFileName(path)}";
-            // It may have been deleted since the directory was read.
-            if (string.CompareOrdinal(name, after) > 0 && new FileInfo(path) is { Exists: true } file)
-                found.Add(new ListedObject(name, file.Length));
-        }
+            var found = new List<ListedObject>();
+            foreach (var path in Entries(PathOf(folder), Directory.GetFiles).Order(StringComparer.Ordinal))
+            {
+                var name = $"{folder}/{Path.GetFileName(path)}";
+                // It may have been deleted since the directory was read.
+                if (string.CompareOrdinal(name, after) > 0 && new FileInfo(path) is { Exists: true } file)
+                    found.Add(new ListedObject(name, file.Length));
+            }
 
-        return found;
-    });
+            return found;
+        });
 
-    public IReadOnlyList<string> ListFolders() => Guard("", () => Array.ConvertAll(Entries(root, Directory.GetDirectories), path => Path.GetFileName(path)));
+    public IReadOnlyList<string> ListFolders() =>
+        Guard("", () => Array.ConvertAll(Entries(root, Directory.GetDirectories), path => Path.GetFileName(path)));
 
     public void Delete(string name) => _files.Delete(PathOf(name));
 
     private bool TryCreate(string top, string name, ReadOnlyMemory<byte> content) => Guard(name, () =>
-    {
-        var path = PathOf(name);
-        var folder = PathOf($"{top}/{UnfinishedFolder}");
-        MakeDirectory(folder);
-        MakeDirectory(Path.GetDirectoryName(path)!);
-        RemoveAbandoned(folder);
-        var unfinished = $"{folder}/{Entropy.NextSeed():x16}";
-        try
         {
-            using (var file = _files.Create(unfinished))
+            var path = PathOf(name);
+            var folder = PathOf($"{top}/{UnfinishedFolder}");
+            MakeDirectory(folder);
+            MakeDirectory(Path.GetDirectoryName(path)!);
+            RemoveAbandoned(folder);
+            var unfinished = $"{folder}/{Entropy.NextSeed():x16}";
+            try
             {
-                file.WriteAt(0, content.Span);
-                file.Sync();
-            }
+                using (var file = _files.Create(unfinished))
+                {
+                    file.WriteAt(0, content.Span);
+                    file.Sync();
+                }
 
-            var isNew = FileNames.TryLink(unfinished, path);
-            // Also if the name is taken: its creator may have failed before this step, and the caller goes on from it.
-            FileNames.Sync(path);
-            return isNew;
-        }
-        finally
-        {
-            _files.Delete(unfinished);
-        }
-    });
+                var isNew = FileNames.TryLink(unfinished, path);
+                // Also if the name is taken: its creator may have failed before this step, and the caller goes on from it.
+                FileNames.Sync(path);
+                return isNew;
+            }
+            finally
+            {
+                _files.Delete(unfinished);
+            }
+        });
 
     private string PathOf(string name) => Path.Join(root, name);
 
@@ -114,7 +115,11 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
         if (_hasCleaned)
             return;
         _hasCleaned = true;
-        foreach (var path in Directory.GetFiles(folder).Where(static path => DateTime.UtcNow - File.GetLastWriteTimeUtc(path) > AbandonedAge))
+        foreach (
+            var path in Directory
+                .GetFiles(folder)
+                .Where(static path => DateTime.UtcNow - File.GetLastWriteTimeUtc(path) > AbandonedAge)
+        )
             File.Delete(path);
     }
 

@@ -10,7 +10,8 @@ namespace KvStore.Archive.Stores;
 /// <param name="search">Returns the same object until the environment or a profile changes.</param>
 /// <param name="tokens">Where roles are assumed.</param>
 /// <param name="secrets">Learns of all credentials before they are used.</param>
-internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenService tokens, Secrets secrets) : AWSCredentials
+internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenService tokens, Secrets secrets)
+    : AWSCredentials
 {
     private volatile Replacement? _last;
 
@@ -24,12 +25,18 @@ internal sealed class FoundCredentials(Func<Task<AWSCredentials>> search, TokenS
         return secrets.Note(await last.Used.GetCredentialsAsync().ConfigureAwait(false));
     }
 
-    private AWSCredentials Replace(AWSCredentials found) => found switch
-    {
-        AssumeRoleWithWebIdentityCredentials identity => AssumedRole.OfWebIdentity(identity, tokens, secrets),
-        AssumeRoleAWSCredentials role => AssumedRole.OfSource(role, Replace(role.SourceCredentials), tokens, secrets),
-        _ => found,
-    };
+    private AWSCredentials Replace(AWSCredentials found) =>
+        found switch
+        {
+            AssumeRoleWithWebIdentityCredentials identity => AssumedRole.OfWebIdentity(identity, tokens, secrets),
+            AssumeRoleAWSCredentials role => AssumedRole.OfSource(
+                role,
+                Replace(role.SourceCredentials),
+                tokens,
+                secrets
+            ),
+            _ => found,
+        };
 
     private sealed record Replacement(AWSCredentials Found, AWSCredentials Used);
 }

@@ -18,16 +18,27 @@ public sealed class ParallelStore(IArchiveStore store) : IArchiveStore, IDisposa
     public void Delete(string name) => store.Delete(name);
 
     public void DeleteAll(List<string> names) => AtOnce(names, name =>
-    {
-        store.Delete(name);
-        return true;
-    });
+        {
+            store.Delete(name);
+            return true;
+        });
 
     public void Dispose() => (store as IDisposable)?.Dispose();
 
     // Not on the pool: the store waits, and needs the pool for its connections.
-    private static T[] AtOnce<T>(List<string> names, Func<string, T> call) => names is [var only]
-        ? [call(only)]
-        : Task.WhenAll(names.Select(name => Task.Factory.StartNew(() => call(name), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)))
-            .GetAwaiter().GetResult();
+    private static T[] AtOnce<T>(List<string> names, Func<string, T> call) =>
+        names is [var only]
+            ? [call(only)]
+            : Task.WhenAll(
+                    names.Select(name =>
+                        Task.Factory.StartNew(
+                            () => call(name),
+                            CancellationToken.None,
+                            TaskCreationOptions.LongRunning,
+                            TaskScheduler.Default
+                        )
+                    )
+                )
+                .GetAwaiter()
+                .GetResult();
 }

@@ -39,86 +39,101 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     internal UploadPatience Patience { get; } = new();
 
     public bool TryCreate(string name, ReadOnlyMemory<byte> content) => Call("write", name, async limit =>
-    {
-        // Two members can both pass this check. The operator has accepted that.
-        if (!_url.WritesConditionally && await ExistsAsync(name, limit.Token).ConfigureAwait(false))
-            return false;
-        var bytes = MemoryMarshal.TryGetArray(content, out var array) ? array : new ArraySegment<byte>(content.ToArray());
-        using var stream = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false);
-        var request = new PutObjectRequest
         {
-            BucketName = _url.Bucket,
-            Key = _url.Prefix + name,
-            InputStream = stream,
-            IfNoneMatch = _url.WritesConditionally ? "*" : null,
-            MD5Digest = ChecksumOf(content.Span),
-            // Several stores with S3's interface do not know signed chunks.
-            UseChunkEncoding = false,
-        };
-        request.Headers.ContentType = "application/octet-stream";
-        var (client, started) = (_client.Value, Stopwatch.GetTimestamp());
-        limit.CancelAfter(Patience.For(name, TimeFor(content.Length)));
-        try
-        {
-            await client.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
-            return true;
-        }
-        catch (AmazonS3Exception taken) when (taken.StatusCode == HttpStatusCode.PreconditionFailed)
-        {
-            // 409, for a race, is a failure like any other: the caller repeats the upload.
-            return false;
-        }
-        catch (AmazonS3Exception unknown) when (unknown.StatusCode == HttpStatusCode.NotImplemented && _url.WritesConditionally)
-        {
-            throw new NotSupportedException("the store does not know If-None-Match; to write without it, add conditional-writes=false to the URL");
-        }
-        finally
-        {
-            Patience.OnEnded(name, limit.IsCancellationRequested ? null : Stopwatch.GetElapsedTime(started));
-        }
-    });
+            // Two members can both pass this check. The operator has accepted that.
+            if (!_url.WritesConditionally && await ExistsAsync(name, limit.Token).ConfigureAwait(false))
+                return false;
+            var bytes = MemoryMarshal.TryGetArray(content, out var array)
+                ? array
+                : new ArraySegment<byte>(content.ToArray());
+            using var stream = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false);
+            var request = new PutObjectRequest
+            {
+                BucketName = _url.Bucket,
+                Key = _url.Prefix + name,
+                InputStream = stream,
+                IfNoneMatch = _url.WritesConditionally ? "*" : null,
+                MD5Digest = ChecksumOf(content.Span),
+                // Several stores with S3's interface do not know signed chunks.
+                UseChunkEncoding = false,
+            };
+            request.Headers.ContentType = "application/octet-stream";
+            var (client, started) = (_client.Value, Stopwatch.GetTimestamp());
+            limit.CancelAfter(Patience.For(name, TimeFor(content.Length)));
+            try
+            {
+                await client.PutObjectAsync(request, limit.Token).ConfigureAwait(false);
+                return true;
+            }
+            catch (AmazonS3Exception taken) when (taken.StatusCode == HttpStatusCode.PreconditionFailed)
+            {
+                // 409, for a race, is a failure like any other: the caller repeats the upload.
+                return false;
+            }
+            catch (AmazonS3Exception unknown)
+                when (unknown.StatusCode == HttpStatusCode.NotImplemented && _url.WritesConditionally)
+            {
+                throw new NotSupportedException(
+                    "the store does not know If-None-Match; to write without it, add conditional-writes=false to the URL"
+                );
+            }
+            finally
+            {
+                Patience.OnEnded(name, limit.IsCancellationRequested ? null : Stopwatch.GetElapsedTime(started));
+            }
+        });
 
     public byte[]? Read(string name) => Call("read", name, async limit =>
-    {
-        try
         {
-            using var response = await _client.Value.GetObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token).ConfigureAwait(false);
-            if (response.ContentLength > Array.MaxLength)
-                throw new NotSupportedException("it is too large for an object of an archive");
-            limit.CancelAfter(TimeFor(response.ContentLength));
-            using var content = new MemoryStream((int)Math.Max(response.ContentLength, 0));
-            await response.ResponseStream.CopyToAsync(content, limit.Token).ConfigureAwait(false);
-            return content.Length == content.Capacity ? content.GetBuffer() : content.ToArray();
-        }
-        catch (AmazonS3Exception missing) when (missing.StatusCode == HttpStatusCode.NotFound && missing.ErrorCode != "NoSuchBucket")
-        {
-            return null;
-        }
-    });
+            try
+            {
+                using var response = await _client
+                    .Value.GetObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token)
+                    .ConfigureAwait(false);
+                if (response.ContentLength > Array.MaxLength)
+                    throw new NotSupportedException("it is too large for an object of an archive");
+                limit.CancelAfter(TimeFor(response.ContentLength));
+                using var content = new MemoryStream((int)Math.Max(response.ContentLength, 0));
+                await response.ResponseStream.CopyToAsync(content, limit.Token).ConfigureAwait(false);
+                return content.Length == content.Capacity ? content.GetBuffer() : content.ToArray();
+            }
+            catch (AmazonS3Exception missing)
+                when (missing.StatusCode == HttpStatusCode.NotFound && missing.ErrorCode != "NoSuchBucket")
+            {
+                return null;
+            }
+        });
 
     public IReadOnlyList<ListedObject> List(string folder, string after) =>
-    [
-        .. Pages(folder + "/", after).SelectMany(static page => page.S3Objects ?? [])
-            .Select(listed => new ListedObject(listed.Key[_url.Prefix.Length..], listed.Size ?? 0))
-            .OrderBy(static listed => listed.Name, StringComparer.Ordinal),
-    ];
+        [
+            .. Pages(folder + "/", after)
+                .SelectMany(static page => page.S3Objects ?? [])
+                .Select(listed => new ListedObject(listed.Key[_url.Prefix.Length..], listed.Size ?? 0))
+                .OrderBy(static listed => listed.Name, StringComparer.Ordinal),
+        ];
 
     public IReadOnlyList<string> ListFolders() =>
-        [.. Pages("", "").SelectMany(static page => page.CommonPrefixes ?? []).Select(prefix => prefix[_url.Prefix.Length..].TrimEnd('/'))];
+        [
+            .. Pages("", "")
+                .SelectMany(static page => page.CommonPrefixes ?? [])
+                .Select(prefix => prefix[_url.Prefix.Length..].TrimEnd('/')),
+        ];
 
     /// <summary>In a bucket with versions or Object Lock, this only hides the object. The bucket's lifecycle rule frees its space.</summary>
     public void Delete(string name) => Call("delete", name, async limit =>
-    {
-        try
         {
-            return await _client.Value.DeleteObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token).ConfigureAwait(false);
-        }
-        catch (AmazonS3Exception missing) when (missing.ErrorCode == "NoSuchKey")
-        {
-            // Amazon reports success, but not all other stores do.
-            return null;
-        }
-    });
+            try
+            {
+                return await _client
+                    .Value.DeleteObjectAsync(_url.Bucket, _url.Prefix + name, limit.Token)
+                    .ConfigureAwait(false);
+            }
+            catch (AmazonS3Exception missing) when (missing.ErrorCode == "NoSuchKey")
+            {
+                // Amazon reports success, but not all other stores do.
+                return null;
+            }
+        });
 
     public void Dispose()
     {
@@ -148,14 +163,26 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
     {
         var config = Configure(_url);
         var tokens = new TokenService(_url.Region, config.ServiceURL, Http: null);
-        return new AmazonS3Client(new FoundCredentials(given is null ? CredentialSearch.RunAsync : () => Task.FromResult(given), tokens, _secrets), config);
+        return new AmazonS3Client(
+            new FoundCredentials(
+                given is null ? CredentialSearch.RunAsync : () => Task.FromResult(given),
+                tokens,
+                _secrets
+            ),
+            config
+        );
     }
 
     /// <summary>With Object Lock, S3 takes no upload without a checksum. This is the one that all stores know.</summary>
-    [SuppressMessage("Security", "CA5351", Justification = "S3 prescribes it for Content-MD5. Each object has a SHA-256 of its own.")]
+    [SuppressMessage(
+        "Security",
+        "CA5351",
+        Justification = "S3 prescribes it for Content-MD5. Each object has a SHA-256 of its own."
+    )]
     private static string ChecksumOf(ReadOnlySpan<byte> content) => Convert.ToBase64String(MD5.HashData(content));
 
-    private static TimeSpan TimeFor(long bytes) => AnswerTimeMax + TimeSpan.FromSeconds(Math.Max(bytes, 0) / BytesPerSecondMin);
+    private static TimeSpan TimeFor(long bytes) =>
+        AnswerTimeMax + TimeSpan.FromSeconds(Math.Max(bytes, 0) / BytesPerSecondMin);
 
     private async Task<bool> ExistsAsync(string name, CancellationToken limit)
     {
@@ -185,18 +212,20 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             var page = Call("list", folder, limit => _client.Value.ListObjectsV2Async(request, limit.Token));
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
             yield return page;
-        }
-        while (request.ContinuationToken is not null);
+        } while (request.ContinuationToken is not null);
     }
 
     /// <summary>Amazon's buckets are never full. The codes are those of MinIO and Ceph.</summary>
-    private static StorageFailure KindOf(Exception failed, string act) => failed switch
-    {
-        AmazonServiceException { StatusCode: HttpStatusCode.InsufficientStorage } or AmazonServiceException { ErrorCode: "XMinioAdminBucketQuotaExceeded" or "QuotaExceeded" }
-            => StorageFailure.NoSpace,
-        AmazonServiceException { StatusCode: HttpStatusCode.Forbidden } when act == "delete" => StorageFailure.PermissionDenied,
-        _ => StorageFailure.Io,
-    };
+    private static StorageFailure KindOf(Exception failed, string act) =>
+        failed switch
+        {
+            AmazonServiceException { StatusCode: HttpStatusCode.InsufficientStorage }
+            or AmazonServiceException { ErrorCode: "XMinioAdminBucketQuotaExceeded" or "QuotaExceeded" } =>
+                StorageFailure.NoSpace,
+            AmazonServiceException { StatusCode: HttpStatusCode.Forbidden } when act == "delete" =>
+                StorageFailure.PermissionDenied,
+            _ => StorageFailure.Io,
+        };
 
     /// <summary>The caller has a thread of its own for this wait.</summary>
     private T Call<T>(string act, string name, Func<CancellationTokenSource, Task<T>> call)
@@ -210,7 +239,10 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         {
             // The SDK passes on the exceptions of sockets, TLS, XML and its sources of credentials as they are.
             var reason = limit.IsCancellationRequested ? "no answer in time" : FailureText.Of(failed, _secrets);
-            throw new StorageException(KindOf(failed, act), $"cannot {act} s3://{_url.Bucket}/{_url.Prefix}{name}: {reason}");
+            throw new StorageException(
+                KindOf(failed, act),
+                $"cannot {act} s3://{_url.Bucket}/{_url.Prefix}{name}: {reason}"
+            );
         }
     }
 }

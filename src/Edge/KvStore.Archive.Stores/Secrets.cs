@@ -22,17 +22,23 @@ internal sealed partial class Secrets
 
     public string Note(string secret)
     {
-        ImmutableInterlocked.Update(ref _known, known => known.Contains(secret) ? known : (known.Count < KnownMax ? known : known.RemoveAt(0)).Add(secret));
+        ImmutableInterlocked.Update(ref _known, known =>
+            known.Contains(secret) ? known : (known.Count < KnownMax ? known : known.RemoveAt(0)).Add(secret)
+        );
         return secret;
     }
 
     public string HideIn(string text)
     {
-        var secrets = Volatile.Read(ref _known).Concat(Variables.Select(static name => Environment.GetEnvironmentVariable(name) ?? ""))
-            .Select(static secret => secret.Trim()).Where(static secret => secret.Length > 0);
+        var secrets = Volatile
+            .Read(ref _known)
+            .Concat(Variables.Select(static name => Environment.GetEnvironmentVariable(name) ?? ""))
+            .Select(static secret => secret.Trim())
+            .Where(static secret => secret.Length > 0);
         // The longest first, because one may be a part of another.
         foreach (var secret in secrets.OrderByDescending(static secret => secret.Length))
-            text = text.Replace(secret, "***", StringComparison.Ordinal).Replace(Uri.EscapeDataString(secret), "***", StringComparison.Ordinal);
+            text = text.Replace(secret, "***", StringComparison.Ordinal)
+                .Replace(Uri.EscapeDataString(secret), "***", StringComparison.Ordinal);
         return Signature().Replace(text, "***");
     }
 

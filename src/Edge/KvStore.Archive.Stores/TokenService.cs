@@ -15,7 +15,11 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
     private static readonly string[] AmazonsDomains = [".amazonaws.com", ".amazonaws.com.cn"];
 
     public static string HostOf(AmazonSecurityTokenServiceConfig config) =>
-        new Uri(config.DetermineServiceOperationEndpoint(new ServiceOperationEndpointParameters(new AssumeRoleRequest())).URL).Authority;
+        new Uri(
+            config
+                .DetermineServiceOperationEndpoint(new ServiceOperationEndpointParameters(new AssumeRoleRequest()))
+                .URL
+        ).Authority;
 
     /// <exception cref="AmazonClientException">The store is not Amazon's, and no STS is named.</exception>
     public AmazonSecurityTokenServiceConfig Configure()
@@ -28,9 +32,12 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
         else if (StoreEndpoint is null || IsAmazons(new Uri(StoreEndpoint).Host))
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
         else
-            throw new AmazonClientException("the store is not Amazon's, so Amazon's STS is not asked; set AWS_ENDPOINT_URL_STS");
+            throw new AmazonClientException(
+                "the store is not Amazon's, so Amazon's STS is not asked; set AWS_ENDPOINT_URL_STS"
+            );
         return config;
     }
 
-    private static bool IsAmazons(string host) => Array.Exists(AmazonsDomains, domain => host.EndsWith(domain, StringComparison.Ordinal));
+    private static bool IsAmazons(string host) =>
+        Array.Exists(AmazonsDomains, domain => host.EndsWith(domain, StringComparison.Ordinal));
 }

@@ -14,9 +14,10 @@ internal sealed class UploadPatience
     /// <summary>With the writer's pause after a failure, the repetition begins within three seconds.</summary>
     public TimeSpan ShortMin { get; set; } = TimeSpan.FromSeconds(2.3);
 
-    public TimeSpan For(string name, TimeSpan most) => _lastTook.GetValueOrDefault(FolderOf(name), TimeSpan.Zero) is { } last
-        ? TimeSpan.FromTicks(Math.Min(Math.Max(ShortMin.Ticks, 2 * last.Ticks), most.Ticks))
-        : most;
+    public TimeSpan For(string name, TimeSpan most) =>
+        _lastTook.GetValueOrDefault(FolderOf(name), TimeSpan.Zero) is { } last
+            ? TimeSpan.FromTicks(Math.Min(Math.Max(ShortMin.Ticks, 2 * last.Ticks), most.Ticks))
+            : most;
 
     /// <param name="name">The object.</param>
     /// <param name="took">Null if there was no answer in time.</param>

@@ -16,7 +16,15 @@ public sealed record ConnectionFailure(string Endpoint, ConnectionCause Cause, s
     {
         for (; failure is not null; failure = failure.InnerException)
         {
-            if (failure is GrpcException { Code: StatusCode.Unavailable, NeverSent: true, Endpoint: { } endpoint, InnerException: { } cause and not GrpcException })
+            if (
+                failure is GrpcException
+                {
+                    Code: StatusCode.Unavailable,
+                    NeverSent: true,
+                    Endpoint: { } endpoint,
+                    InnerException: { } cause and not GrpcException
+                }
+            )
                 return Of(endpoint, cause);
         }
 
@@ -26,9 +34,10 @@ public sealed record ConnectionFailure(string Endpoint, ConnectionCause Cause, s
     public override string ToString() => $"{Endpoint}: {Reason}";
 
     // If the HTTP handler made the attempt, the dialer's exception is inside the handler's.
-    internal static ConnectionFailure Of(string endpoint, Exception failure) => (failure as DialException ?? failure.InnerException) is DialException known
-        ? new ConnectionFailure(endpoint, known.Cause, known.Message)
-        : new ConnectionFailure(endpoint, ConnectionCause.Network, TransportErrors.Reason(failure));
+    internal static ConnectionFailure Of(string endpoint, Exception failure) =>
+        (failure as DialException ?? failure.InnerException) is DialException known
+            ? new ConnectionFailure(endpoint, known.Cause, known.Message)
+            : new ConnectionFailure(endpoint, ConnectionCause.Network, TransportErrors.Reason(failure));
 }
 
 /// <summary>The kinds of failed connections.</summary>
@@ -54,7 +63,8 @@ public enum ConnectionCause
 }
 
 /// <summary>A failed connection whose cause the dialer knows.</summary>
-internal sealed class DialException(ConnectionCause cause, string reason, Exception? inner = null) : IOException(reason, inner)
+internal sealed class DialException(ConnectionCause cause, string reason, Exception? inner = null)
+    : IOException(reason, inner)
 {
     public ConnectionCause Cause { get; } = cause;
 

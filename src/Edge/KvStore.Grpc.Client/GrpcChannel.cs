@@ -20,13 +20,13 @@ public sealed class GrpcChannel : IDisposable
     private volatile bool _isDisposed;
 
     // The package remembers each method object, so each method has only one.
-    private readonly ConcurrentDictionary<string, Method<EncodedMessage, EncodedMessage>> _methods = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, Method<EncodedMessage, EncodedMessage>> _methods = new(
+        StringComparer.Ordinal
+    );
 
     /// <exception cref="ArgumentException">There is no endpoint, or one is invalid.</exception>
     public GrpcChannel(IReadOnlyList<string> endpoints, GrpcChannelOptions? options = null)
-        : this([.. endpoints.Select(EndpointName.Parse)], options)
-    {
-    }
+        : this([.. endpoints.Select(EndpointName.Parse)], options) { }
 
     /// <summary>Also accepts endpoints with a <see cref="EndpointName.Problem"/>. Connections to them fail.</summary>
     public GrpcChannel(IReadOnlyList<EndpointName> endpoints, GrpcChannelOptions? options = null)
@@ -39,9 +39,7 @@ public sealed class GrpcChannel : IDisposable
     }
 
     public GrpcChannel(string endpoint, GrpcChannelOptions? options = null)
-        : this([endpoint], options)
-    {
-    }
+        : this([endpoint], options) { }
 
     public GrpcChannelOptions Options { get; }
 
@@ -51,16 +49,32 @@ public sealed class GrpcChannel : IDisposable
 
     /// <summary>Sends one encoded message and returns the encoded answer. Throws <see cref="GrpcException"/> unless the status is OK.</summary>
     public Task<ReadOnlyMemory<byte>> UnaryAsync(
-        string path, ReadOnlyMemory<byte> request, CallOptions? options = null, CancellationToken cancellationToken = default) =>
-        UnaryAsync<ReadOnlyMemory<byte>>(path, request, static answer => answer.ToArray(), options, cancellationToken);
+        string path,
+        ReadOnlyMemory<byte> request,
+        CallOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => UnaryAsync<ReadOnlyMemory<byte>>(path, request, static answer => answer.ToArray(), options, cancellationToken);
 
     /// <summary>
     /// Sends one encoded message and reads its answer. The answer is in shared memory, which is valid only while <paramref name="read"/>
     /// runs.
     /// </summary>
     public Task<T> UnaryAsync<T>(
-        string path, ReadOnlyMemory<byte> request, Func<ReadOnlyMemory<byte>, T> read, CallOptions? options = null, CancellationToken cancellationToken = default) =>
-        UnaryCall.RunAsync(this, path, new EncodedMessage(request), static (answer, given) => given(answer), read, options ?? CallOptions.None, cancellationToken);
+        string path,
+        ReadOnlyMemory<byte> request,
+        Func<ReadOnlyMemory<byte>, T> read,
+        CallOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) =>
+        UnaryCall.RunAsync(
+            this,
+            path,
+            new EncodedMessage(request),
+            static (answer, given) => given(answer),
+            read,
+            options ?? CallOptions.None,
+            cancellationToken
+        );
 
     /// <summary>Sends one message and returns the answer.</summary>
     public Task<TResponse> UnaryAsync<TRequest, TResponse>(
@@ -68,16 +82,35 @@ public sealed class GrpcChannel : IDisposable
         TRequest request,
         MessageParser<TResponse> parser,
         CallOptions? options = null,
-        CancellationToken cancellationToken = default)
+        CancellationToken cancellationToken = default
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse> =>
-        UnaryCall.RunAsync(this, path, new EncodedMessage(request), static (answer, given) => given.ParseFrom(answer.Span), parser, options ?? CallOptions.None, cancellationToken);
+        UnaryCall.RunAsync(
+            this,
+            path,
+            new EncodedMessage(request),
+            static (answer, given) => given.ParseFrom(answer.Span),
+            parser,
+            options ?? CallOptions.None,
+            cancellationToken
+        );
 
     /// <summary>
     /// Opens a call with a stream of encoded messages in both directions. It does not wait: the first read or write reports a failure.
     /// </summary>
-    public StreamCall OpenStream(string path, CallOptions? options = null, CancellationToken cancellationToken = default) =>
-        new(_streams.Value, MethodAt(path, MethodType.DuplexStreaming), options ?? CallOptions.None, Options, cancellationToken);
+    public StreamCall OpenStream(
+        string path,
+        CallOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) =>
+        new(
+            _streams.Value,
+            MethodAt(path, MethodType.DuplexStreaming),
+            options ?? CallOptions.None,
+            Options,
+            cancellationToken
+        );
 
     /// <summary>Sends one request and returns a stream of responses.</summary>
     public ServerStreamingCall<TResponse> ServerStreaming<TRequest, TResponse>(
@@ -85,7 +118,8 @@ public sealed class GrpcChannel : IDisposable
         TRequest request,
         MessageParser<TResponse> parser,
         CallOptions? options = null,
-        CancellationToken cancellationToken = default)
+        CancellationToken cancellationToken = default
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {
@@ -98,21 +132,31 @@ public sealed class GrpcChannel : IDisposable
 
     /// <summary>Opens a call with a stream of messages in both directions.</summary>
     public DuplexCall<TRequest, TResponse> Duplex<TRequest, TResponse>(
-        string path, MessageParser<TResponse> parser, CallOptions? options = null, CancellationToken cancellationToken = default)
+        string path,
+        MessageParser<TResponse> parser,
+        CallOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
         where TRequest : IMessage<TRequest>
-        where TResponse : IMessage<TResponse> =>
-        new(OpenStream(path, options, cancellationToken), parser);
+        where TResponse : IMessage<TResponse> => new(OpenStream(path, options, cancellationToken), parser);
 
     /// <summary>
     /// Opens a separate connection and turns it into a plain byte stream in both directions (HTTP/1.1 Upgrade, RFC 9110 section 7.8). The
     /// caller disposes it. If the server refuses, throws <see cref="GrpcException"/> with the status in the answer's headers.
     /// </summary>
-    public Task<Stream> UpgradeAsync(string path, string protocol, CallOptions options, CancellationToken cancellationToken = default) =>
-        Upgrade.OpenAsync(_pool, Options, path, protocol, options, cancellationToken);
+    public Task<Stream> UpgradeAsync(
+        string path,
+        string protocol,
+        CallOptions options,
+        CancellationToken cancellationToken = default
+    ) => Upgrade.OpenAsync(_pool, Options, path, protocol, options, cancellationToken);
 
     /// <summary>Reads an HTTP path of the next endpoint, such as `/metrics`, as text. Throws <see cref="GrpcException"/> if that fails.</summary>
-    public Task<string> GetTextAsync(string path, CallOptions? options = null, CancellationToken cancellationToken = default) =>
-        PlainGet.RunAsync(_pool, Options, path, options ?? CallOptions.None, cancellationToken);
+    public Task<string> GetTextAsync(
+        string path,
+        CallOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => PlainGet.RunAsync(_pool, Options, path, options ?? CallOptions.None, cancellationToken);
 
     /// <summary>Closes each connection when its calls have ended.</summary>
     public void Dispose()
@@ -124,10 +168,20 @@ public sealed class GrpcChannel : IDisposable
     internal Method<EncodedMessage, EncodedMessage> MethodAt(string path, MethodType type)
     {
         ObjectDisposedException.ThrowIf(_isDisposed, this);
-        return _methods.GetOrAdd(path, static (path, made) =>
-        {
-            RpcMethod.TrySplit(path, out var service, out var name);
-            return new Method<EncodedMessage, EncodedMessage>(made.Type, service, name, made.Messages, made.Messages);
-        }, (Type: type, Messages: _messages));
+        return _methods.GetOrAdd(
+            path,
+            static (path, made) =>
+            {
+                RpcMethod.TrySplit(path, out var service, out var name);
+                return new Method<EncodedMessage, EncodedMessage>(
+                    made.Type,
+                    service,
+                    name,
+                    made.Messages,
+                    made.Messages
+                );
+            },
+            (Type: type, Messages: _messages)
+        );
     }
 }

@@ -76,7 +76,8 @@ public sealed class AnswerBudget
     }
 
     /// <summary>A budget for the whole process, from the memory that the runtime may use.</summary>
-    public static AnswerBudget OfProcess(TimeProvider time) => new(Math.Max(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / HeapShare, 1), time);
+    public static AnswerBudget OfProcess(TimeProvider time) =>
+        new(Math.Max(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / HeapShare, 1), time);
 
     /// <summary>Writes the answer to a plain HTTP request. A large answer is counted until the client has read it.</summary>
     public async Task WriteAsync(HttpContext http, ReadOnlyMemory<byte> body)
@@ -84,7 +85,9 @@ public sealed class AnswerBudget
         var held = body.Length > AnswerTurns.Bytes ? Take(body.Length, Holder.Of(http)) : null;
         try
         {
-            await AnswerTurns.WriteAsync(http.Response.BodyWriter, body, held, http.RequestAborted).ConfigureAwait(false);
+            await AnswerTurns
+                .WriteAsync(http.Response.BodyWriter, body, held, http.RequestAborted)
+                .ConfigureAwait(false);
         }
         finally
         {
@@ -108,11 +111,18 @@ public sealed class AnswerBudget
     internal HeldAnswer? TryTake(long bytes, Holder holder)
     {
         lock (_lock)
-            return !HasItsShare(holder) && MayEnter(bytes, holder, othersWait: _waiting.Count > 0) ? Add(bytes, holder) : null;
+            return !HasItsShare(holder) && MayEnter(bytes, holder, othersWait: _waiting.Count > 0)
+                ? Add(bytes, holder)
+                : null;
     }
 
     /// <summary>Waits until the answer fits; null if that takes longer than <paramref name="limit"/>.</summary>
-    internal async ValueTask<HeldAnswer?> TakeInTurnAsync(long bytes, Holder holder, TimeSpan limit, CancellationToken cancellationToken)
+    internal async ValueTask<HeldAnswer?> TakeInTurnAsync(
+        long bytes,
+        Holder holder,
+        TimeSpan limit,
+        CancellationToken cancellationToken
+    )
     {
         var waiter = new Waiter(bytes, holder, _time.GetTimestamp());
         lock (_lock)
@@ -182,10 +192,13 @@ public sealed class AnswerBudget
     private long Counted(long bytes) => Math.Min(bytes, _bytesMax - (_bytesMax / 4));
 
     private bool HasItsShare(Holder holder) =>
-        holder.Connection is { } connection && _connectionBytes.TryGetValue(connection, out var bytes) && bytes >= _bytesMax - _heldBytes;
+        holder.Connection is { } connection
+        && _connectionBytes.TryGetValue(connection, out var bytes)
+        && bytes >= _bytesMax - _heldBytes;
 
     private bool MayEnter(long bytes, Holder holder, bool othersWait) =>
-        Fits(bytes) && (!othersWait || (holder.Connection is { } connection && !_connectionBytes.ContainsKey(connection)));
+        Fits(bytes)
+        && (!othersWait || (holder.Connection is { } connection && !_connectionBytes.ContainsKey(connection)));
 
     private HeldAnswer Add(long bytes, Holder holder)
     {
@@ -202,7 +215,10 @@ public sealed class AnswerBudget
         var more = Math.Min(bytes, shareMax) - Math.Min(answer.Bytes, shareMax);
         _heldBytes += bytes - answer.Bytes;
         answer.Bytes = bytes;
-        if (answer.Holder.Connection is { } connection && (_connectionBytes[connection] = _connectionBytes.GetValueOrDefault(connection) + more) == 0)
+        if (
+            answer.Holder.Connection is { } connection
+            && (_connectionBytes[connection] = _connectionBytes.GetValueOrDefault(connection) + more) == 0
+        )
             _connectionBytes.Remove(connection);
     }
 
@@ -218,7 +234,9 @@ public sealed class AnswerBudget
             if (!MayEnter(waiter.Bytes, waiter.Holder, othersWait))
             {
                 // No reader gives way to the call of a slow connection, so nobody queues behind it either.
-                othersWait = othersWait || !SlowAnswers().Any(answer => Equals(answer.Holder.Connection, waiter.Holder.Connection));
+                othersWait =
+                    othersWait
+                    || !SlowAnswers().Any(answer => Equals(answer.Holder.Connection, waiter.Holder.Connection));
                 continue;
             }
 
@@ -233,7 +251,12 @@ public sealed class AnswerBudget
         if (_willLook)
             return;
         _willLook = true;
-        _look ??= _time.CreateTimer(static budget => ((AnswerBudget)budget!).GiveUpSlow(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _look ??= _time.CreateTimer(
+            static budget => ((AnswerBudget)budget!).GiveUpSlow(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
         _look.Change(_lookAfter, Timeout.InfiniteTimeSpan);
     }
 
@@ -269,16 +292,24 @@ public sealed class AnswerBudget
         var ended = _held.Where(static answer => answer.IsGivenUp || answer.Stall >= StallMax).ToList();
         var slow = SlowAnswers().ToList();
         var slowConnections = slow.Select(static answer => answer.Holder.Connection).ToHashSet();
-        var wanted = _waiting.Where(waiter => _time.GetElapsedTime(waiter.Since) >= _waitForSlow && !slowConnections.Contains(waiter.Holder.Connection))
-            .DistinctBy(static waiter => waiter.Holder.Connection).Sum(waiter => Counted(waiter.Bytes));
+        var wanted = _waiting
+            .Where(waiter =>
+                _time.GetElapsedTime(waiter.Since) >= _waitForSlow
+                && !slowConnections.Contains(waiter.Holder.Connection)
+            )
+            .DistinctBy(static waiter => waiter.Holder.Connection)
+            .Sum(waiter => Counted(waiter.Bytes));
         var free = _bytesMax - _heldBytes + ended.Sum(static answer => answer.Bytes);
-        var order = slow.Except(ended).OrderByDescending(static answer => (answer.Bytes, answer.Stall >= Patience, -answer.Lag)).ToList();
+        var order = slow.Except(ended)
+            .OrderByDescending(static answer => (answer.Bytes, answer.Stall >= Patience, -answer.Lag))
+            .ToList();
         for (var i = 0; i < order.Count && wanted > Math.Max(free, 0); free += order[i++].Bytes)
             ended.Add(order[i]);
         return ended;
     }
 
-    private IEnumerable<HeldAnswer> SlowAnswers() => _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= Patience);
+    private IEnumerable<HeldAnswer> SlowAnswers() =>
+        _held.Where(static answer => answer.Holder.Connection is not null && answer.Lag >= Patience);
 
     private sealed class Waiter
     {

@@ -10,24 +10,39 @@ public static class EncodedMethod
 {
     public static Method<EncodedRequest, EncodedAnswer> Of(RpcMethod method) => Of(method, EncodedRequest.Marshaller);
 
-    public static Method<EncodedRequest, EncodedAnswer> Of(ServiceDescriptor service, string name) => Of(RpcMethod.From(service.FindMethodByName(name)));
+    public static Method<EncodedRequest, EncodedAnswer> Of(ServiceDescriptor service, string name) =>
+        Of(RpcMethod.From(service.FindMethodByName(name)));
 
     /// <summary>Requests are parsed into generated messages; answers stay encoded.</summary>
-    public static Method<TRequest, EncodedAnswer> Of<TRequest>(ServiceDescriptor service, string name, MessageParser<TRequest> requests)
+    public static Method<TRequest, EncodedAnswer> Of<TRequest>(
+        ServiceDescriptor service,
+        string name,
+        MessageParser<TRequest> requests
+    )
         where TRequest : class, IMessage<TRequest> =>
-        Of(RpcMethod.From(service.FindMethodByName(name)), Marshallers.Create(
-            static (TRequest _, SerializationContext _) => throw new NotSupportedException("requests can only be read"),
-            context => requests.ParseFrom(context.PayloadAsReadOnlySequence())));
+        Of(
+            RpcMethod.From(service.FindMethodByName(name)),
+            Marshallers.Create(
+                static (TRequest _, SerializationContext _) =>
+                    throw new NotSupportedException("requests can only be read"),
+                context => requests.ParseFrom(context.PayloadAsReadOnlySequence())
+            )
+        );
 
-    private static Method<TRequest, EncodedAnswer> Of<TRequest>(RpcMethod method, Marshaller<TRequest> requests) => new(
-        method.Shape switch
-        {
-            RpcShape.Unary => MethodType.Unary,
-            RpcShape.ServerStreaming => MethodType.ServerStreaming,
-            RpcShape.ClientStreaming => MethodType.ClientStreaming,
-            _ => MethodType.DuplexStreaming,
-        },
-        method.Service, method.Name, requests, EncodedAnswer.Marshaller);
+    private static Method<TRequest, EncodedAnswer> Of<TRequest>(RpcMethod method, Marshaller<TRequest> requests) =>
+        new(
+            method.Shape switch
+            {
+                RpcShape.Unary => MethodType.Unary,
+                RpcShape.ServerStreaming => MethodType.ServerStreaming,
+                RpcShape.ClientStreaming => MethodType.ClientStreaming,
+                _ => MethodType.DuplexStreaming,
+            },
+            method.Service,
+            method.Name,
+            requests,
+            EncodedAnswer.Marshaller
+        );
 }
 
 /// <summary>
@@ -40,10 +55,13 @@ public sealed class EncodedRequest
 
     public ReadOnlyMemory<byte> Bytes { get; }
 
-    internal static Marshaller<EncodedRequest> Marshaller { get; } = Marshallers.Create(
-        static (EncodedRequest _, SerializationContext _) => throw new NotSupportedException("requests can only be read"),
-        // RequestBody puts every message into one piece of memory.
-        static context => new EncodedRequest(context.PayloadAsReadOnlySequence().First));
+    internal static Marshaller<EncodedRequest> Marshaller { get; } =
+        Marshallers.Create(
+            static (EncodedRequest _, SerializationContext _) =>
+                throw new NotSupportedException("requests can only be read"),
+            // RequestBody puts every message into one piece of memory.
+            static context => new EncodedRequest(context.PayloadAsReadOnlySequence().First)
+        );
 }
 
 /// <summary>An answer whose <see cref="EncodedAnswer.RestBytes"/> after the body are made while it is sent.</summary>
@@ -75,8 +93,10 @@ public class EncodedAnswer
     /// <summary>Total length of <see cref="Rest"/>.</summary>
     public long RestBytes { get; set; }
 
-    internal static Marshaller<EncodedAnswer> Marshaller { get; } = Marshallers.Create<EncodedAnswer>(
-        Write, static _ => throw new NotSupportedException("answers can only be written"));
+    internal static Marshaller<EncodedAnswer> Marshaller { get; } =
+        Marshallers.Create<EncodedAnswer>(Write, static _ =>
+            throw new NotSupportedException("answers can only be written")
+        );
 
     internal void CopyTo(Span<byte> destination)
     {
@@ -101,9 +121,7 @@ public class EncodedAnswer
     }
 
     /// <summary>Called when the pieces are no longer used.</summary>
-    protected internal virtual void OnSent()
-    {
-    }
+    protected internal virtual void OnSent() { }
 
     private static void Write(EncodedAnswer answer, SerializationContext context)
     {

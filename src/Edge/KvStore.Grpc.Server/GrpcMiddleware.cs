@@ -14,7 +14,12 @@ namespace KvStore.Grpc.Server;
 public sealed class GrpcMiddleware
 {
     /// <summary>The status codes as header values, created once.</summary>
-    private static readonly StringValues[] _codeTexts = [.. Enumerable.Range(0, MethodCounters.CodeCount).Select(code => new StringValues(code.ToString(CultureInfo.InvariantCulture)))];
+    private static readonly StringValues[] _codeTexts =
+    [
+        .. Enumerable
+            .Range(0, MethodCounters.CodeCount)
+            .Select(code => new StringValues(code.ToString(CultureInfo.InvariantCulture))),
+    ];
 
     private readonly GrpcServiceTable _table;
     private long _bytesReceived;
@@ -59,26 +64,39 @@ public sealed class GrpcMiddleware
         string? contentType = headers.ContentType;
         var isMethod = _table.TryFind(path, out var entry);
         if (!GrpcHeaders.IsGrpcContentType(contentType))
-            return isMethod ? Refuse(context, StatusCodes.Status415UnsupportedMediaType, GrpcTexts.InvalidContentType(contentType ?? "")) : PassOn(context, next);
+            return isMethod
+                ? Refuse(
+                    context,
+                    StatusCodes.Status415UnsupportedMediaType,
+                    GrpcTexts.InvalidContentType(contentType ?? "")
+                )
+                : PassOn(context, next);
         if (!HttpMethods.IsPost(request.Method))
             return Refuse(context, StatusCodes.Status405MethodNotAllowed, GrpcTexts.NotPost(request.Method));
         if (entry is null)
             return Refuse(context, StatusCodes.Status200OK, _table.UnknownPath(path));
 
-        if (!TryReadTimeout(headers, out var timeout, out var refusal) || !TryReadMetadata(headers, out var headerBytes, out refusal))
+        if (
+            !TryReadTimeout(headers, out var timeout, out var refusal)
+            || !TryReadMetadata(headers, out var headerBytes, out refusal)
+        )
             return Refuse(context, StatusCodes.Status400BadRequest, refusal);
-        return RunAsync(_table.NewCall(new CallStart
-        {
-            Middleware = this,
-            Http = context,
-            Headers = headers,
-            ContentType = contentType!,
-            Entry = isNested ? entry.Uncounted() : entry,
-            Timeout = timeout,
-            IsNested = isNested,
-            Memory = features.Find<ConnectionMemory>(),
-            HeaderBytes = headerBytes,
-        }));
+        return RunAsync(
+            _table.NewCall(
+                new CallStart
+                {
+                    Middleware = this,
+                    Http = context,
+                    Headers = headers,
+                    ContentType = contentType!,
+                    Entry = isNested ? entry.Uncounted() : entry,
+                    Timeout = timeout,
+                    IsNested = isNested,
+                    Memory = features.Find<ConnectionMemory>(),
+                    HeaderBytes = headerBytes,
+                }
+            )
+        );
     }
 
     private static Task PassOn(HttpContext context, RequestDelegate next) =>
@@ -147,7 +165,11 @@ public sealed class GrpcMiddleware
         }
 
         var encoding = call.Headers.GrpcEncoding;
-        if (encoding.Count > 0 && encoding[0] is { Length: > 0 } name && name is not ("identity" or GzipMessage.Encoding))
+        if (
+            encoding.Count > 0
+            && encoding[0] is { Length: > 0 } name
+            && name is not ("identity" or GzipMessage.Encoding)
+        )
             return GrpcTexts.NoDecompressor(name, isServer: true);
         return Options.Admit?.Invoke(call) ?? GrpcStatus.OK;
     }
@@ -173,7 +195,8 @@ public sealed class GrpcMiddleware
         target.GrpcMessage = PercentEncoding.Encode(status.Message);
     }
 
-    private static StringValues CodeText(StatusCode code) => _codeTexts[(uint)code < (uint)_codeTexts.Length ? (int)code : (int)StatusCode.Unknown];
+    private static StringValues CodeText(StatusCode code) =>
+        _codeTexts[(uint)code < (uint)_codeTexts.Length ? (int)code : (int)StatusCode.Unknown];
 
     private static Task Refuse(HttpContext context, int httpStatus, in GrpcStatus status)
     {
@@ -231,8 +254,11 @@ public static class GrpcMiddlewareExtensions
         app.Use(next => context => middleware.InvokeAsync(context, next));
 
     /// <inheritdoc cref="UseGrpc(IApplicationBuilder, GrpcMiddleware)"/>
-    public static IApplicationBuilder UseGrpc(this IApplicationBuilder app, GrpcServiceTable table, GrpcMiddlewareOptions options) =>
-        app.UseGrpc(new GrpcMiddleware(table, options));
+    public static IApplicationBuilder UseGrpc(
+        this IApplicationBuilder app,
+        GrpcServiceTable table,
+        GrpcMiddlewareOptions options
+    ) => app.UseGrpc(new GrpcMiddleware(table, options));
 }
 
 /// <summary>Options of the middleware. Read at the start and not changed afterwards.</summary>

@@ -25,8 +25,11 @@ public sealed class GrpcServiceTable
     public bool HasService(string name) => _services.Contains(name);
 
     /// <inheritdoc cref="MapGrpcService(IEnumerable{RpcMethod}, Func{IEnumerable{ServerServiceDefinition}}, bool)"/>
-    public void MapGrpcService(ServiceDescriptor service, Func<IEnumerable<ServerServiceDefinition>> bind, bool hasFiniteStreams = false) =>
-        MapGrpcService(service.Methods.Select(RpcMethod.From), bind, hasFiniteStreams);
+    public void MapGrpcService(
+        ServiceDescriptor service,
+        Func<IEnumerable<ServerServiceDefinition>> bind,
+        bool hasFiniteStreams = false
+    ) => MapGrpcService(service.Methods.Select(RpcMethod.From), bind, hasFiniteStreams);
 
     /// <summary>
     /// Adds methods that Grpc.AspNetCore runs. Binding costs about a millisecond per method, which would be half of a member's start, and
@@ -35,15 +38,29 @@ public sealed class GrpcServiceTable
     /// <param name="methods">The methods that <paramref name="bind"/> will bind.</param>
     /// <param name="bind">Returns the service definitions of the generated BindService. If a method occurs twice, the first one counts.</param>
     /// <param name="hasFiniteStreams">True if their streams end by themselves. A stopping server then gives them time to do so.</param>
-    public void MapGrpcService(IEnumerable<RpcMethod> methods, Func<IEnumerable<ServerServiceDefinition>> bind, bool hasFiniteStreams = false)
+    public void MapGrpcService(
+        IEnumerable<RpcMethod> methods,
+        Func<IEnumerable<ServerServiceDefinition>> bind,
+        bool hasFiniteStreams = false
+    )
     {
         // A failure, for example for lack of memory, is not kept: the next call binds again.
-        var bound = new Lazy<Dictionary<string, RequestDelegate>>(() => _mapped.Value.Map(bind()), LazyThreadSafetyMode.PublicationOnly);
+        var bound = new Lazy<Dictionary<string, RequestDelegate>>(
+            () => _mapped.Value.Map(bind()),
+            LazyThreadSafetyMode.PublicationOnly
+        );
         foreach (var method in methods)
         {
             _services.Add(method.Service);
             RequestDelegate? run = null;
-            _byPath.Add(method.Path, new MethodEntry(method, http => (run ??= bound.Value[method.Path])(http), OutlivesServer: hasFiniteStreams && method.Shape != RpcShape.Unary));
+            _byPath.Add(
+                method.Path,
+                new MethodEntry(
+                    method,
+                    http => (run ??= bound.Value[method.Path])(http),
+                    OutlivesServer: hasFiniteStreams && method.Shape != RpcShape.Unary
+                )
+            );
         }
     }
 
@@ -54,7 +71,9 @@ public sealed class GrpcServiceTable
     {
         if (!RpcMethod.TrySplit(path, out var service, out var method))
             return GrpcTexts.MalformedPath(path);
-        return _services.Contains(service) ? GrpcTexts.UnknownMethod(method, service) : GrpcTexts.UnknownService(service);
+        return _services.Contains(service)
+            ? GrpcTexts.UnknownMethod(method, service)
+            : GrpcTexts.UnknownService(service);
     }
 }
 
@@ -128,7 +147,10 @@ internal sealed class MappedMethods : IEndpointRouteBuilder
             foreach (var service in services)
                 this.MapGrpcService(service);
             foreach (var endpoint in DataSources.SelectMany(static source => source.Endpoints))
-                methods.TryAdd(endpoint.Metadata.GetRequiredMetadata<GrpcMethodMetadata>().Method.FullName, endpoint.RequestDelegate!);
+                methods.TryAdd(
+                    endpoint.Metadata.GetRequiredMetadata<GrpcMethodMetadata>().Method.FullName,
+                    endpoint.RequestDelegate!
+                );
         }
 
         return methods;

@@ -24,6 +24,7 @@ public sealed class LogThrottle(TimeProvider time)
         count = Interlocked.Increment(ref _count);
         var now = time.GetTimestamp();
         var last = Interlocked.Read(ref _lastTold);
-        return (last == Never || time.GetElapsedTime(last, now) >= TellAfter) && Interlocked.CompareExchange(ref _lastTold, now, last) == last;
+        return (last == Never || time.GetElapsedTime(last, now) >= TellAfter)
+            && Interlocked.CompareExchange(ref _lastTold, now, last) == last;
     }
 }

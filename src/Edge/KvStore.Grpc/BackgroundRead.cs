@@ -63,7 +63,10 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
         lock (_lock)
         {
             // A new attempt will probably hang too, so it gets little of its caller's time.
-            limit = _last is null ? Timeout.InfiniteTimeSpan : _hangs ? patience / 10 : patience;
+            limit =
+                _last is null ? Timeout.InfiniteTimeSpan
+                : _hangs ? patience / 10
+                : patience;
             if (_readsSince is { } since && Stopwatch.GetElapsedTime(since) > patience * Math.Pow(2, _abandoned + 1))
                 (_thread, _readsSince, _abandoned) = (null, null, _abandoned + 1);
             else if (_hangs && _thread is not null)

@@ -8,16 +8,18 @@ public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
     public string Path { get; } = $"/{Service}/{Name}";
 
     /// <summary>The table is built from descriptors, so that no method can be forgotten.</summary>
-    public static RpcMethod From(MethodDescriptor descriptor) => new(
-        descriptor.Service.FullName,
-        descriptor.Name,
-        (descriptor.IsClientStreaming, descriptor.IsServerStreaming) switch
-        {
-            (false, false) => RpcShape.Unary,
-            (false, true) => RpcShape.ServerStreaming,
-            (true, false) => RpcShape.ClientStreaming,
-            (true, true) => RpcShape.Duplex,
-        });
+    public static RpcMethod From(MethodDescriptor descriptor) =>
+        new(
+            descriptor.Service.FullName,
+            descriptor.Name,
+            (descriptor.IsClientStreaming, descriptor.IsServerStreaming) switch
+            {
+                (false, false) => RpcShape.Unary,
+                (false, true) => RpcShape.ServerStreaming,
+                (true, false) => RpcShape.ClientStreaming,
+                (true, true) => RpcShape.Duplex,
+            }
+        );
 
     /// <summary>Splits a request path at its last slash. False if there is no slash after the first character.</summary>
     public static bool TrySplit(string path, out string service, out string method)

@@ -25,9 +25,19 @@ public static class SilentConnections
         // One probe per second. If that needs more probes than allowed, the interval is longer.
         var interval = Seconds(patience / ProbesMax);
         socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, interval);
-        socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, Math.Min(Seconds(patience / interval), ProbesMax));
+        socket.SetSocketOption(
+            SocketOptionLevel.Tcp,
+            SocketOptionName.TcpKeepAliveRetryCount,
+            Math.Min(Seconds(patience / interval), ProbesMax)
+        );
         if (OperatingSystem.IsLinux())
-            socket.SetRawSocketOption(ProtocolTcp, UserTimeout, BitConverter.GetBytes((int)Math.Min(silence.TotalMilliseconds + patience.TotalMilliseconds, int.MaxValue)));
+            socket.SetRawSocketOption(
+                ProtocolTcp,
+                UserTimeout,
+                BitConverter.GetBytes(
+                    (int)Math.Min(silence.TotalMilliseconds + patience.TotalMilliseconds, int.MaxValue)
+                )
+            );
     }
 
     /// <summary>

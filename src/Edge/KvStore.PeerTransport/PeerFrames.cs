@@ -54,7 +54,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         var head = new byte[HeadBytes];
         await stream.ReadExactlyAsync(head, cancellationToken).ConfigureAwait(false);
         var length = BinaryPrimitives.ReadUInt32BigEndian(head.AsSpan(1));
-        var frame = length <= lengthMax ? new byte[length] : throw new GrpcException(GrpcTexts.TooLarge(length, lengthMax));
+        var frame =
+            length <= lengthMax ? new byte[length] : throw new GrpcException(GrpcTexts.TooLarge(length, lengthMax));
         await stream.ReadExactlyAsync(frame, cancellationToken).ConfigureAwait(false);
         return frame;
     }
@@ -71,7 +72,9 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
             var read = await stream.ReadAsync(_buffer.AsMemory(_end), cancellationToken).ConfigureAwait(false);
             _end += read;
             if (read == 0)
-                return _start == _end ? Release() : throw new GrpcException(StatusCode.Internal, GrpcTexts.TruncatedMessage);
+                return _start == _end
+                    ? Release()
+                    : throw new GrpcException(StatusCode.Internal, GrpcTexts.TruncatedMessage);
         }
     }
 
@@ -98,7 +101,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     private void MakeRoom(long frameBytes)
     {
         var arrived = _end - _start;
-        var wanted = (int)Math.Min(Math.Clamp(frameBytes, ReadBytesMin, Math.Max(BelievedBytes, 4L * arrived)), Array.MaxLength);
+        var wanted = (int)
+            Math.Min(Math.Clamp(frameBytes, ReadBytesMin, Math.Max(BelievedBytes, 4L * arrived)), Array.MaxLength);
         if (arrived == 0)
         {
             (_start, _end) = (0, 0);
@@ -148,7 +152,8 @@ internal static class PeerGoAway
         return framed;
     }
 
-    public static GrpcStatus Decode(ReadOnlySpan<byte> message) => message.IsEmpty
-        ? new GrpcStatus(StatusCode.Unavailable, "the peer closed the stream")
-        : new GrpcStatus((StatusCode)message[0], Encoding.UTF8.GetString(message[1..]));
+    public static GrpcStatus Decode(ReadOnlySpan<byte> message) =>
+        message.IsEmpty
+            ? new GrpcStatus(StatusCode.Unavailable, "the peer closed the stream")
+            : new GrpcStatus((StatusCode)message[0], Encoding.UTF8.GetString(message[1..]));
 }

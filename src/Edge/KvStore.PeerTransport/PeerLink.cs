@@ -24,7 +24,14 @@ internal sealed class PeerLink : IAsyncDisposable
     /// <summary>True from a call-back until a probe reaches the peer's URL. The cause may have passed, so this alone is not reported.</summary>
     private volatile bool _hasCalledBack;
 
-    public PeerLink(PeerNetwork transport, PeerReceiver receiver, MemberId member, IReadOnlyList<string> urls, PeerCounters counters, Prng jitter)
+    public PeerLink(
+        PeerNetwork transport,
+        PeerReceiver receiver,
+        MemberId member,
+        IReadOnlyList<string> urls,
+        PeerCounters counters,
+        Prng jitter
+    )
     {
         _transport = transport;
         Member = member;
@@ -55,8 +62,13 @@ internal sealed class PeerLink : IAsyncDisposable
     /// <summary>True if the peer has a connection to this member, on which it can be asked to call back.</summary>
     public bool CanCallBack => _transport.CallBacks.CanAsk(Member);
 
-    public void Start() => _running = Task.WhenAll(
-        [.. _streams.Select(stream => stream.RunAsync(_stop.Token)), ProbeAsync(_stop.Token), _carriedCalls.RunAsync(_stop.Token), _dialer.RunAsync(_stop.Token)]);
+    public void Start() =>
+        _running = Task.WhenAll([
+            .. _streams.Select(stream => stream.RunAsync(_stop.Token)),
+            ProbeAsync(_stop.Token),
+            _carriedCalls.RunAsync(_stop.Token),
+            _dialer.RunAsync(_stop.Token),
+        ]);
 
     public bool TrySend(PeerChannel channel, ReadOnlyMemory<byte> frame) => _streams[(int)channel].TrySend(frame);
 
@@ -71,7 +83,12 @@ internal sealed class PeerLink : IAsyncDisposable
         return isReplaced;
     }
 
-    public Task<ReadOnlyMemory<byte>> CallAsync(string method, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken)
+    public Task<ReadOnlyMemory<byte>> CallAsync(
+        string method,
+        ReadOnlyMemory<byte> body,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         var headers = Headers(Options.Gate?.BriefIntroduction);
         headers.Add(PeerHandshake.MethodHeader, method);
@@ -80,7 +97,8 @@ internal sealed class PeerLink : IAsyncDisposable
             : DialAndCallAsync(PeerMethods.Call, headers, body, timeout, cancellationToken);
     }
 
-    public Metadata Headers(string? introduction) => (PeerHandshake.Ours(Options, Member) with { Introduction = introduction }).ToMetadata();
+    public Metadata Headers(string? introduction) =>
+        (PeerHandshake.Ours(Options, Member) with { Introduction = introduction }).ToMetadata();
 
     /// <summary>Opens a connection to one of the peer's URLs, tried in turn.</summary>
     public GrpcChannel OpenConnection() => PeerNetwork.OpenConnection(Urls, Options);
@@ -108,17 +126,33 @@ internal sealed class PeerLink : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private async Task<ReadOnlyMemory<byte>> DialAndCallAsync(RpcMethod method, Metadata headers, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken) =>
-        await _calls.UnaryAsync(method.Path, body, new CallOptions { Headers = headers, Timeout = timeout }, cancellationToken).ConfigureAwait(false);
+    private async Task<ReadOnlyMemory<byte>> DialAndCallAsync(
+        RpcMethod method,
+        Metadata headers,
+        ReadOnlyMemory<byte> body,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    ) =>
+        await _calls
+            .UnaryAsync(method.Path, body, new CallOptions { Headers = headers, Timeout = timeout }, cancellationToken)
+            .ConfigureAwait(false);
 
     private async Task ProbeAsync(CancellationToken stop)
     {
-        using var timer = Options.Time.CreateTimer(_ => _probeDue.Writer.TryWrite(true), state: null, Options.ProbeInterval, Options.ProbeInterval);
+        using var timer = Options.Time.CreateTimer(
+            _ => _probeDue.Writer.TryWrite(true),
+            state: null,
+            Options.ProbeInterval,
+            Options.ProbeInterval
+        );
         try
         {
             while (await _probeDue.Reader.ReadAsync(stop).ConfigureAwait(false))
             {
-                if (_hasCalledBack || (MissesPeer(await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false)) && CanCallBack))
+                if (
+                    _hasCalledBack
+                    || (MissesPeer(await TryProbeAsync(isCarried: false, stop).ConfigureAwait(false)) && CanCallBack)
+                )
                     await CompareWaysAsync(stop).ConfigureAwait(false);
             }
         }
@@ -129,7 +163,12 @@ internal sealed class PeerLink : IAsyncDisposable
     }
 
     private static bool MissesPeer(GrpcException? failure) =>
-        failure is not null && (failure.NeverSent || PeerHandshake.IsFromOtherMember(failure.Status) || PeerHandshake.IsFromOtherCluster(failure.Status));
+        failure is not null
+        && (
+            failure.NeverSent
+            || PeerHandshake.IsFromOtherMember(failure.Status)
+            || PeerHandshake.IsFromOtherCluster(failure.Status)
+        );
 
     /// <summary>The URL is tried second. Otherwise a peer that starts or wakes up between the two probes would seem to have a closed port.</summary>
     private async Task CompareWaysAsync(CancellationToken stop)
@@ -156,12 +195,17 @@ internal sealed class PeerLink : IAsyncDisposable
         var headers = Headers(Options.Gate?.Introduce());
         if (isCarried && Counters.IsOneWay)
             headers.Add(PeerHandshake.OneWayHeader, "true");
-        var (begun, limit) = (Options.Time.GetTimestamp(), Options.ProbeInterval > Options.ConnectTimeout ? Options.ProbeInterval : Options.ConnectTimeout);
+        var (begun, limit) = (
+            Options.Time.GetTimestamp(),
+            Options.ProbeInterval > Options.ConnectTimeout ? Options.ProbeInterval : Options.ConnectTimeout
+        );
         try
         {
-            await (isCarried
-                ? _carriedCalls.CallAsync(headers, default, limit, stop)
-                : DialAndCallAsync(PeerMethods.Probe, headers, default, limit, stop)).ConfigureAwait(false);
+            await (
+                isCarried
+                    ? _carriedCalls.CallAsync(headers, default, limit, stop)
+                    : DialAndCallAsync(PeerMethods.Probe, headers, default, limit, stop)
+            ).ConfigureAwait(false);
         }
         catch (GrpcException failure)
         {

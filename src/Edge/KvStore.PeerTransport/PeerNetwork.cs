@@ -52,9 +52,10 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     public IEnumerable<PeerCounters> Counters => _counters.Values;
 
     /// <summary>The memory budgets that peers have told when they last connected.</summary>
-    public IEnumerable<(MemberId Member, long Bytes)> MemoryBudgets => _handshakes
-        .Where(static peer => peer.Value.MemoryBytes is not null)
-        .Select(static peer => (peer.Key, peer.Value.MemoryBytes.GetValueOrDefault()));
+    public IEnumerable<(MemberId Member, long Bytes)> MemoryBudgets =>
+        _handshakes
+            .Where(static peer => peer.Value.MemoryBytes is not null)
+            .Select(static peer => (peer.Key, peer.Value.MemoryBytes.GetValueOrDefault()));
 
     internal PeerEvents Events { get; }
 
@@ -82,7 +83,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     public void RefuseStreamsOf(Func<MemberId, bool> isRemoved) => IsLeaving = isRemoved;
 
     /// <summary>Adds the methods between members to the peer listener's table. That listener must not share its middleware with clients.</summary>
-    public void Register(GrpcServiceTable table) => table.MapGrpcService([PeerMethods.Call, PeerMethods.Probe], () => [_receiver.Bind()]);
+    public void Register(GrpcServiceTable table) =>
+        table.MapGrpcService([PeerMethods.Call, PeerMethods.Probe], () => [_receiver.Bind()]);
 
     /// <summary>
     /// Accepts the streams of other members, from the requests that the peer listener's middleware passes on. Other requests get "not
@@ -91,51 +93,94 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     public Task ReceiveAsync(HttpContext http, CancellationToken stopping) => _receiver.ReceiveAsync(http, stopping);
 
     /// <summary>Options for the middleware that answers calls of other members.</summary>
-    public GrpcMiddlewareOptions MiddlewareOptions(GrpcMiddlewareOptions options) => options with { ReceiveBytesMax = Options.CallBytesMax, Time = Options.Time };
+    public GrpcMiddlewareOptions MiddlewareOptions(GrpcMiddlewareOptions options) =>
+        options with
+        {
+            ReceiveBytesMax = Options.CallBytesMax,
+            Time = Options.Time,
+        };
 
     /// <summary>
     /// Answers calls with that name. If open to strangers, it also accepts callers that are not members yet and do not know the cluster ID
     /// (bootstrap).
     /// </summary>
-    public void Handle(string method, PeerCallHandler handler, bool openToStrangers = false) => _receiver.Handle(method, handler, openToStrangers);
+    public void Handle(string method, PeerCallHandler handler, bool openToStrangers = false) =>
+        _receiver.Handle(method, handler, openToStrangers);
 
     /// <summary>
     /// Sends a call to another member. Throws <see cref="GrpcException"/>: Unavailable if it cannot be reached, otherwise the error of its
     /// handler.
     /// </summary>
     public Task<ReadOnlyMemory<byte>> CallAsync(
-        MemberId member, string method, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken = default) =>
+        MemberId member,
+        string method,
+        ReadOnlyMemory<byte> body,
+        TimeSpan timeout,
+        CancellationToken cancellationToken = default
+    ) =>
         _links.TryGetValue(member, out var link)
             ? link.CallAsync(method, body, timeout, cancellationToken)
-            : Task.FromException<ReadOnlyMemory<byte>>(new GrpcException(StatusCode.Unavailable, $"unknown member {member}") { NeverSent = true });
+            : Task.FromException<ReadOnlyMemory<byte>>(
+                new GrpcException(StatusCode.Unavailable, $"unknown member {member}") { NeverSent = true }
+            );
 
     /// <summary>Sends a call to any member at one of these peer URLs. For a new member that does not know the IDs of the others.</summary>
     public static async Task<ReadOnlyMemory<byte>> AskAsync(
-        IReadOnlyList<string> urls, string method, ReadOnlyMemory<byte> body, TlsClientOptions? tls, TimeSpan timeout, CancellationToken cancellationToken = default)
+        IReadOnlyList<string> urls,
+        string method,
+        ReadOnlyMemory<byte> body,
+        TlsClientOptions? tls,
+        TimeSpan timeout,
+        CancellationToken cancellationToken = default
+    )
     {
-        using var connection = new GrpcChannel([.. urls.Select(EndpointName.OfMember)], new GrpcChannelOptions { Tls = tls, ConnectTimeout = timeout, ReceiveBytesMax = MemberListBytesMax });
+        using var connection = new GrpcChannel(
+            [.. urls.Select(EndpointName.OfMember)],
+            new GrpcChannelOptions
+            {
+                Tls = tls,
+                ConnectTimeout = timeout,
+                ReceiveBytesMax = MemberListBytesMax,
+            }
+        );
         var headers = new Metadata();
         headers.Add(PeerHandshake.MethodHeader, method);
-        return await connection.UnaryAsync(PeerMethods.Call.Path, body, new CallOptions { Headers = headers, Timeout = timeout }, cancellationToken).ConfigureAwait(false);
+        return await connection
+            .UnaryAsync(
+                PeerMethods.Call.Path,
+                body,
+                new CallOptions { Headers = headers, Timeout = timeout },
+                cancellationToken
+            )
+            .ConfigureAwait(false);
     }
 
     /// <summary>How long the log stream to the member has been connected; null if it is not.</summary>
-    public TimeSpan? ConnectedFor(MemberId member) => _links.TryGetValue(member, out var link) ? link.ConnectedFor : null;
+    public TimeSpan? ConnectedFor(MemberId member) =>
+        _links.TryGetValue(member, out var link) ? link.ConnectedFor : null;
 
-    public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) => _links.TryGetValue(to, out var link) && link.TrySend(channel, frame);
+    public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) =>
+        _links.TryGetValue(to, out var link) && link.TrySend(channel, frame);
 
-    public int FrameBytesMax(MemberId member) => _handshakes.TryGetValue(member, out var said) ? said.FrameBytesMax : RequestSizes.FrameBytesMax;
+    public int FrameBytesMax(MemberId member) =>
+        _handshakes.TryGetValue(member, out var said) ? said.FrameBytesMax : RequestSizes.FrameBytesMax;
 
-    public PeerFeatures FeaturesOf(MemberId member) => _handshakes.TryGetValue(member, out var said) ? said.Features : PeerFeatures.None;
+    public PeerFeatures FeaturesOf(MemberId member) =>
+        _handshakes.TryGetValue(member, out var said) ? said.Features : PeerFeatures.None;
 
-    public int PriorityOf(MemberId member) => _handshakes.TryGetValue(member, out var said) ? said.Priority : LeaderPriority.Default;
+    public int PriorityOf(MemberId member) =>
+        _handshakes.TryGetValue(member, out var said) ? said.Priority : LeaderPriority.Default;
 
     public void SetPeer(MemberId member, IReadOnlyList<string> urls)
     {
         Check.That(member != Options.Self && !member.IsNone, "a member cannot be its own peer");
         lock (_lock)
         {
-            if (_isDisposed || urls.Count == 0 || (_links.TryGetValue(member, out var before) && before.Urls.SequenceEqual(urls)))
+            if (
+                _isDisposed
+                || urls.Count == 0
+                || (_links.TryGetValue(member, out var before) && before.Urls.SequenceEqual(urls))
+            )
                 return;
             _removed.TryRemove(member, out _);
             var link = new PeerLink(this, _receiver, member, [.. urls], CountersOf(member), _jitter.Fork());
@@ -170,17 +215,23 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         await Task.WhenAll(_stopping.Values).ConfigureAwait(false);
     }
 
-    internal static GrpcChannel OpenConnection(IReadOnlyList<string> urls, PeerTransportOptions options) => new(Addresses(urls), new GrpcChannelOptions
-    {
-        Tls = options.Tls,
-        LocalAddress = options.LocalAddress,
-        ConnectTimeout = options.ConnectTimeout,
-        KeepAliveTime = options.KeepAlive,
-        KeepAliveTimeout = options.KeepAlive,
-        ReceiveBytesMax = options.AnswerBytesMax,
-        Time = options.Time,
-        UserAgent = "kvstore-peer/" + PeerHandshake.ProtocolVersion.ToString(System.Globalization.CultureInfo.InvariantCulture),
-    });
+    internal static GrpcChannel OpenConnection(IReadOnlyList<string> urls, PeerTransportOptions options) =>
+        new(
+            Addresses(urls),
+            new GrpcChannelOptions
+            {
+                Tls = options.Tls,
+                LocalAddress = options.LocalAddress,
+                ConnectTimeout = options.ConnectTimeout,
+                KeepAliveTime = options.KeepAlive,
+                KeepAliveTimeout = options.KeepAlive,
+                ReceiveBytesMax = options.AnswerBytesMax,
+                Time = options.Time,
+                UserAgent =
+                    "kvstore-peer/"
+                    + PeerHandshake.ProtocolVersion.ToString(System.Globalization.CultureInfo.InvariantCulture),
+            }
+        );
 
     internal PeerCounters CountersOf(MemberId member) => _counters.GetOrAdd(member, static id => new PeerCounters(id));
 
@@ -214,7 +265,12 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
             return;
         var stopping = link.DisposeAsync().AsTask();
         _stopping[link] = stopping;
-        _ = stopping.ContinueWith(_ => _stopping.TryRemove(link, out Task? _), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        _ = stopping.ContinueWith(
+            _ => _stopping.TryRemove(link, out Task? _),
+            CancellationToken.None,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default
+        );
     }
 }
 
@@ -223,4 +279,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 /// <see cref="KvStore.Grpc.GrpcException"/>; the caller gets its code and text. <paramref name="from"/> is none for a caller that is not a
 /// member yet.
 /// </summary>
-public delegate ValueTask<ReadOnlyMemory<byte>> PeerCallHandler(MemberId from, ReadOnlyMemory<byte> request, CancellationToken cancellationToken);
+public delegate ValueTask<ReadOnlyMemory<byte>> PeerCallHandler(
+    MemberId from,
+    ReadOnlyMemory<byte> request,
+    CancellationToken cancellationToken
+);

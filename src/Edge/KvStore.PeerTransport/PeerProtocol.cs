@@ -9,7 +9,13 @@ namespace KvStore.PeerTransport;
 /// The headers with which a member identifies itself when it opens a stream or sends a call, and their checks. As in etcd's peer protocol,
 /// the cluster ID is checked first: members of two clusters that share an address must never exchange votes.
 /// </summary>
-public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To, int Version, IReadOnlyList<string> FromUrls)
+public sealed record PeerHandshake(
+    ClusterId Cluster,
+    MemberId From,
+    MemberId To,
+    int Version,
+    IReadOnlyList<string> FromUrls
+)
 {
     /// <summary>Increase it when frames change so that an older member would misread them. A test of the codec contains their bytes.</summary>
     public const int ProtocolVersion = 2;
@@ -54,11 +60,13 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
 
     /// <summary>True if the refusal comes from a member of a cluster with another ID.</summary>
     public static bool IsFromOtherCluster(GrpcStatus refusal) =>
-        refusal.Code == StatusCode.FailedPrecondition && refusal.Message.StartsWith(OtherClusterText, StringComparison.Ordinal);
+        refusal.Code == StatusCode.FailedPrecondition
+        && refusal.Message.StartsWith(OtherClusterText, StringComparison.Ordinal);
 
     /// <summary>True if the refusal comes from a member of this cluster, but not from the one that was meant.</summary>
     public static bool IsFromOtherMember(GrpcStatus refusal) =>
-        refusal.Code == StatusCode.FailedPrecondition && refusal.Message.StartsWith(OtherMemberText, StringComparison.Ordinal);
+        refusal.Code == StatusCode.FailedPrecondition
+        && refusal.Message.StartsWith(OtherMemberText, StringComparison.Ordinal);
 
     internal static PeerHandshake Ours(PeerTransportOptions options, MemberId to) =>
         new(options.Cluster, options.Self, to, ProtocolVersion, options.SelfUrls)
@@ -94,21 +102,47 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     /// <summary>Null if the headers are not a valid handshake.</summary>
     internal static PeerHandshake? Read(Func<string, string?> header)
     {
-        if (!TryHex(header(ClusterHeader), out var cluster) || !TryHex(header(FromHeader), out var from) || !TryHex(header(ToHeader), out var to)
-            || !int.TryParse(header(VersionHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var version))
+        if (
+            !TryHex(header(ClusterHeader), out var cluster)
+            || !TryHex(header(FromHeader), out var from)
+            || !TryHex(header(ToHeader), out var to)
+            || !int.TryParse(header(VersionHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var version)
+        )
             return null;
         var urls = header(UrlsHeader) is { Length: > 0 } list ? list.Split(',') : [];
         var handshake = new PeerHandshake(new ClusterId(cluster), new MemberId(from), new MemberId(to), version, urls)
         {
             Introduction = header(IntroductionHeader),
-            MemoryBytes = long.TryParse(header(MemoryHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var memory) ? memory : null,
-            Priority = int.TryParse(header(PriorityHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var priority) ? priority : LeaderPriority.Default,
+            MemoryBytes = long.TryParse(
+                header(MemoryHeader),
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out var memory
+            )
+                ? memory
+                : null,
+            Priority = int.TryParse(
+                header(PriorityHeader),
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out var priority
+            )
+                ? priority
+                : LeaderPriority.Default,
         };
         if (int.TryParse(header(FeaturesHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var features))
             handshake = handshake with { Features = (PeerFeatures)features };
         // Every version accepts at least the old maximum. A smaller number would stop all entries to that member.
-        return int.TryParse(header(FrameBytesHeader), NumberStyles.None, CultureInfo.InvariantCulture, out var frameBytes)
-            ? handshake with { FrameBytesMax = Math.Max(frameBytes, RequestSizes.FormerFrameBytesMax) }
+        return int.TryParse(
+            header(FrameBytesHeader),
+            NumberStyles.None,
+            CultureInfo.InvariantCulture,
+            out var frameBytes
+        )
+            ? handshake with
+            {
+                FrameBytesMax = Math.Max(frameBytes, RequestSizes.FormerFrameBytesMax),
+            }
             : handshake;
     }
 
@@ -116,33 +150,45 @@ public sealed record PeerHandshake(ClusterId Cluster, MemberId From, MemberId To
     internal GrpcStatus Check(PeerTransportOptions us)
     {
         if (Version != ProtocolVersion)
-            return Refuse($"peer protocol version mismatch: remote {Version.ToString(CultureInfo.InvariantCulture)}, local {ProtocolVersion.ToString(CultureInfo.InvariantCulture)}");
+            return Refuse(
+                $"peer protocol version mismatch: remote {Version.ToString(CultureInfo.InvariantCulture)}, local {ProtocolVersion.ToString(CultureInfo.InvariantCulture)}"
+            );
         if (Cluster != us.Cluster)
             return Refuse($"{OtherClusterText}: remote {Cluster}, local {us.Cluster}");
         if (To != us.Self)
             return Refuse($"{OtherMemberText}: sent to {To}, this is {us.Self}");
-        return From == us.Self || From.IsNone ? Refuse($"member ID {From} cannot be a peer of {us.Self}") : GrpcStatus.OK;
+        return From == us.Self || From.IsNone
+            ? Refuse($"member ID {From} cannot be a peer of {us.Self}")
+            : GrpcStatus.OK;
     }
 
     internal static bool TryReadChannel(string? value, out PeerChannel channel)
     {
-        channel = value switch { "control" => PeerChannel.Control, "log" => PeerChannel.Log, "snapshot" => PeerChannel.Snapshot, _ => (PeerChannel)(-1) };
+        channel = value switch
+        {
+            "control" => PeerChannel.Control,
+            "log" => PeerChannel.Log,
+            "snapshot" => PeerChannel.Snapshot,
+            _ => (PeerChannel)(-1),
+        };
         return (int)channel >= 0;
     }
 
-    internal static string ChannelName(PeerChannel channel) => channel switch
-    {
-        PeerChannel.Control => "control",
-        PeerChannel.Log => "log",
-        _ => "snapshot",
-    };
+    internal static string ChannelName(PeerChannel channel) =>
+        channel switch
+        {
+            PeerChannel.Control => "control",
+            PeerChannel.Log => "log",
+            _ => "snapshot",
+        };
 
     private static GrpcStatus Refuse(string text) => new(StatusCode.FailedPrecondition, text);
 
     private static bool TryHex(string? value, out ulong number)
     {
         number = 0;
-        return value is { Length: > 0 and <= 16 } && ulong.TryParse(value, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out number);
+        return value is { Length: > 0 and <= 16 }
+            && ulong.TryParse(value, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out number);
     }
 }
 

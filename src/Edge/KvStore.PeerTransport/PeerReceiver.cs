@@ -21,7 +21,9 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     // messages in that time.
     private static readonly TimeSpan RoomPause = TimeSpan.FromMilliseconds(1);
 
-    private readonly ConcurrentDictionary<string, (PeerCallHandler Handler, bool IsOpenToStrangers)> _handlers = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (PeerCallHandler Handler, bool IsOpenToStrangers)> _handlers = new(
+        StringComparer.Ordinal
+    );
     private readonly ConcurrentDictionary<(MemberId From, long Serial), CancellationTokenSource> _open = new();
     private long _serials;
 
@@ -32,10 +34,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     }
 
     /// <summary>The methods between members, whose messages have no .proto.</summary>
-    public ServerServiceDefinition Bind() => ServerServiceDefinition.CreateBuilder()
-        .AddMethod(EncodedMethod.Of(PeerMethods.Call), AnswerAsync)
-        .AddMethod(EncodedMethod.Of(PeerMethods.Probe), AnswerProbeAsync)
-        .Build();
+    public ServerServiceDefinition Bind() =>
+        ServerServiceDefinition
+            .CreateBuilder()
+            .AddMethod(EncodedMethod.Of(PeerMethods.Call), AnswerAsync)
+            .AddMethod(EncodedMethod.Of(PeerMethods.Probe), AnswerProbeAsync)
+            .Build();
 
     /// <summary>Ends the streams of a removed member.</summary>
     public void CutOff(MemberId member)
@@ -51,17 +55,30 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     public async Task ReceiveAsync(HttpContext http, CancellationToken stopping)
     {
         var upgrade = http.Features.Get<IHttpUpgradeFeature>();
-        if (http.Request.Path.Value != PeerMethods.StreamPath || upgrade is not { IsUpgradableRequest: true } || http.Request.Headers.Upgrade != PeerMethods.StreamProtocol)
+        if (
+            http.Request.Path.Value != PeerMethods.StreamPath
+            || upgrade is not { IsUpgradableRequest: true }
+            || http.Request.Headers.Upgrade != PeerMethods.StreamProtocol
+        )
         {
             http.Response.StatusCode = StatusCodes.Status404NotFound;
             return;
         }
 
-        string? Header(string name) => http.Request.Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
-        var remote = http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null;
+        string? Header(string name) =>
+            http.Request.Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
+        var remote = http.Connection.RemoteIpAddress is { } address
+            ? new IPEndPoint(address, http.Connection.RemotePort)
+            : null;
         var isChannel = PeerHandshake.TryReadChannel(Header(PeerHandshake.ChannelHeader), out var channel);
         var purpose = Header(PeerHandshake.CallBackHeader);
-        var (refusal, handshake) = await AdmitAsync(Header, remote, isChannel || purpose is not null, http.RequestAborted).ConfigureAwait(false);
+        var (refusal, handshake) = await AdmitAsync(
+                Header,
+                remote,
+                isChannel || purpose is not null,
+                http.RequestAborted
+            )
+            .ConfigureAwait(false);
         if (!refusal.IsOK)
         {
             Refuse(http, refusal);
@@ -74,18 +91,37 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         var stream = await upgrade.UpgradeAsync().ConfigureAwait(false);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping);
         if (purpose is not null)
-            await transport.CallBacks.HandOverAsync(handshake.From, purpose, stream, http.Abort, ended.Token).ConfigureAwait(false);
+            await transport
+                .CallBacks.HandOverAsync(handshake.From, purpose, stream, http.Abort, ended.Token)
+                .ConfigureAwait(false);
         else
-            await UntilEndAsync(stream, handshake.From, token => ReceiveDialledAsync(stream, handshake, channel, token), ended).ConfigureAwait(false);
+            await UntilEndAsync(
+                    stream,
+                    handshake.From,
+                    token => ReceiveDialledAsync(stream, handshake, channel, token),
+                    ended
+                )
+                .ConfigureAwait(false);
     }
 
     /// <summary>Checks the peer on a connection that this member has opened at its request, and receives until one side ends it.</summary>
-    public async Task ReceiveCalledBackAsync(MemberId peer, string purpose, Stream stream, CancellationToken cancellationToken)
+    public async Task ReceiveCalledBackAsync(
+        MemberId peer,
+        string purpose,
+        Stream stream,
+        CancellationToken cancellationToken
+    )
     {
-        var header = CallFrames.ReadHeaders(await PeerFrames.ReadOneAsync(stream, CallFrames.HeadersBytesMax, cancellationToken).ConfigureAwait(false));
-        var (verdict, handshake) = await AdmitAsync(header, remote: null, isKnownKind: true, cancellationToken).ConfigureAwait(false);
+        var header = CallFrames.ReadHeaders(
+            await PeerFrames.ReadOneAsync(stream, CallFrames.HeadersBytesMax, cancellationToken).ConfigureAwait(false)
+        );
+        var (verdict, handshake) = await AdmitAsync(header, remote: null, isKnownKind: true, cancellationToken)
+            .ConfigureAwait(false);
         if (verdict.IsOK && handshake.From != peer)
-            verdict = new GrpcStatus(StatusCode.FailedPrecondition, $"member {handshake.From} answers in the place of {peer}");
+            verdict = new GrpcStatus(
+                StatusCode.FailedPrecondition,
+                $"member {handshake.From} answers in the place of {peer}"
+            );
         await SayAsync(stream, verdict).ConfigureAwait(false);
         if (!verdict.IsOK)
             return;
@@ -98,9 +134,14 @@ internal sealed class PeerReceiver(PeerNetwork transport)
 
     /// <summary>All checks of a new stream, whichever member has opened its connection. The handshake is valid only if the verdict is OK.</summary>
     private async ValueTask<(GrpcStatus Verdict, PeerHandshake Handshake)> AdmitAsync(
-        Func<string, string?> header, EndPoint? remote, bool isKnownKind, CancellationToken cancellationToken)
+        Func<string, string?> header,
+        EndPoint? remote,
+        bool isKnownKind,
+        CancellationToken cancellationToken
+    )
     {
-        var (verdict, handshake) = await CheckAsync(header, remote, isCall: false, cancellationToken).ConfigureAwait(false);
+        var (verdict, handshake) = await CheckAsync(header, remote, isCall: false, cancellationToken)
+            .ConfigureAwait(false);
         if (verdict.IsOK && !isKnownKind)
             verdict = new GrpcStatus(StatusCode.InvalidArgument, "unknown peer channel");
         if (verdict.IsOK && transport.Inbox is null)
@@ -112,7 +153,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         return (verdict, handshake);
     }
 
-    private async Task UntilEndAsync(Stream stream, MemberId from, Func<CancellationToken, Task> receive, CancellationTokenSource ended)
+    private async Task UntilEndAsync(
+        Stream stream,
+        MemberId from,
+        Func<CancellationToken, Task> receive,
+        CancellationTokenSource ended
+    )
     {
         var key = (from, Interlocked.Increment(ref _serials));
         _open[key] = ended;
@@ -122,7 +168,8 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
         catch (OperationCanceledException) when (transport.WasRemoved(from))
         {
-            await SayAsync(stream, new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText)).ConfigureAwait(false);
+            await SayAsync(stream, new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText))
+                .ConfigureAwait(false);
         }
         catch (GrpcException malformed)
         {
@@ -140,7 +187,12 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     }
 
     /// <summary>An older release would take a request for a call-back for the end of its stream.</summary>
-    private async Task ReceiveDialledAsync(Stream stream, PeerHandshake peer, PeerChannel channel, CancellationToken ended)
+    private async Task ReceiveDialledAsync(
+        Stream stream,
+        PeerHandshake peer,
+        PeerChannel channel,
+        CancellationToken ended
+    )
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(ended);
         var mayAsk = channel == PeerChannel.Control && peer.Features.HasFlag(PeerFeatures.CallBacks);
@@ -156,9 +208,19 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }
     }
 
-    private async Task DeliverAsync(Stream stream, MemberId from, PeerChannel channel, bool endsAtEmptyFrame, CancellationToken ended)
+    private async Task DeliverAsync(
+        Stream stream,
+        MemberId from,
+        PeerChannel channel,
+        bool endsAtEmptyFrame,
+        CancellationToken ended
+    )
     {
-        var (inbox, counters, frames) = (transport.Inbox!, transport.CountersOf(from), new PeerFrames(stream, transport.Options.FrameBytesMax));
+        var (inbox, counters, frames) = (
+            transport.Inbox!,
+            transport.CountersOf(from),
+            new PeerFrames(stream, transport.Options.FrameBytesMax)
+        );
         while (await frames.MoveNextAsync(ended).ConfigureAwait(false) && !(endsAtEmptyFrame && frames.Current.IsEmpty))
         {
             // Copy the frame, because the buffer belongs to the connection.
@@ -200,13 +262,18 @@ internal sealed class PeerReceiver(PeerNetwork transport)
     private async Task<EncodedAnswer> AnswerAsync(EncodedRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        return new EncodedAnswer { Body = await AnswerAsync(call.Header, call.RemoteEndPoint, request.Bytes, call.CancellationToken).ConfigureAwait(false) };
+        return new EncodedAnswer
+        {
+            Body = await AnswerAsync(call.Header, call.RemoteEndPoint, request.Bytes, call.CancellationToken)
+                .ConfigureAwait(false),
+        };
     }
 
     private async Task<EncodedAnswer> AnswerProbeAsync(EncodedRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);
-        await AcceptAsync(call.Header, call.RemoteEndPoint, isCall: false, call.CancellationToken).ConfigureAwait(false);
+        await AcceptAsync(call.Header, call.RemoteEndPoint, isCall: false, call.CancellationToken)
+            .ConfigureAwait(false);
         return new EncodedAnswer();
     }
 
@@ -225,18 +292,30 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         }).RunAsync(stream, ended);
     }
 
-    private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(Func<string, string?> header, EndPoint? remote, ReadOnlyMemory<byte> request, CancellationToken cancelled)
+    private async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(
+        Func<string, string?> header,
+        EndPoint? remote,
+        ReadOnlyMemory<byte> request,
+        CancellationToken cancelled
+    )
     {
         var method = header(PeerHandshake.MethodHeader) ?? "";
         if (!_handlers.TryGetValue(method, out var entry))
             throw new GrpcException(StatusCode.Unimplemented, $"unknown peer method {method}");
         var isStranger = entry.IsOpenToStrangers && header(PeerHandshake.FromHeader) is null;
-        var from = isStranger ? MemberId.None : (await AcceptAsync(header, remote, isCall: true, cancelled).ConfigureAwait(false)).From;
+        var from = isStranger
+            ? MemberId.None
+            : (await AcceptAsync(header, remote, isCall: true, cancelled).ConfigureAwait(false)).From;
         return await entry.Handler(from, request, cancelled).ConfigureAwait(false);
     }
 
     /// <summary>The caller's handshake; throws if the caller is refused.</summary>
-    private async ValueTask<PeerHandshake> AcceptAsync(Func<string, string?> header, EndPoint? remote, bool isCall, CancellationToken cancellationToken)
+    private async ValueTask<PeerHandshake> AcceptAsync(
+        Func<string, string?> header,
+        EndPoint? remote,
+        bool isCall,
+        CancellationToken cancellationToken
+    )
     {
         var (verdict, handshake) = await CheckAsync(header, remote, isCall, cancellationToken).ConfigureAwait(false);
         return verdict.IsOK ? handshake : throw new GrpcException(verdict);
@@ -244,10 +323,15 @@ internal sealed class PeerReceiver(PeerNetwork transport)
 
     /// <summary>The handshake is valid only if the verdict is OK.</summary>
     private async ValueTask<(GrpcStatus Verdict, PeerHandshake Handshake)> CheckAsync(
-        Func<string, string?> header, EndPoint? remote, bool isCall, CancellationToken cancellationToken)
+        Func<string, string?> header,
+        EndPoint? remote,
+        bool isCall,
+        CancellationToken cancellationToken
+    )
     {
         var read = PeerHandshake.Read(header);
-        var verdict = read?.Check(transport.Options) ?? new GrpcStatus(StatusCode.InvalidArgument, "the peer handshake is missing or invalid");
+        var verdict = read?.Check(transport.Options)
+            ?? new GrpcStatus(StatusCode.InvalidArgument, "the peer handshake is missing or invalid");
         if (verdict.IsOK && transport.Options.Gate is { } gate)
         {
             verdict = isCall

@@ -43,7 +43,8 @@ internal sealed class PeerStream
     public bool IsConnected => Volatile.Read(ref _isConnected);
 
     /// <summary>How long the stream has been connected; null if it is not.</summary>
-    public TimeSpan? ConnectedFor => IsConnected ? _link.Options.Time.GetElapsedTime(Interlocked.Read(ref _acceptedAt)) : null;
+    public TimeSpan? ConnectedFor =>
+        IsConnected ? _link.Options.Time.GetElapsedTime(Interlocked.Read(ref _acceptedAt)) : null;
 
     public bool TrySend(ReadOnlyMemory<byte> frame)
     {
@@ -118,7 +119,10 @@ internal sealed class PeerStream
         }
         catch (GrpcException failure) when (_link.CanCallBack && CallBacks.MayHelpAfter(failure.Status))
         {
-            if (await _link.RequestCallBackAsync(PeerHandshake.ChannelName(_channel), stop).ConfigureAwait(false) is not { } calledBack)
+            if (
+                await _link.RequestCallBackAsync(PeerHandshake.ChannelName(_channel), stop).ConfigureAwait(false)
+                is not { } calledBack
+            )
                 throw;
             _link.OnCalledBack();
             return (null, calledBack);
@@ -129,7 +133,12 @@ internal sealed class PeerStream
     {
         var headers = _link.Headers(_link.Options.Gate?.Introduce());
         headers.Add(PeerHandshake.ChannelHeader, PeerHandshake.ChannelName(_channel));
-        return _connection.UpgradeAsync(PeerMethods.StreamPath, PeerMethods.StreamProtocol, new CallOptions { Headers = headers, Timeout = _link.Options.ConnectTimeout }, stop);
+        return _connection.UpgradeAsync(
+            PeerMethods.StreamPath,
+            PeerMethods.StreamProtocol,
+            new CallOptions { Headers = headers, Timeout = _link.Options.ConnectTimeout },
+            stop
+        );
     }
 
     /// <summary>Returns a connection of our own, to go on with. Throws <see cref="GrpcException"/> if the called-back one is lost before there is one.</summary>
@@ -164,7 +173,8 @@ internal sealed class PeerStream
         {
             try
             {
-                await Task.Delay(_link.Options.ProbeInterval, _link.Options.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_link.Options.ProbeInterval, _link.Options.Time, cancellationToken)
+                    .ConfigureAwait(false);
                 var stream = await DialAsync(cancellationToken).ConfigureAwait(false);
                 await found.CancelAsync().ConfigureAwait(false);
                 return stream;
@@ -179,7 +189,12 @@ internal sealed class PeerStream
     }
 
     // Sends frames until the peer ends the stream, a write fails, or it is time to leave. Returns the reason.
-    private async Task<GrpcStatus> SendAsync(Stream stream, Action close, CancellationToken leave, CancellationToken stop)
+    private async Task<GrpcStatus> SendAsync(
+        Stream stream,
+        Action close,
+        CancellationToken leave,
+        CancellationToken stop
+    )
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(over.Token, leave);
@@ -211,7 +226,9 @@ internal sealed class PeerStream
     private async Task LeaveAsync(Stream stream, Task ended, CancellationToken over)
     {
         await stream.WriteAsync(PeerFrames.Allocate(0), over).ConfigureAwait(false);
-        await ended.WaitAsync(_link.Options.ConnectTimeout, _link.Options.Time, CancellationToken.None).ConfigureAwait(false);
+        await ended
+            .WaitAsync(_link.Options.ConnectTimeout, _link.Options.Time, CancellationToken.None)
+            .ConfigureAwait(false);
         _hasLeft = true;
     }
 
@@ -340,8 +357,9 @@ internal sealed class PeerStream
 /// </summary>
 internal sealed class FrameQueue(long bytesMax)
 {
-    private readonly Channel<ReadOnlyMemory<byte>> _frames =
-        Channel.CreateUnbounded<ReadOnlyMemory<byte>>(new UnboundedChannelOptions { SingleReader = true, AllowSynchronousContinuations = true });
+    private readonly Channel<ReadOnlyMemory<byte>> _frames = Channel.CreateUnbounded<ReadOnlyMemory<byte>>(
+        new UnboundedChannelOptions { SingleReader = true, AllowSynchronousContinuations = true }
+    );
     private long _bytes;
 
     public long Bytes => Interlocked.Read(ref _bytes);
@@ -368,7 +386,8 @@ internal sealed class FrameQueue(long bytesMax)
     }
 
     /// <summary>Waits until there is a frame. False if the queue was closed.</summary>
-    public ValueTask<bool> WaitAsync(CancellationToken cancellationToken) => _frames.Reader.WaitToReadAsync(cancellationToken);
+    public ValueTask<bool> WaitAsync(CancellationToken cancellationToken) =>
+        _frames.Reader.WaitToReadAsync(cancellationToken);
 
     /// <summary>Drops all frames, because their connection is lost. Returns their number.</summary>
     public long Drop()

@@ -96,10 +96,11 @@ public sealed record PeerTransportOptions
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    internal long QueueBytesMax(PeerChannel channel) => channel switch
-    {
-        PeerChannel.Control => ControlQueueBytesMax,
-        PeerChannel.Log => LogQueueBytesMax,
-        _ => SnapshotQueueBytesMax,
-    };
+    internal long QueueBytesMax(PeerChannel channel) =>
+        channel switch
+        {
+            PeerChannel.Control => ControlQueueBytesMax,
+            PeerChannel.Log => LogQueueBytesMax,
+            _ => SnapshotQueueBytesMax,
+        };
 }

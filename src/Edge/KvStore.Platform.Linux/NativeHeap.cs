@@ -30,7 +30,11 @@ public static class NativeHeap
     public static void KeepSmall(int arenas)
     {
         if (_isGlibc)
-            _ = (SetOption(MapThreshold, MappedBytesMin), SetOption(TrimThreshold, KeptBytesMax), SetOption(ArenasMax, arenas));
+            _ = (
+                SetOption(MapThreshold, MappedBytesMin),
+                SetOption(TrimThreshold, KeptBytesMax),
+                SetOption(ArenasMax, arenas)
+            );
     }
 
     /// <summary>Returns all free pages to the system.</summary>

@@ -10,7 +10,13 @@ public static class ProcessVariables
     public static void EnsureHome()
     {
         if (OperatingSystem.IsLinux() && string.IsNullOrEmpty(Environment.GetEnvironmentVariable("HOME")))
-            Environment.SetEnvironmentVariable("HOME", Environment.GetFolderPath(Environment.SpecialFolder.UserProfile, Environment.SpecialFolderOption.DoNotVerify));
+            Environment.SetEnvironmentVariable(
+                "HOME",
+                Environment.GetFolderPath(
+                    Environment.SpecialFolder.UserProfile,
+                    Environment.SpecialFolderOption.DoNotVerify
+                )
+            );
     }
 
     /// <summary>If .NET knows the type of the terminal, it writes an escape sequence for the keypad before the first line.</summary>

@@ -148,17 +148,19 @@ public sealed class ThreadPoolGuard : IDisposable
         _rests = false;
     }
 
-    private int LentMax(int stuck) => stuck switch
-    {
-        0 => 0,
-        >= QuietLooks when UsesNoProcessor() => LentToWaitMax,
-        _ when AreAllWaiting() => LentToWaitMax,
-        >= LongLooks => LentToComputeMax,
-        _ => 0,
-    };
+    private int LentMax(int stuck) =>
+        stuck switch
+        {
+            0 => 0,
+            >= QuietLooks when UsesNoProcessor() => LentToWaitMax,
+            _ when AreAllWaiting() => LentToWaitMax,
+            >= LongLooks => LentToComputeMax,
+            _ => 0,
+        };
 
     /// <summary>On a busy machine, the states of the threads are read rarely, and one that waits for a processor looks as if it computed.</summary>
-    private bool UsesNoProcessor() => Environment.CpuUsage.TotalTime - _stuckSince.Used < Stopwatch.GetElapsedTime(_stuckSince.Timestamp) / 10;
+    private bool UsesNoProcessor() =>
+        Environment.CpuUsage.TotalTime - _stuckSince.Used < Stopwatch.GetElapsedTime(_stuckSince.Timestamp) / 10;
 
     private bool AreAllWaiting()
     {

@@ -14,11 +14,17 @@ public sealed record UserAccount(string Name, FileOwner Ids, string Home)
         // struct passwd: the name, the password, two IDs of four bytes, the full name, the home directory.
         var ids = 2 * nint.Size;
         var home = Marshal.PtrToStringUTF8(Marshal.ReadIntPtr(found, ids + 8 + nint.Size)) ?? "/";
-        return new UserAccount(name, new FileOwner((uint)Marshal.ReadInt32(found, ids), (uint)Marshal.ReadInt32(found, ids + 4)), home);
+        return new UserAccount(
+            name,
+            new FileOwner((uint)Marshal.ReadInt32(found, ids), (uint)Marshal.ReadInt32(found, ids + 4)),
+            home
+        );
     }
 
     /// <summary>Gives the whole process this user's rights and groups, for good. False if it may not do that.</summary>
-    public bool TryBecome() => OwnUser() == Ids.User || (SetGroups(Name, Ids.Group) == 0 && SetGroup(Ids.Group) == 0 && SetUser(Ids.User) == 0);
+    public bool TryBecome() =>
+        OwnUser() == Ids.User
+        || (SetGroups(Name, Ids.Group) == 0 && SetGroup(Ids.Group) == 0 && SetUser(Ids.User) == 0);
 
     [DllImport("libc", EntryPoint = "getpwnam")]
     private static extern nint FindUser([MarshalAs(UnmanagedType.LPUTF8Str)] string name);

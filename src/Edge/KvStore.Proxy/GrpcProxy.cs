@@ -43,7 +43,15 @@ public sealed class GrpcProxy : IAsyncDisposable
         _registration = new Registration(_upstream, keys, options);
         Monitoring = new ProxyMonitoring(_upstream, hub, cache, _keepAlives, options);
 
-        FileDescriptor[] files = [RpcReflection.Descriptor, LockReflection.Descriptor, ElectionReflection.Descriptor, MembershipReflection.Descriptor, LimitsReflection.Descriptor, HealthReflection.Descriptor];
+        FileDescriptor[] files =
+        [
+            RpcReflection.Descriptor,
+            LockReflection.Descriptor,
+            ElectionReflection.Descriptor,
+            MembershipReflection.Descriptor,
+            LimitsReflection.Descriptor,
+            HealthReflection.Descriptor,
+        ];
         foreach (var service in files.SelectMany(static file => file.Services))
             Table.MapGrpcService(service, () => [Bind(service)], hasFiniteStreams: service.Name == "Maintenance");
     }
@@ -111,9 +119,15 @@ public sealed class GrpcProxy : IAsyncDisposable
             {
                 Body = call.Method.Path switch
                 {
-                    Paths.Range => await _forwarder.RangeAsync(call, request.Bytes.ToArray(), ending.Token).ConfigureAwait(false),
-                    Paths.MemberList when _options.AdvertisedUrl.Length > 0 => (await _registration.ListAsync(CallerHeaders.Of(call), ending.Token).ConfigureAwait(false)).ToByteArray(),
-                    _ => await _forwarder.ForwardAsync(call, request.Bytes.ToArray(), ending.Token).ConfigureAwait(false),
+                    Paths.Range => await _forwarder
+                        .RangeAsync(call, request.Bytes.ToArray(), ending.Token)
+                        .ConfigureAwait(false),
+                    Paths.MemberList when _options.AdvertisedUrl.Length > 0 => (
+                        await _registration.ListAsync(CallerHeaders.Of(call), ending.Token).ConfigureAwait(false)
+                    ).ToByteArray(),
+                    _ => await _forwarder
+                        .ForwardAsync(call, request.Bytes.ToArray(), ending.Token)
+                        .ConfigureAwait(false),
                 },
             };
         }

@@ -17,7 +17,7 @@ internal struct LargeValues
     {
         if (batch.Length < BytesMin)
             return;
-        for (var records = batch.Read(); records.MoveNext();)
+        for (var records = batch.Read(); records.MoveNext(); )
         {
             if (records.Value.Length >= BytesMin)
                 _tables |= 1;

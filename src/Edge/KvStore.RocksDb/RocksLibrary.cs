@@ -21,10 +21,12 @@ public static class RocksLibrary
     internal static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
         name == Name ? Library.Value.Handle : 0;
 
-    internal static string Bundled => Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsMacOS() ? "librocksdb.dylib" : "librocksdb.so");
+    internal static string Bundled =>
+        Path.Combine(AppContext.BaseDirectory, OperatingSystem.IsMacOS() ? "librocksdb.dylib" : "librocksdb.so");
 
     /// <summary>The .NET tools have one library for each kind of processor.</summary>
-    private static string BundledWithTool => Path.Combine(AppContext.BaseDirectory, $"librocksdb-{RuntimeInformation.ProcessArchitecture}.so");
+    private static string BundledWithTool =>
+        Path.Combine(AppContext.BaseDirectory, $"librocksdb-{RuntimeInformation.ProcessArchitecture}.so");
 
     /// <summary>The file names in distributions.</summary>
     internal static IEnumerable<string> Candidates(bool macOs)
@@ -52,8 +54,9 @@ public static class RocksLibrary
         }
 
         throw new DllNotFoundException(
-            "librocksdb was not found: copy the one for this kind of machine beside this program, or install version 7.8 or later: " +
-            "'apt install librocksdb-dev' (Debian, Ubuntu), 'dnf install rocksdb' (Fedora), 'apk add rocksdb' (Alpine), 'brew install rocksdb' (macOS).");
+            "librocksdb was not found: copy the one for this kind of machine beside this program, or install version 7.8 or later: "
+                + "'apt install librocksdb-dev' (Debian, Ubuntu), 'dnf install rocksdb' (Fedora), 'apk add rocksdb' (Alpine), 'brew install rocksdb' (macOS)."
+        );
     }
 
     private sealed record Loaded(string Name, nint Handle);

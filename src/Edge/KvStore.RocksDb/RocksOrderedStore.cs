@@ -45,7 +45,12 @@ public sealed class RocksOrderedStore : IOrderedStore
     private bool _isMerging;
     private bool _isClosed;
 
-    private RocksOrderedStore(DatabaseHandle database, RocksCompression compression, string directory, RocksStoreOptions options)
+    private RocksOrderedStore(
+        DatabaseHandle database,
+        RocksCompression compression,
+        string directory,
+        RocksStoreOptions options
+    )
     {
         _database = database;
         _directory = directory;
@@ -57,7 +62,10 @@ public sealed class RocksOrderedStore : IOrderedStore
     public RocksCompression Compression { get; }
 
     public StoreSizes Sizes =>
-        new(_database.Property("rocksdb.total-sst-files-size\0"u8) + _database.Property("rocksdb.cur-size-all-mem-tables\0"u8));
+        new(
+            _database.Property("rocksdb.total-sst-files-size\0"u8)
+                + _database.Property("rocksdb.cur-size-all-mem-tables\0"u8)
+        );
 
     /// <summary>Opens the store in a directory. Creates the directory and its parents if they do not exist.</summary>
     public static RocksOrderedStore Open(string directory, RocksStoreOptions options)
@@ -101,7 +109,8 @@ public sealed class RocksOrderedStore : IOrderedStore
         }
     }
 
-    public bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => _database.TryGetCached(_cachedRead, key, destination);
+    public bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) =>
+        _database.TryGetCached(_cachedRead, key, destination);
 
     public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         Scan(fromInclusive, toExclusive, _options.BuffersScans ? ScanReadBytes : GrowingReadBytes);
@@ -127,7 +136,8 @@ public sealed class RocksOrderedStore : IOrderedStore
     public void Merge()
     {
         var started = Stopwatch.GetTimestamp();
-        long before, after;
+        long before,
+            after;
         StorageException? failed = null;
         // Dispose ends the merge and then waits for this lock, so that the database is not closed during the merge.
         lock (_merge)
@@ -146,7 +156,9 @@ public sealed class RocksOrderedStore : IOrderedStore
             after = Sizes.TotalBytes;
         }
 
-        _options.Merged?.Invoke(new StoreMerge(_directory, before, after, Stopwatch.GetElapsedTime(started), failed?.Message));
+        _options.Merged?.Invoke(
+            new StoreMerge(_directory, before, after, Stopwatch.GetElapsedTime(started), failed?.Message)
+        );
         if (failed is not null)
             ExceptionDispatchInfo.Throw(failed);
     }
@@ -173,7 +185,10 @@ public sealed class RocksOrderedStore : IOrderedStore
         // written. RocksDB's estimate of live data leaves out recent files, so only the total size is a safe bound.
         var (needed, free) = (bytes + _options.LogReserveBytes, _options.FreeBytes(_directory));
         if (free < needed)
-            throw new StorageException(StorageFailure.NoSpace, $"not enough disk space to merge the store: it needs {needed} bytes, {free} are free");
+            throw new StorageException(
+                StorageFailure.NoSpace,
+                $"not enough disk space to merge the store: it needs {needed} bytes, {free} are free"
+            );
         _database.Merge(_mergeOptions);
     }
 
@@ -206,12 +221,22 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     private static RocksOrderedStore Open(string directory, RocksStoreOptions options, RocksCompression compression)
     {
-        var fileBytes = new DirectoryInfo(directory).EnumerateFiles("*.sst").Sum(static file => file.Exists ? file.Length : 0);
+        var fileBytes = new DirectoryInfo(directory)
+            .EnumerateFiles("*.sst")
+            .Sum(static file => file.Exists ? file.Length : 0);
         var tables = TableSizes.For(fileBytes, options);
         options.SharedCache?.GrowFor(fileBytes);
-        var sized = options with { WriteBufferBytes = tables.WriteBufferBytes, TableFileBytes = tables.TableFileBytes, LevelBaseBytes = tables.LevelBaseBytes };
+        var sized = options with
+        {
+            WriteBufferBytes = tables.WriteBufferBytes,
+            TableFileBytes = tables.TableFileBytes,
+            LevelBaseBytes = tables.LevelBaseBytes,
+        };
         using var native = OpenOptions.Create(sized, compression);
-        OpenOptions.SetOpeningThreads(native, Directory.EnumerateFiles(directory, "*.sst").Take(OpenOptions.OpeningThreadsMax).Count());
+        OpenOptions.SetOpeningThreads(
+            native,
+            Directory.EnumerateFiles(directory, "*.sst").Take(OpenOptions.OpeningThreadsMax).Count()
+        );
         return new RocksOrderedStore(DatabaseHandle.Open(native, directory), compression, directory, options)
         {
             _tables = tables,
@@ -221,7 +246,8 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     // RocksDB checks this before it changes any file (db/column_family.cc, CheckCompressionSupported).
     private static bool IsMissingCompression(StorageException refused, RocksStoreOptions options) =>
-        options.Compression != RocksCompression.None && refused.Message.Contains("is not linked with the binary", StringComparison.Ordinal);
+        options.Compression != RocksCompression.None
+        && refused.Message.Contains("is not linked with the binary", StringComparison.Ordinal);
 }
 
 /// <summary>Opens and removes RocksDB stores with the same options.</summary>

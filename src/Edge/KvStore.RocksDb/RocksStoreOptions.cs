@@ -107,7 +107,8 @@ public sealed record RocksStoreOptions
     public long LogReserveBytes { get; init; } = 3 * (64L << 20);
 
     /// <summary>Returns the free disk space for a directory. Tests replace it to simulate a full disk.</summary>
-    public Func<string, long> FreeBytes { get; init; } = static directory => new DriveInfo(directory).AvailableFreeSpace;
+    public Func<string, long> FreeBytes { get; init; } =
+        static directory => new DriveInfo(directory).AvailableFreeSpace;
 
     internal void Validate()
     {

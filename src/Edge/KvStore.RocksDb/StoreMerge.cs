@@ -6,4 +6,10 @@ namespace KvStore.RocksDb;
 /// <param name="BytesAfter">Total size of its files after the merge.</param>
 /// <param name="Took">Duration of the whole call.</param>
 /// <param name="Problem">Why the merge failed; null if it succeeded.</param>
-public readonly record struct StoreMerge(string Directory, long BytesBefore, long BytesAfter, TimeSpan Took, string? Problem);
+public readonly record struct StoreMerge(
+    string Directory,
+    long BytesBefore,
+    long BytesAfter,
+    TimeSpan Took,
+    string? Problem
+);

@@ -26,7 +26,8 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
     }
 
     /// <summary>A change delays a write by some syncs. So a store that is compacted regularly must not change with each compaction.</summary>
-    public bool ShouldBecome(TableSizes wanted) => IsFar(TableFileBytes, wanted.TableFileBytes) || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
+    public bool ShouldBecome(TableSizes wanted) =>
+        IsFar(TableFileBytes, wanted.TableFileBytes) || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
 
     /// <summary>In one call, because RocksDB writes and syncs its file of options for each.</summary>
     public void ApplyTo(DatabaseHandle database, WaitingTables waiting)
@@ -37,7 +38,8 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
             ("max_bytes_for_level_base", Text(LevelBaseBytes)),
             ("level0_file_num_compaction_trigger", Text(waiting.Merged)),
             ("level0_slowdown_writes_trigger", Text(waiting.Slowing)),
-            ("level0_stop_writes_trigger", Text(waiting.Stopping)));
+            ("level0_stop_writes_trigger", Text(waiting.Stopping))
+        );
     }
 
     private static bool IsFar(long bytes, long wanted) => wanted > bytes || wanted <= bytes / 4;

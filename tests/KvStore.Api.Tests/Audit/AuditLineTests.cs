@@ -11,14 +11,26 @@ public sealed class AuditLineTests
     public void AnyKey_ComesBackExactly_AndLeavesNoControlCharacter()
     {
         var random = new Random(1);
-        byte[][] parts = [[0], [0xff], [0xc3], .. "a \n \r \" \\ \e[2J \u009b \u007f ü 😀 </script>".Split(' ').Select(Encoding.UTF8.GetBytes)];
+        byte[][] parts =
+        [
+            [0],
+            [0xff],
+            [0xc3],
+            .. "a \n \r \" \\ \e[2J \u009b \u007f ü 😀 </script>".Split(' ').Select(Encoding.UTF8.GetBytes),
+        ];
         for (var i = 0; i < 500; i++)
         {
             var key = random.GetItems(parts, random.Next(1, 6)).SelectMany(part => part).ToArray();
             var text = Format(new PutRequest { Key = ByteString.CopyFrom(key) });
             text[..^1].Any(char.IsControl).Should().BeFalse(text);
             var line = JsonNode.Parse(text)!;
-            (line["key"] is { } plain ? Encoding.UTF8.GetBytes((string)plain!) : Convert.FromBase64String((string)line["key_base64"]!)).Should().Equal(key);
+            (
+                line["key"] is { } plain
+                    ? Encoding.UTF8.GetBytes((string)plain!)
+                    : Convert.FromBase64String((string)line["key_base64"]!)
+            )
+                .Should()
+                .Equal(key);
         }
     }
 
@@ -46,8 +58,18 @@ public sealed class AuditLineTests
         IMessage[] requests =
         [
             new AuthenticateRequest { Name = "shown", Password = secret },
-            new AuthUserAddRequest { Name = "shown", Password = secret, HashedPassword = secret },
-            new AuthUserChangePasswordRequest { Name = "shown", Password = secret, HashedPassword = secret },
+            new AuthUserAddRequest
+            {
+                Name = "shown",
+                Password = secret,
+                HashedPassword = secret,
+            },
+            new AuthUserChangePasswordRequest
+            {
+                Name = "shown",
+                Password = secret,
+                HashedPassword = secret,
+            },
             new MemberAddRequest { PeerURLs = { $"http://user:{secret}@shown:1" } },
         ];
         requests.Select(Format).Should().AllSatisfy(line => line.Should().Contain("shown").And.NotContain(secret));
@@ -63,7 +85,10 @@ public sealed class AuditLineTests
             {
                 var request = row.Request.ToByteArray();
                 request[random.Next(request.Length)] = (byte)random.Next(256);
-                JsonNode.Parse(AuditLine.Begin(MemoryTrail.Usual).Request(row.Request.Descriptor.Parser, request).End()).Should().BeOfType<JsonObject>();
+                JsonNode
+                    .Parse(AuditLine.Begin(MemoryTrail.Usual).Request(row.Request.Descriptor.Parser, request).End())
+                    .Should()
+                    .BeOfType<JsonObject>();
             }
         }
     }
@@ -73,13 +98,30 @@ public sealed class AuditLineTests
     {
         var random = new Random(3);
         byte[] huge = [0xff, 0xff, 0xff, 0xff];
-        byte[][] parts = [[0], [2], [0x08], [0x0a], [0x12], [0x0b], [0x0c], [0x0f], [0x12, .. huge, 0x07], [0x0a, .. huge, 0x07], [0x7a, .. huge, 0x07], [0x12, .. huge, 0x0f]];
+        byte[][] parts =
+        [
+            [0],
+            [2],
+            [0x08],
+            [0x0a],
+            [0x12],
+            [0x0b],
+            [0x0c],
+            [0x0f],
+            [0x12, .. huge, 0x07],
+            [0x0a, .. huge, 0x07],
+            [0x7a, .. huge, 0x07],
+            [0x12, .. huge, 0x0f],
+        ];
         foreach (var method in AuditedMethods.All.Where(method => method.Request is not null))
         {
             for (var i = 0; i < 200; i++)
             {
                 var request = random.GetItems(parts, random.Next(1, 5)).SelectMany(part => part).ToArray();
-                JsonNode.Parse(AuditLine.Begin(MemoryTrail.Usual).Request(method.Request, request).End()).Should().BeOfType<JsonObject>();
+                JsonNode
+                    .Parse(AuditLine.Begin(MemoryTrail.Usual).Request(method.Request, request).End())
+                    .Should()
+                    .BeOfType<JsonObject>();
             }
         }
     }
@@ -88,14 +130,30 @@ public sealed class AuditLineTests
     public void Policy_CoversEveryRangeThatCouldContainAChosenKey()
     {
         byte[] letters = [0, 1, 0xff];
-        byte[][] keys = [.. letters.Select(one => new[] { one }), .. letters.SelectMany(one => letters.Select(two => new[] { one, two }))];
-        foreach (var (prefix, first, end) in from prefix in keys.Append([]) from start in keys from end in keys.Append([]) select (prefix, start, end))
+        byte[][] keys =
+        [
+            .. letters.Select(one => new[] { one }),
+            .. letters.SelectMany(one => letters.Select(two => new[] { one, two })),
+        ];
+        foreach (
+            var (prefix, first, end) in from prefix in keys.Append([])
+            from start in keys
+            from end in keys.Append([])
+            select (prefix, start, end)
+        )
         {
-            var range = keys.Where(key => key == first || (key.AsSpan().SequenceCompareTo(first) > 0 && (end is [0] || key.AsSpan().SequenceCompareTo(end) < 0)));
+            var range = keys.Where(key =>
+                key == first
+                || (
+                    key.AsSpan().SequenceCompareTo(first) > 0 && (end is [0] || key.AsSpan().SequenceCompareTo(end) < 0)
+                )
+            );
             new AuditPolicy([prefix]).Covers(first, end).Should().Be(range.Any(key => key.AsSpan().StartsWith(prefix)));
         }
     }
 
     private static string Format(IMessage request) =>
-        Encoding.UTF8.GetString(AuditLine.Begin(MemoryTrail.Usual).Request(request.Descriptor.Parser, request.ToByteArray()).End());
+        Encoding.UTF8.GetString(
+            AuditLine.Begin(MemoryTrail.Usual).Request(request.Descriptor.Parser, request.ToByteArray()).End()
+        );
 }

@@ -17,11 +17,15 @@ public sealed class AuditQueueTests
         for (var i = 1; i < 25; i++)
             audit.Queue.Add(Line(i));
         audit.Queue.TryAdmit().Should().BeTrue();
-        audit.Queue.Counts.Should().Be(new AuditCounts(Written: 1, Dropped: 15, Refused: 0, QueuedBytes: 10 * LineBytes, IsBehind: true));
+        audit
+            .Queue.Counts.Should()
+            .Be(new AuditCounts(Written: 1, Dropped: 15, Refused: 0, QueuedBytes: 10 * LineBytes, IsBehind: true));
 
         audit.IsFull = false;
         await MemoryTrail.UntilAsync(() => audit.Queue.Counts.Written == 12);
-        (await audit.TakeAsync()).Should().Equal([.. Enumerable.Range(0, 10).Select(Text), "'event':'gap','dropped':15,'refused':0"]);
+        (await audit.TakeAsync())
+            .Should()
+            .Equal([.. Enumerable.Range(0, 10).Select(Text), "'event':'gap','dropped':15,'refused':0"]);
     }
 
     [Theory]
@@ -30,7 +34,14 @@ public sealed class AuditQueueTests
     public async Task HangingDisk_BlocksNoCaller_AndRefusesByTimeOrBySize(int lines, int seconds)
     {
         var (time, disk) = (new ManualTime(), new TaskCompletionSource());
-        using var audit = new MemoryTrail(MemoryTrail.Usual with { RefusesCalls = true, QueueBytesMax = 80 * LineBytes, Time = time });
+        using var audit = new MemoryTrail(
+            MemoryTrail.Usual with
+            {
+                RefusesCalls = true,
+                QueueBytesMax = 80 * LineBytes,
+                Time = time,
+            }
+        );
         await audit.TakeAsync();
         audit.Disk = disk.Task;
         audit.Queue.Add(Line(0));
@@ -43,7 +54,9 @@ public sealed class AuditQueueTests
 
         disk.SetResult();
         await MemoryTrail.UntilAsync(() => audit.Queue.Counts.Written == lines + 2);
-        (await audit.TakeAsync()).Should().Equal([.. Enumerable.Range(0, lines).Select(Text), "'event':'gap','dropped':0,'refused':1"]);
+        (await audit.TakeAsync())
+            .Should()
+            .Equal([.. Enumerable.Range(0, lines).Select(Text), "'event':'gap','dropped':0,'refused':1"]);
         audit.Queue.TryAdmit().Should().BeTrue();
     }
 
@@ -55,7 +68,9 @@ public sealed class AuditQueueTests
             audit.Queue.Add(Line(i));
         audit.Dispose();
         (audit.IsSynced, audit.Queue.Counts.Written).Should().Be((true, 2002));
-        (await audit.TakeAsync()).Should().Equal(["'event':'start'", .. Enumerable.Range(0, 2000).Select(Text), "'event':'stop'"]);
+        (await audit.TakeAsync())
+            .Should()
+            .Equal(["'event':'start'", .. Enumerable.Range(0, 2000).Select(Text), "'event':'stop'"]);
     }
 
     [Fact]

@@ -18,25 +18,60 @@ public sealed partial class AuditRecipeTests
         using var audit = new MemoryTrail(MemoryTrail.Usual);
         await using var host = await AuthHost.StartAsync(audit: audit.Trail);
         var expected = new List<long>();
-        foreach (var (key, end, isCovered) in new[] { (Wanted, "", true), ("/app/", "/app0", true), ("/app/", Wanted, false), ("\0", "\0", true) })
+        foreach (
+            var (key, end, isCovered) in new[]
+            {
+                (Wanted, "", true),
+                ("/app/", "/app0", true),
+                ("/app/", Wanted, false),
+                ("\0", "\0", true),
+            }
+        )
         {
             var delete = new DeleteRangeRequest { Key = Key(key), RangeEnd = Key(end) };
             await FillAsync(lease: 0, leaseOfWanted: 0);
             Note(isCovered, (await host.CallAsync<DeleteRangeResponse>("root", "KV/DeleteRange", delete)).Header);
             await FillAsync(lease: 0, leaseOfWanted: 0);
-            Note(isCovered, (await host.CallAsync<TxnResponse>("root", "KV/Txn", new TxnRequest { Success = { new RequestOp { RequestDeleteRange = delete } } })).Header);
+            Note(
+                isCovered,
+                (
+                    await host.CallAsync<TxnResponse>(
+                        "root",
+                        "KV/Txn",
+                        new TxnRequest { Success = { new RequestOp { RequestDeleteRange = delete } } }
+                    )
+                ).Header
+            );
         }
 
         foreach (var (lease, isAttached) in new[] { (100, true), (101, false) })
         {
-            await host.CallAsync<LeaseGrantResponse>("root", "Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 600 });
+            await host.CallAsync<LeaseGrantResponse>(
+                "root",
+                "Lease/LeaseGrant",
+                new LeaseGrantRequest { ID = lease, TTL = 600 }
+            );
             await FillAsync(lease, isAttached ? lease : 0);
-            Note(isAttached, (await host.CallAsync<LeaseRevokeResponse>("root", "Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease })).Header);
+            Note(
+                isAttached,
+                (
+                    await host.CallAsync<LeaseRevokeResponse>(
+                        "root",
+                        "Lease/LeaseRevoke",
+                        new LeaseRevokeRequest { ID = lease }
+                    )
+                ).Header
+            );
         }
 
         using var folder = new TestFolder();
-        await File.WriteAllLinesAsync(folder.Combine("audit.log"), (await audit.TakeAsync()).Select(static line => $"{{{line.Replace('\'', '"')}}}"));
-        var recipe = Recipe().Match(await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/reference/audit.md"))).Value;
+        await File.WriteAllLinesAsync(
+            folder.Combine("audit.log"),
+            (await audit.TakeAsync()).Select(static line => $"{{{line.Replace('\'', '"')}}}")
+        );
+        var recipe = Recipe()
+            .Match(await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/reference/audit.md")))
+            .Value;
         var result = await ChildProcess.RunAsync("sh", ["-c", $"cd '{folder.Path}' && {recipe}"]);
 
         result.Errors.Should().BeEmpty();
@@ -44,18 +79,26 @@ public sealed partial class AuditRecipeTests
         found.Select(static line => (long)JsonNode.Parse(line)!["revision"]!).Should().Equal(expected);
         found.Count(static line => !line.Contains(Wanted, StringComparison.Ordinal)).Should().Be(5);
 
-        void Note(bool deletesWanted, ResponseHeader header) => expected.AddRange(deletesWanted ? [header.Revision] : []);
+        void Note(bool deletesWanted, ResponseHeader header) =>
+            expected.AddRange(deletesWanted ? [header.Revision] : []);
 
         // 300 keys that sort before the wanted key.
         async Task FillAsync(long lease, long leaseOfWanted)
         {
             foreach (var numbers in Enumerable.Range(0, 300).Chunk(100))
             {
-                var puts = numbers.Select(number => new RequestOp { RequestPut = new PutRequest { Key = Key($"/app/{number}"), Lease = lease } });
+                var puts = numbers.Select(number => new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = Key($"/app/{number}"), Lease = lease },
+                });
                 await host.CallAsync<TxnResponse>("root", "KV/Txn", new TxnRequest { Success = { puts } });
             }
 
-            await host.CallAsync<PutResponse>("root", "KV/Put", new PutRequest { Key = Key(Wanted), Lease = leaseOfWanted });
+            await host.CallAsync<PutResponse>(
+                "root",
+                "KV/Put",
+                new PutRequest { Key = Key(Wanted), Lease = leaseOfWanted }
+            );
         }
     }
 

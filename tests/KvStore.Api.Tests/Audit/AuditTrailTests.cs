@@ -22,7 +22,10 @@ public sealed class AuditTrailTests
     public async Task EveryRpc_IsClassified()
     {
         await using var host = await ApiHost.StartAsync();
-        AuditedMethods.All.Select(method => method.Path).Should().BeEquivalentTo(host.Services.Table.Counters.Select(counters => counters.Method.Path));
+        AuditedMethods
+            .All.Select(method => method.Path)
+            .Should()
+            .BeEquivalentTo(host.Services.Table.Counters.Select(counters => counters.Method.Path));
     }
 
     [Fact]
@@ -56,9 +59,23 @@ public sealed class AuditTrailTests
         using var audit = new MemoryTrail(MemoryTrail.Usual);
         await using var host = await AuthHost.StartAsync(audit: audit.Trail);
         await audit.TakeAsync();
-        var fails = new Compare { Key = Key("a"), Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual, Value = Value };
-        var nested = new RequestOp { RequestTxn = new TxnRequest { Success = { Put("c") }, Failure = { Put("d") } } };
-        var txn = new TxnRequest { Compare = { fails }, Success = { Put("b") }, Failure = { nested } };
+        var fails = new Compare
+        {
+            Key = Key("a"),
+            Target = Compare.Types.CompareTarget.Value,
+            Result = Compare.Types.CompareResult.NotEqual,
+            Value = Value,
+        };
+        var nested = new RequestOp
+        {
+            RequestTxn = new TxnRequest { Success = { Put("c") }, Failure = { Put("d") } },
+        };
+        var txn = new TxnRequest
+        {
+            Compare = { fails },
+            Success = { Put("b") },
+            Failure = { nested },
+        };
         await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
         await CallAsync(host, "root", "KV/Txn", txn);
         await CallAsync(host, "reader", "KV/Txn", txn);
@@ -67,22 +84,51 @@ public sealed class AuditTrailTests
         await CallAsync(host, "writer", "/v3lockpb.Lock/Unlock", new UnlockRequest { Key = Key("k/9") });
         await CallAsync(host, "writer", "KV/Put", new PutRequest { Value = Value });
         await CallAsync(host, "unknown", "KV/Put", Put("a").RequestPut);
-        await CallAsync(host, "root", "/kvstore.limits.Limits/LimitSet", new LimitSetRequest { Prefix = Key("t/"), Keys = 5, Bytes = 0, BytesPerSecond = 9 });
+        await CallAsync(
+            host,
+            "root",
+            "/kvstore.limits.Limits/LimitSet",
+            new LimitSetRequest
+            {
+                Prefix = Key("t/"),
+                Keys = 5,
+                Bytes = 0,
+                BytesPerSecond = 9,
+            }
+        );
         await CallAsync(host, "root", "Maintenance/Alarm", new AlarmRequest());
-        await CallAsync(host, "root", "Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 255 });
-        await host.Api.Services.Calls.ProposeForNobodyAsync(call: null, CommandKind.Compaction, new CompactionRequest { Revision = 2 }.ToByteArray());
-        (await audit.TakeAsync()).Should().Equal(
-            "'user':'root','method':'KV/Put','key':'a','changed':1,'revision':4,'result':'OK'",
-            "'user':'root','method':'KV/Txn','succeeded':false,'compares':[{'key':'a'}],'operations':[{'op':'Put','key':'c'}],'changed':1,'revision':5,'result':'OK'",
-            "'user':'reader','method':'KV/Txn','compares':[{'key':'a'}],'operations':[{'op':'Put','key':'b'},{'op':'Put','key':'c'},{'op':'Put','key':'d'}],'revision':5," + Denied,
-            "'user':'root','method':'KV/DeleteRange','key':'a','range_end':'d','changed':2,'deleted':[{'key':'a'},{'key':'c'}],'revision':6,'result':'OK'",
-            "'user':'root','method':'Lease/LeaseRevoke','lease':'0000000000000007','changed':1,'deleted':[{'key':'secret'}],'revision':7,'result':'OK'",
-            "'user':'writer','method':'KV/DeleteRange','via':'/v3lockpb.Lock/Unlock','key':'k/9','changed':1,'deleted':[{'key':'k/9'}],'revision':8,'result':'OK'",
-            "'user':'writer','method':'KV/Put','result':'InvalidArgument','error':'etcdserver: key is not provided'",
-            "'method':'KV/Put','key':'a','result':'Unauthenticated','error':'etcdserver: invalid auth token'",
-            "'user':'root','method':'Limits/LimitSet','prefix':'t/','keys':5,'bytes':0,'bytes_per_second':9,'revision':8,'result':'OK'",
-            "'user':'root','method':'Maintenance/Alarm','action':'ACTIVATE','alarm':'NOSPACE','target_member':'ff','revision':8,'result':'OK'",
-            "'method':'Auto/Compaction','at_revision':2,'revision':8,'result':'OK'");
+        await CallAsync(
+            host,
+            "root",
+            "Maintenance/Alarm",
+            new AlarmRequest
+            {
+                Action = AlarmRequest.Types.AlarmAction.Activate,
+                Alarm = AlarmType.Nospace,
+                MemberID = 255,
+            }
+        );
+        await host.Api.Services.Calls.ProposeForNobodyAsync(
+            call: null,
+            CommandKind.Compaction,
+            new CompactionRequest { Revision = 2 }.ToByteArray()
+        );
+        (await audit.TakeAsync())
+            .Should()
+            .Equal(
+                "'user':'root','method':'KV/Put','key':'a','changed':1,'revision':4,'result':'OK'",
+                "'user':'root','method':'KV/Txn','succeeded':false,'compares':[{'key':'a'}],'operations':[{'op':'Put','key':'c'}],'changed':1,'revision':5,'result':'OK'",
+                "'user':'reader','method':'KV/Txn','compares':[{'key':'a'}],'operations':[{'op':'Put','key':'b'},{'op':'Put','key':'c'},{'op':'Put','key':'d'}],'revision':5,"
+                    + Denied,
+                "'user':'root','method':'KV/DeleteRange','key':'a','range_end':'d','changed':2,'deleted':[{'key':'a'},{'key':'c'}],'revision':6,'result':'OK'",
+                "'user':'root','method':'Lease/LeaseRevoke','lease':'0000000000000007','changed':1,'deleted':[{'key':'secret'}],'revision':7,'result':'OK'",
+                "'user':'writer','method':'KV/DeleteRange','via':'/v3lockpb.Lock/Unlock','key':'k/9','changed':1,'deleted':[{'key':'k/9'}],'revision':8,'result':'OK'",
+                "'user':'writer','method':'KV/Put','result':'InvalidArgument','error':'etcdserver: key is not provided'",
+                "'method':'KV/Put','key':'a','result':'Unauthenticated','error':'etcdserver: invalid auth token'",
+                "'user':'root','method':'Limits/LimitSet','prefix':'t/','keys':5,'bytes':0,'bytes_per_second':9,'revision':8,'result':'OK'",
+                "'user':'root','method':'Maintenance/Alarm','action':'ACTIVATE','alarm':'NOSPACE','target_member':'ff','revision':8,'result':'OK'",
+                "'method':'Auto/Compaction','at_revision':2,'revision':8,'result':'OK'"
+            );
     }
 
     /// <summary>The state machine refuses the first call. The second one is refused before it reaches the log.</summary>
@@ -90,17 +136,31 @@ public sealed class AuditTrailTests
     public async Task Txn_RefusedByALimit_ListsBothBranches_AndClaimsNeither()
     {
         using var audit = new MemoryTrail(MemoryTrail.Usual);
-        var options = new ApiOptions { Time = new ManualTime(), PausedRefusalBytesMax = 0, Audit = audit.Trail };
+        var options = new ApiOptions
+        {
+            Time = new ManualTime(),
+            PausedRefusalBytesMax = 0,
+            Audit = audit.Trail,
+        };
         var calls = new PendingCalls(options);
         var member = new SingleNode(calls, null, audit.Trail);
         await using var host = await ApiHost.ServeAsync(member, calls, options);
         await MemoryTrail.UntilAsync(() => member.Node.Status.IsLeader);
-        await host.CallAsync<LimitSetResponse>("/kvstore.limits.Limits/LimitSet", new LimitSetRequest { Prefix = Key("a"), Bytes = 1 });
+        await host.CallAsync<LimitSetResponse>(
+            "/kvstore.limits.Limits/LimitSet",
+            new LimitSetRequest { Prefix = Key("a"), Bytes = 1 }
+        );
         await audit.TakeAsync();
         for (var i = 0; i < 2; i++)
             await host.RefusalAsync("KV/Txn", new TxnRequest { Success = { Put("a") }, Failure = { Put("b") } });
-        (await audit.TakeAsync()).Should().HaveCount(2).And.AllSatisfy(line =>
-            line.Should().StartWith("'method':'KV/Txn','operations':[{'op':'Put','key':'a'},{'op':'Put','key':'b'}],").And.Contain("size limit exceeded"));
+        (await audit.TakeAsync())
+            .Should()
+            .HaveCount(2)
+            .And.AllSatisfy(line =>
+                line.Should()
+                    .StartWith("'method':'KV/Txn','operations':[{'op':'Put','key':'a'},{'op':'Put','key':'b'}],")
+                    .And.Contain("size limit exceeded")
+            );
     }
 
     [Fact]
@@ -112,24 +172,46 @@ public sealed class AuditTrailTests
         foreach (var end in new[] { Key("k/"), Key("z") })
         {
             var range = new RangeRequest { Key = Key("a"), RangeEnd = end };
-            var watch = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key("a"), RangeEnd = end } };
+            var watch = new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = Key("a"), RangeEnd = end },
+            };
             await CallAsync(host, "root", "KV/Range", range);
             await CallAsync(host, "plain", "KV/Range", range);
             await CallAsync(host, "root", "KV/RangeStream", range);
-            await CallAsync(host, "root", "KV/Txn", new TxnRequest { Success = { new RequestOp { RequestRange = range } } });
-            await CallAsync(host, "root", "KV/Txn", new TxnRequest { Compare = { new Compare { Key = Key("a"), RangeEnd = end } } });
+            await CallAsync(
+                host,
+                "root",
+                "KV/Txn",
+                new TxnRequest { Success = { new RequestOp { RequestRange = range } } }
+            );
+            await CallAsync(
+                host,
+                "root",
+                "KV/Txn",
+                new TxnRequest
+                {
+                    Compare =
+                    {
+                        new Compare { Key = Key("a"), RangeEnd = end },
+                    },
+                }
+            );
             await CallAsync(host, "root", "Watch/Watch", watch);
             await CallAsync(host, "plain", "Watch/Watch", watch);
         }
 
-        (await audit.TakeAsync()).Should().Equal(
-            "'user':'root','method':'KV/Range','key':'a','range_end':'z','revision':3,'result':'OK'",
-            "'user':'plain','method':'KV/Range','key':'a','range_end':'z'," + Denied,
-            "'user':'root','method':'KV/RangeStream','key':'a','range_end':'z','revision':3,'result':'OK'",
-            "'user':'root','method':'KV/Txn','operations':[{'op':'Range','key':'a','range_end':'z'}],'revision':3,'result':'OK'",
-            "'user':'root','method':'KV/Txn','compares':[{'key':'a','range_end':'z'}],'revision':3,'result':'OK'",
-            "'user':'root','method':'Watch/Watch','key':'a','range_end':'z','result':'OK'",
-            "'user':'plain','method':'Watch/Watch','key':'a','range_end':'z'," + Denied);
+        (await audit.TakeAsync())
+            .Should()
+            .Equal(
+                "'user':'root','method':'KV/Range','key':'a','range_end':'z','revision':3,'result':'OK'",
+                "'user':'plain','method':'KV/Range','key':'a','range_end':'z'," + Denied,
+                "'user':'root','method':'KV/RangeStream','key':'a','range_end':'z','revision':3,'result':'OK'",
+                "'user':'root','method':'KV/Txn','operations':[{'op':'Range','key':'a','range_end':'z'}],'revision':3,'result':'OK'",
+                "'user':'root','method':'KV/Txn','compares':[{'key':'a','range_end':'z'}],'revision':3,'result':'OK'",
+                "'user':'root','method':'Watch/Watch','key':'a','range_end':'z','result':'OK'",
+                "'user':'plain','method':'Watch/Watch','key':'a','range_end':'z'," + Denied
+            );
     }
 
     [Fact]
@@ -143,19 +225,36 @@ public sealed class AuditTrailTests
         await MemoryTrail.UntilAsync(() => audit.Queue.Counts.IsBehind);
         var refusal = KvStoreErrors.AuditLogBehind;
         (await host.RefusalAsync("root", "KV/Put", Put("b").RequestPut)).Should().Be(refusal.ToString());
-        (await host.RefusalAsync("root", "KV/Range", new RangeRequest { Key = Key("k/9") })).Should().Be(refusal.ToString());
-        (await CallAsync(host, "root", "Watch/Watch", new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key("k/9") } })).Should().EndWith(refusal.Text);
-        (await host.CallAsync<RangeResponse>("root", "KV/Range", new RangeRequest { Key = Key("b") })).Count.Should().Be(0);
-        (await host.CallAsync<StatusResponse>("root", "Maintenance/Status", new StatusRequest())).Errors
-            .Should().Equal("kvstore: stalled: the audit log cannot be written");
+        (await host.RefusalAsync("root", "KV/Range", new RangeRequest { Key = Key("k/9") }))
+            .Should()
+            .Be(refusal.ToString());
+        (
+            await CallAsync(
+                host,
+                "root",
+                "Watch/Watch",
+                new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Key("k/9") } }
+            )
+        )
+            .Should()
+            .EndWith(refusal.Text);
+        (await host.CallAsync<RangeResponse>("root", "KV/Range", new RangeRequest { Key = Key("b") }))
+            .Count.Should()
+            .Be(0);
+        (await host.CallAsync<StatusResponse>("root", "Maintenance/Status", new StatusRequest()))
+            .Errors.Should()
+            .Equal("kvstore: stalled: the audit log cannot be written");
 
         audit.IsFull = false;
         await MemoryTrail.UntilAsync(() => !audit.Queue.Counts.IsBehind);
         await CallAsync(host, "root", "KV/Put", Put("c").RequestPut);
-        (await audit.TakeAsync()).Should().Equal(
-            "'user':'root','method':'KV/Put','key':'a','changed':1,'revision':4,'result':'OK'",
-            "'event':'gap','dropped':0,'refused':3",
-            "'user':'root','method':'KV/Put','key':'c','changed':1,'revision':5,'result':'OK'");
+        (await audit.TakeAsync())
+            .Should()
+            .Equal(
+                "'user':'root','method':'KV/Put','key':'a','changed':1,'revision':4,'result':'OK'",
+                "'event':'gap','dropped':0,'refused':3",
+                "'user':'root','method':'KV/Put','key':'c','changed':1,'revision':5,'result':'OK'"
+            );
     }
 
     [Fact]
@@ -169,29 +268,50 @@ public sealed class AuditTrailTests
         await CallAsync(host, "root", "KV/Put", Put("a").RequestPut);
         await MemoryTrail.UntilAsync(() => audit.Queue.Counts.IsBehind);
         await host.LogInAsync("root");
-        (await host.OutcomeAsync("root", ApiHost.Path("Lease/LeaseKeepAlive"), isStream: true, new LeaseKeepAliveRequest { ID = AuthHost.SecretLease })).Should().Be("OK");
+        (
+            await host.OutcomeAsync(
+                "root",
+                ApiHost.Path("Lease/LeaseKeepAlive"),
+                isStream: true,
+                new LeaseKeepAliveRequest { ID = AuthHost.SecretLease }
+            )
+        )
+            .Should()
+            .Be("OK");
 
         audit.Queue.Add([.. "{"u8, .. Enumerable.Repeat((byte)' ', options.LoginBytes), .. "}\n"u8]);
         var login = new AuthenticateRequest { Name = "root", Password = AuthHost.Password };
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", login)).Should().Be(KvStoreErrors.AuditLogBehind.ToString());
+        (await host.RefusalAsync("nobody", "Auth/Authenticate", login))
+            .Should()
+            .Be(KvStoreErrors.AuditLogBehind.ToString());
         audit.IsFull = false;
-        (await audit.TakeAsync()).Should().ContainSingle(line => line == "'method':'Auth/Authenticate','target_user':'root','result':'OK'");
+        (await audit.TakeAsync())
+            .Should()
+            .ContainSingle(line => line == "'method':'Auth/Authenticate','target_user':'root','result':'OK'");
     }
 
     [Fact]
     public async Task FullQuota_RecordsItsAlarm_BeforeTheRefusedWrite()
     {
         using var audit = new MemoryTrail(MemoryTrail.Usual);
-        var options = new ApiOptions { Time = new ManualTime(), QuotaBytes = 1, Audit = audit.Trail };
+        var options = new ApiOptions
+        {
+            Time = new ManualTime(),
+            QuotaBytes = 1,
+            Audit = audit.Trail,
+        };
         var calls = new PendingCalls(options);
         var member = new SingleNode(calls, null, audit.Trail);
         await using var host = await ApiHost.ServeAsync(member, calls, options);
         await MemoryTrail.UntilAsync(() => member.Node.Status.IsLeader);
         await host.RefusalAsync("KV/Put", Put("a").RequestPut);
-        (await audit.TakeAsync()).Should().Equal(
-            "'event':'start'",
-            $"'method':'Auto/Alarm','action':'ACTIVATE','alarm':'NOSPACE','target_member':'{member.Node.Status.Self}','revision':1,'result':'OK'",
-            $"'method':'KV/Put','key':'a','result':'ResourceExhausted','error':'{EtcdErrors.NoSpace.Text}'");
+        (await audit.TakeAsync())
+            .Should()
+            .Equal(
+                "'event':'start'",
+                $"'method':'Auto/Alarm','action':'ACTIVATE','alarm':'NOSPACE','target_member':'{member.Node.Status.Self}','revision':1,'result':'OK'",
+                $"'method':'KV/Put','key':'a','result':'ResourceExhausted','error':'{EtcdErrors.NoSpace.Text}'"
+            );
     }
 
     [Fact]
@@ -213,16 +333,25 @@ public sealed class AuditTrailTests
         {
             var command = new ByteWriter();
             CommandWriter.Write(command, request, default, CommandKind.Put, Put("a").RequestPut.ToByteArray());
-            audit.Trail.OnApplied(new AppliedEntry { Entry = new LogEntry { Kind = LogEntryKind.Command, Data = command.WrittenMemory }, Reply = Reply.Done(request) });
+            audit.Trail.OnApplied(
+                new AppliedEntry
+                {
+                    Entry = new LogEntry { Kind = LogEntryKind.Command, Data = command.WrittenMemory },
+                    Reply = Reply.Done(request),
+                }
+            );
         }
 
         var names = requests.Select(request => request.Value.ToString("x", CultureInfo.InvariantCulture)).ToList();
-        (await audit.TakeAsync()).Should().Equal(
-        [
-            "'event':'start'",
-            .. names.Select(name => $"'method':'KV/Put','key':'a','pending':'{name}','result':'Unavailable','error':'etcdserver: request timed out'"),
-            $"'method':'KV/Put','key':'a','resolves':'{names[1]}','result':'OK'",
-        ]);
+        (await audit.TakeAsync())
+            .Should()
+            .Equal([
+                "'event':'start'",
+                .. names.Select(name =>
+                    $"'method':'KV/Put','key':'a','pending':'{name}','result':'Unavailable','error':'etcdserver: request timed out'"
+                ),
+                $"'method':'KV/Put','key':'a','resolves':'{names[1]}','result':'OK'",
+            ]);
     }
 
     /// <summary>The status code of a call of any shape. For a watch, the reason why it was cancelled.</summary>
@@ -230,7 +359,10 @@ public sealed class AuditTrailTests
     {
         try
         {
-            using var stream = host.Api.Channel.OpenStream(ApiHost.Path(method), new CallOptions { Headers = host.As(user) });
+            using var stream = host.Api.Channel.OpenStream(
+                ApiHost.Path(method),
+                new CallOptions { Headers = host.As(user) }
+            );
             await stream.WriteAsync(request.ToByteArray());
             while (await stream.MoveNextAsync())
             {
@@ -246,7 +378,11 @@ public sealed class AuditTrailTests
         }
     }
 
-    private static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = Key(key), Value = Value } };
+    private static RequestOp Put(string key) =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = Key(key), Value = Value },
+        };
 
     private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
 }

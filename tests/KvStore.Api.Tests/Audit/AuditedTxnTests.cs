@@ -11,7 +11,10 @@ public sealed class AuditedTxnTests
     private static readonly RequestOp[] _writes =
     [
         Put("target"),
-        new() { RequestDeleteRange = new DeleteRangeRequest { Key = Key("from"), RangeEnd = Key("fron") } },
+        new()
+        {
+            RequestDeleteRange = new DeleteRangeRequest { Key = Key("from"), RangeEnd = Key("fron") },
+        },
     ];
 
     private static readonly Dictionary<string, RequestOp[]> _before = new()
@@ -19,7 +22,10 @@ public sealed class AuditedTxnTests
         ["long reads"] = [.. Enumerable.Range(0, 70).Select(i => Get($"{_long}{i}"))],
         ["nested reads"] = [.. Enumerable.Range(0, 10).Select(_ => Nested(Enumerable.Repeat(Get("r"), 30)))],
         ["long puts"] = [.. Enumerable.Range(0, 70).Select(i => Put($"{_long}{i}"))],
-        ["nested puts"] = [.. Enumerable.Range(0, 10).Select(i => Nested(Enumerable.Range(0, 30).Select(j => Put($"{i}/{j}"))))],
+        ["nested puts"] =
+        [
+            .. Enumerable.Range(0, 10).Select(i => Nested(Enumerable.Range(0, 30).Select(j => Put($"{i}/{j}")))),
+        ],
     };
 
     [Theory]
@@ -32,17 +38,36 @@ public sealed class AuditedTxnTests
     public async Task Writes_AfterManyOtherOperations_AreNamed(string before, string user, string result)
     {
         // The lines of long keys are larger than the whole queue.
-        var line = await LineOfAsync(MemoryTrail.Usual with { QueueBytesMax = 60_000 }, user, new TxnRequest { Success = { _before[before], _writes } });
-        line.Should().ContainAll("{'op':'Put','key':'target'}", "{'op':'DeleteRange','key':'from','range_end':'fron'}", $"'result':'{result}'");
+        var line = await LineOfAsync(
+            MemoryTrail.Usual with
+            {
+                QueueBytesMax = 60_000,
+            },
+            user,
+            new TxnRequest { Success = { _before[before], _writes } }
+        );
+        line.Should()
+            .ContainAll(
+                "{'op':'Put','key':'target'}",
+                "{'op':'DeleteRange','key':'from','range_end':'fron'}",
+                $"'result':'{result}'"
+            );
         line.Contains("operations_omitted", StringComparison.Ordinal).Should().Be(result != "OK");
     }
 
     [Fact]
     public async Task ChosenReadAndComparison_AfterManyOthers_AreNamed()
     {
-        var compares = Enumerable.Range(0, 70).Select(i => $"{_long}{i}").Append("k/compared").Select(key => new Compare { Key = Key(key) });
+        var compares = Enumerable
+            .Range(0, 70)
+            .Select(i => $"{_long}{i}")
+            .Append("k/compared")
+            .Select(key => new Compare { Key = Key(key) });
         var txn = new TxnRequest { Compare = { compares }, Success = { _before["long reads"], Get("k/read") } };
-        (await LineOfAsync(MemoryTrail.Usual, "root", txn)).Should().ContainAll("'k/compared'", "'k/read'").And.NotContain("omitted");
+        (await LineOfAsync(MemoryTrail.Usual, "root", txn))
+            .Should()
+            .ContainAll("'k/compared'", "'k/read'")
+            .And.NotContain("omitted");
     }
 
     private static async Task<string> LineOfAsync(AuditOptions options, string user, TxnRequest txn)
@@ -58,7 +83,8 @@ public sealed class AuditedTxnTests
 
     private static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = Key(key) } };
 
-    private static RequestOp Nested(IEnumerable<RequestOp> operations) => new() { RequestTxn = new TxnRequest { Success = { operations } } };
+    private static RequestOp Nested(IEnumerable<RequestOp> operations) =>
+        new() { RequestTxn = new TxnRequest { Success = { operations } } };
 
     private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
 }

@@ -30,7 +30,16 @@ internal static class AccessTable
 
     public static IEnumerable<AccessRow> Rows()
     {
-        foreach (var row in Kv().Concat(Txns()).Concat(Watches()).Concat(Leases()).Concat(Cluster()).Concat(Maintenance()).Concat(Users()).Concat(Lines()))
+        foreach (
+            var row in Kv()
+                .Concat(Txns())
+                .Concat(Watches())
+                .Concat(Leases())
+                .Concat(Cluster())
+                .Concat(Maintenance())
+                .Concat(Users())
+                .Concat(Lines())
+        )
             yield return row;
         yield return new("/grpc.health.v1.Health/Check", new HealthCheckRequest(), Open);
         yield return new("/grpc.health.v1.Health/Watch", new HealthCheckRequest(), Open);
@@ -44,21 +53,67 @@ internal static class AccessTable
         const string service = "/etcdserverpb.KV/";
         foreach (var serializable in new[] { false, true })
         {
-            yield return new(service + "Range", new RangeRequest { Key = Key("k/1"), Serializable = serializable }, Reads);
-            yield return new(service + "Range", new RangeRequest { Key = Key("k/"), RangeEnd = Key("k0"), Serializable = serializable }, Reads);
-            yield return new(service + "Range", new RangeRequest { Key = Key("k/1"), RangeEnd = Key("\0"), Serializable = serializable }, Root);
-            yield return new(service + "Range", new RangeRequest { Key = Key("k/1"), CountOnly = true, RangeEnd = Key("l"), Serializable = serializable }, Root);
+            yield return new(
+                service + "Range",
+                new RangeRequest { Key = Key("k/1"), Serializable = serializable },
+                Reads
+            );
+            yield return new(
+                service + "Range",
+                new RangeRequest
+                {
+                    Key = Key("k/"),
+                    RangeEnd = Key("k0"),
+                    Serializable = serializable,
+                },
+                Reads
+            );
+            yield return new(
+                service + "Range",
+                new RangeRequest
+                {
+                    Key = Key("k/1"),
+                    RangeEnd = Key("\0"),
+                    Serializable = serializable,
+                },
+                Root
+            );
+            yield return new(
+                service + "Range",
+                new RangeRequest
+                {
+                    Key = Key("k/1"),
+                    CountOnly = true,
+                    RangeEnd = Key("l"),
+                    Serializable = serializable,
+                },
+                Root
+            );
         }
 
         yield return new(service + "RangeStream", new RangeRequest { Key = Key("k/"), RangeEnd = Key("k0") }, Reads);
         yield return new(service + "RangeStream", new RangeRequest { Key = Key("k/"), RangeEnd = Key("\0") }, Root);
         yield return new(service + "Put", new PutRequest { Key = Key("k/1") }, Writes, NoSpace);
         yield return new(service + "Put", new PutRequest { Key = Key("k/1"), PrevKv = true }, Root, NoSpace);
-        yield return new(service + "Put", new PutRequest { Key = Key("k/1"), Lease = AuthHost.SecretLease }, Root, NoSpace);
-        yield return new(service + "Put", new PutRequest { Key = Key("k/1"), Lease = AuthHost.EmptyLease }, Writes, NoSpace);
+        yield return new(
+            service + "Put",
+            new PutRequest { Key = Key("k/1"), Lease = AuthHost.SecretLease },
+            Root,
+            NoSpace
+        );
+        yield return new(
+            service + "Put",
+            new PutRequest { Key = Key("k/1"), Lease = AuthHost.EmptyLease },
+            Writes,
+            NoSpace
+        );
         yield return new(service + "DeleteRange", new DeleteRangeRequest { Key = Key("k/2") }, Writes);
         yield return new(service + "DeleteRange", new DeleteRangeRequest { Key = Key("k/2"), PrevKv = true }, Root);
-        yield return new(service + "DeleteRange", new DeleteRangeRequest { Key = Key("z"), RangeEnd = Key("\0") }, Root);
+        yield return new(
+            service + "DeleteRange",
+            new DeleteRangeRequest { Key = Key("z"), RangeEnd = Key("\0") },
+            Root
+        );
         yield return new(service + "Compact", new CompactionRequest(), Root);
     }
 
@@ -66,14 +121,28 @@ internal static class AccessTable
     {
         const string path = "/etcdserverpb.KV/Txn";
         var put = new RequestOp { RequestPut = new PutRequest { Key = Key("k/1") } };
-        var previous = new RequestOp { RequestPut = new PutRequest { Key = Key("k/1"), PrevKv = true } };
-        var lease = new RequestOp { RequestPut = new PutRequest { Key = Key("k/1"), Lease = AuthHost.SecretLease } };
+        var previous = new RequestOp
+        {
+            RequestPut = new PutRequest { Key = Key("k/1"), PrevKv = true },
+        };
+        var lease = new RequestOp
+        {
+            RequestPut = new PutRequest { Key = Key("k/1"), Lease = AuthHost.SecretLease },
+        };
         var read = new RequestOp { RequestRange = new RangeRequest { Key = Key("k/1") } };
         var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Key("k/2") } };
         var compare = new Compare { Key = Key("k/1"), Target = Compare.Types.CompareTarget.Version };
         yield return new(path, new TxnRequest { Success = { read } }, Reads);
         yield return new(path, new TxnRequest { Compare = { compare } }, Reads);
-        yield return new(path, new TxnRequest { Failure = { read }, Success = { new RequestOp { RequestRange = new RangeRequest { Key = Key("secret") } } } }, Root);
+        yield return new(
+            path,
+            new TxnRequest
+            {
+                Failure = { read },
+                Success = { new RequestOp { RequestRange = new RangeRequest { Key = Key("secret") } } },
+            },
+            Root
+        );
         // Nothing is asked, so nobody is asked who he is.
         yield return new(path, new TxnRequest(), "+TT++++");
         yield return new(path, new TxnRequest { Success = { put } }, Writes, NoSpace);
@@ -110,8 +179,16 @@ internal static class AccessTable
         yield return new(service + "LeaseKeepAlive", new LeaseKeepAliveRequest { ID = AuthHost.ReadableLease }, Writes);
         yield return new(service + "LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = AuthHost.SecretLease }, Known);
         // CVE-2023-32082: the names of the keys are for who may read the keys.
-        yield return new(service + "LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = AuthHost.SecretLease, Keys = true }, Root);
-        yield return new(service + "LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = AuthHost.ReadableLease, Keys = true }, Reads);
+        yield return new(
+            service + "LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = AuthHost.SecretLease, Keys = true },
+            Root
+        );
+        yield return new(
+            service + "LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = AuthHost.ReadableLease, Keys = true },
+            Reads
+        );
         yield return new(service + "LeaseLeases", new LeaseLeasesRequest(), Root);
     }
 
@@ -120,9 +197,17 @@ internal static class AccessTable
         const string service = "/etcdserverpb.Cluster/";
         yield return new(service + "MemberList", new MemberListRequest(), Known);
         yield return new(service + "MemberList", new MemberListRequest { Linearizable = true }, Known);
-        yield return new(service + "MemberAdd", new MemberAddRequest { PeerURLs = { "http://b:2380" }, IsLearner = true }, Root);
+        yield return new(
+            service + "MemberAdd",
+            new MemberAddRequest { PeerURLs = { "http://b:2380" }, IsLearner = true },
+            Root
+        );
         yield return new(service + "MemberRemove", new MemberRemoveRequest { ID = 77 }, Root);
-        yield return new(service + "MemberUpdate", new MemberUpdateRequest { ID = 77, PeerURLs = { "http://c:2380" } }, Root);
+        yield return new(
+            service + "MemberUpdate",
+            new MemberUpdateRequest { ID = 77, PeerURLs = { "http://c:2380" } },
+            Root
+        );
         yield return new(service + "MemberPromote", new MemberPromoteRequest { ID = 77 }, Root);
         const string own = "/kvstore.membership.Membership/";
         yield return new(own + "Join", new JoinRequest { PeerUrls = { "http://d:2380" }, Replaces = 77 }, Root);
@@ -135,8 +220,16 @@ internal static class AccessTable
         const string service = "/etcdserverpb.Maintenance/";
         yield return new(service + "Status", new StatusRequest(), Known);
         yield return new(service + "Alarm", new AlarmRequest(), Known);
-        yield return new(service + "Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate }, Root);
-        yield return new(service + "Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Corrupt }, Root);
+        yield return new(
+            service + "Alarm",
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate },
+            Root
+        );
+        yield return new(
+            service + "Alarm",
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Corrupt },
+            Root
+        );
         yield return new(service + "Hash", new HashRequest(), Root);
         yield return new(service + "HashKV", new HashKVRequest(), Root);
         yield return new(service + "Defragment", new DefragmentRequest(), Root);
@@ -153,30 +246,71 @@ internal static class AccessTable
     private static IEnumerable<AccessRow> Users()
     {
         const string service = "/etcdserverpb.Auth/";
-        yield return new(service + "Authenticate", new AuthenticateRequest { Name = "plain", Password = AuthHost.Password }, Open);
+        yield return new(
+            service + "Authenticate",
+            new AuthenticateRequest { Name = "plain", Password = AuthHost.Password },
+            Open
+        );
         yield return new(service + "AuthStatus", new AuthStatusRequest(), "+TT++++");
         yield return new(service + "AuthEnable", new AuthEnableRequest(), Root);
         yield return new(service + "UserAdd", new AuthUserAddRequest { Name = "plain", Password = "other" }, Root);
-        yield return new(service + "UserAdd", new AuthUserAddRequest { Name = "plain", Options = new UserAddOptions { NoPassword = true } }, Root);
+        yield return new(
+            service + "UserAdd",
+            new AuthUserAddRequest
+            {
+                Name = "plain",
+                Options = new UserAddOptions { NoPassword = true },
+            },
+            Root
+        );
         yield return new(service + "UserGet", new AuthUserGetRequest { Name = "plain" }, "ETT+DD+");
         yield return new(service + "UserList", new AuthUserListRequest(), Root);
         yield return new(service + "UserDelete", new AuthUserDeleteRequest { Name = "missing" }, Root);
-        yield return new(service + "UserChangePassword", new AuthUserChangePasswordRequest { Name = "missing", Password = "other" }, Root);
-        yield return new(service + "UserGrantRole", new AuthUserGrantRoleRequest { User = "missing", Role = "root" }, Root);
-        yield return new(service + "UserRevokeRole", new AuthUserRevokeRoleRequest { Name = "missing", Role = "root" }, Root);
+        yield return new(
+            service + "UserChangePassword",
+            new AuthUserChangePasswordRequest { Name = "missing", Password = "other" },
+            Root
+        );
+        yield return new(
+            service + "UserGrantRole",
+            new AuthUserGrantRoleRequest { User = "missing", Role = "root" },
+            Root
+        );
+        yield return new(
+            service + "UserRevokeRole",
+            new AuthUserRevokeRoleRequest { Name = "missing", Role = "root" },
+            Root
+        );
         yield return new(service + "RoleAdd", new AuthRoleAddRequest { Name = "reads" }, Root);
         yield return new(service + "RoleGet", new AuthRoleGetRequest { Role = "reads" }, Reads);
         yield return new(service + "RoleList", new AuthRoleListRequest(), Root);
         yield return new(service + "RoleDelete", new AuthRoleDeleteRequest { Role = "missing" }, Root);
-        yield return new(service + "RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = "missing", Perm = new Permission { Key = Key("x") } }, Root);
-        yield return new(service + "RoleRevokePermission", new AuthRoleRevokePermissionRequest { Role = "reads", Key = Key("x") }, Root);
+        yield return new(
+            service + "RoleGrantPermission",
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = "missing",
+                Perm = new Permission { Key = Key("x") },
+            },
+            Root
+        );
+        yield return new(
+            service + "RoleRevokePermission",
+            new AuthRoleRevokePermissionRequest { Role = "reads", Key = Key("x") },
+            Root
+        );
     }
 
     /// <summary>Locks and elections are made of keys and leases, in their caller's name.</summary>
     private static IEnumerable<AccessRow> Lines()
     {
         const string election = "/v3electionpb.Election/";
-        var leader = new LeaderKey { Name = Key("e"), Key = Key("e/1"), Rev = 1 };
+        var leader = new LeaderKey
+        {
+            Name = Key("e"),
+            Key = Key("e/1"),
+            Rev = 1,
+        };
         yield return new("/v3lockpb.Lock/Lock", new LockRequest { Name = Key("l") }, Root, KnownNoSpace);
         yield return new("/v3lockpb.Lock/Unlock", new UnlockRequest { Key = Key("l/1") }, Root);
         yield return new(election + "Campaign", new CampaignRequest { Name = Key("e") }, Root, KnownNoSpace);
@@ -187,7 +321,10 @@ internal static class AccessTable
     }
 
     private static WatchRequest Watch(string key, string end) =>
-        new() { CreateRequest = new WatchCreateRequest { Key = Key(key), RangeEnd = Key(end) } };
+        new()
+        {
+            CreateRequest = new WatchCreateRequest { Key = Key(key), RangeEnd = Key(end) },
+        };
 
     private static TxnRequest Nested(TxnRequest txn) => new() { Success = { new RequestOp { RequestTxn = txn } } };
 

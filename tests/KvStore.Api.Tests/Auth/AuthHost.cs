@@ -26,10 +26,22 @@ internal sealed class AuthHost : IAsyncDisposable
 
     public static async Task<AuthHost> StartAsync(CallerSecurity? security = null, AuditTrail? audit = null)
     {
-        var options = new ApiOptions { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(10), Audit = audit };
+        var options = new ApiOptions
+        {
+            Time = TimeProvider.System,
+            TickInterval = TimeSpan.FromMilliseconds(10),
+            Audit = audit,
+        };
         var calls = new PendingCalls(options);
         security ??= ApiHost.SecurityWith(new SimpleTokens(options.Time, TimeSpan.FromMinutes(5)));
-        var host = new AuthHost(await ApiHost.ServeAsync(new SingleNode(calls, security.Tokens as StateMachine.ITokenAssignments, audit), calls, options, security));
+        var host = new AuthHost(
+            await ApiHost.ServeAsync(
+                new SingleNode(calls, security.Tokens as StateMachine.ITokenAssignments, audit),
+                calls,
+                options,
+                security
+            )
+        );
         await host.FillAsync();
         return host;
     }
@@ -48,14 +60,19 @@ internal sealed class AuthHost : IAsyncDisposable
     public Task<TResponse> CallAsync<TResponse>(string caller, string method, IMessage request)
         where TResponse : IMessage<TResponse>, new() => Api.CallAsync<TResponse>(method, request, As(caller));
 
-    public Task<string> RefusalAsync(string caller, string method, IMessage request) => Api.RefusalAsync(method, request, As(caller));
+    public Task<string> RefusalAsync(string caller, string method, IMessage request) =>
+        Api.RefusalAsync(method, request, As(caller));
 
     /// <summary>The status of a call; of a stream, that of its first answer. "OK" when it was answered, or still waits for something to tell.</summary>
     public async Task<string> OutcomeAsync(string caller, string path, bool isStream, IMessage request)
     {
         // An election without a leader tells its observer nothing. Every other call gets an answer or a refusal, however late.
         var mayBeSilent = caller == "root" && path == "/v3electionpb.Election/Observe";
-        var options = new CallOptions { Headers = As(caller), Timeout = mayBeSilent ? TimeSpan.FromMilliseconds(700) : TimeSpan.FromMinutes(1) };
+        var options = new CallOptions
+        {
+            Headers = As(caller),
+            Timeout = mayBeSilent ? TimeSpan.FromMilliseconds(700) : TimeSpan.FromMinutes(1),
+        };
         try
         {
             if (!isStream)
@@ -72,7 +89,10 @@ internal sealed class AuthHost : IAsyncDisposable
 
     public async Task LogInAsync(string user)
     {
-        var answer = await Api.CallAsync<AuthenticateResponse>("Auth/Authenticate", new AuthenticateRequest { Name = user, Password = Password });
+        var answer = await Api.CallAsync<AuthenticateResponse>(
+            "Auth/Authenticate",
+            new AuthenticateRequest { Name = user, Password = Password }
+        );
         _tokens[user] = answer.Token;
     }
 
@@ -99,15 +119,30 @@ internal sealed class AuthHost : IAsyncDisposable
     private async Task FillAsync()
     {
         foreach (var user in new[] { "root", "writer", "reader", "plain", "gone" })
-            await Api.CallAsync<AuthUserAddResponse>("Auth/UserAdd", new AuthUserAddRequest { Name = user, Password = Password });
+            await Api.CallAsync<AuthUserAddResponse>(
+                "Auth/UserAdd",
+                new AuthUserAddRequest { Name = user, Password = Password }
+            );
         await RoleAsync("reads", Permission.Types.Type.Read, "reader");
         await RoleAsync("writes", Permission.Types.Type.Write, "writer");
         foreach (var user in new[] { "root", "gone" })
-            await Api.CallAsync<AuthUserGrantRoleResponse>("Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = user, Role = "root" });
+            await Api.CallAsync<AuthUserGrantRoleResponse>(
+                "Auth/UserGrantRole",
+                new AuthUserGrantRoleRequest { User = user, Role = "root" }
+            );
         foreach (var lease in new[] { SecretLease, EmptyLease, ReadableLease })
-            await Api.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 600 });
-        await Api.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("secret"), Lease = SecretLease });
-        await Api.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("k/9"), Lease = ReadableLease });
+            await Api.CallAsync<LeaseGrantResponse>(
+                "Lease/LeaseGrant",
+                new LeaseGrantRequest { ID = lease, TTL = 600 }
+            );
+        await Api.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8("secret"), Lease = SecretLease }
+        );
+        await Api.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8("k/9"), Lease = ReadableLease }
+        );
         await Api.CallAsync<AuthEnableResponse>("Auth/AuthEnable", new AuthEnableRequest());
         foreach (var user in new[] { "root", "writer", "reader", "plain", "gone" })
             await LogInAsync(user);
@@ -117,8 +152,19 @@ internal sealed class AuthHost : IAsyncDisposable
     private async Task RoleAsync(string role, Permission.Types.Type type, string user)
     {
         await Api.CallAsync<AuthRoleAddResponse>("Auth/RoleAdd", new AuthRoleAddRequest { Name = role });
-        var permission = new Permission { PermType = type, Key = ByteString.CopyFromUtf8("k/"), RangeEnd = ByteString.CopyFromUtf8("k0") };
-        await Api.CallAsync<AuthRoleGrantPermissionResponse>("Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = role, Perm = permission });
-        await Api.CallAsync<AuthUserGrantRoleResponse>("Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = user, Role = role });
+        var permission = new Permission
+        {
+            PermType = type,
+            Key = ByteString.CopyFromUtf8("k/"),
+            RangeEnd = ByteString.CopyFromUtf8("k0"),
+        };
+        await Api.CallAsync<AuthRoleGrantPermissionResponse>(
+            "Auth/RoleGrantPermission",
+            new AuthRoleGrantPermissionRequest { Name = role, Perm = permission }
+        );
+        await Api.CallAsync<AuthUserGrantRoleResponse>(
+            "Auth/UserGrantRole",
+            new AuthUserGrantRoleRequest { User = user, Role = role }
+        );
     }
 }

@@ -25,7 +25,9 @@ public sealed class JwtTokensTests
     {
         var (publicKey, privateKey) = KeysOf(method);
         using var signing = new JwtTokens(JwtKey.Load(method, publicKey, privateKey), _time, TimeSpan.FromMinutes(5));
-        using var verifying = publicKey is null ? null : new JwtTokens(JwtKey.Load(method, publicKey, null), _time, TimeSpan.FromMinutes(5));
+        using var verifying = publicKey is null
+            ? null
+            : new JwtTokens(JwtKey.Load(method, publicKey, null), _time, TimeSpan.FromMinutes(5));
         var token = signing.Sign("älice", Current)!;
         foreach (var tokens in new[] { signing, verifying }.OfType<JwtTokens>())
         {
@@ -97,12 +99,32 @@ public sealed class JwtTokensTests
     {
         var (publicKey, privateKey) = KeysOf("ES256");
         var other = KeysOf("ES256").Public;
-        Invoking(() => JwtKey.Load("ES256", other, privateKey)).Should().ThrowExactly<ArgumentException>().Which.Message.Should().Be("auth: sign and verify keys don't match");
-        Invoking(() => JwtKey.Load("RS256", null, null)).Should().ThrowExactly<ArgumentException>().Which.Message.Should().Be("auth: missing key data");
-        Invoking(() => JwtKey.Load("HS256", publicKey, null)).Should().ThrowExactly<ArgumentException>().Which.Message.Should().Be("auth: missing key data");
-        Invoking(() => JwtKey.Load("ES384", publicKey, privateKey)).Should().ThrowExactly<ArgumentException>().Which.Message.Should().Be("auth: ES384 needs a key of 384 bits");
+        Invoking(() => JwtKey.Load("ES256", other, privateKey))
+            .Should()
+            .ThrowExactly<ArgumentException>()
+            .Which.Message.Should()
+            .Be("auth: sign and verify keys don't match");
+        Invoking(() => JwtKey.Load("RS256", null, null))
+            .Should()
+            .ThrowExactly<ArgumentException>()
+            .Which.Message.Should()
+            .Be("auth: missing key data");
+        Invoking(() => JwtKey.Load("HS256", publicKey, null))
+            .Should()
+            .ThrowExactly<ArgumentException>()
+            .Which.Message.Should()
+            .Be("auth: missing key data");
+        Invoking(() => JwtKey.Load("ES384", publicKey, privateKey))
+            .Should()
+            .ThrowExactly<ArgumentException>()
+            .Which.Message.Should()
+            .Be("auth: ES384 needs a key of 384 bits");
         foreach (var method in new[] { "", "none", "RS128", "XX256", "eddsa" })
-            Invoking(() => JwtKey.Load(method, publicKey, privateKey)).Should().ThrowExactly<ArgumentException>().Which.Message.Should().Be("auth: invalid auth signature method");
+            Invoking(() => JwtKey.Load(method, publicKey, privateKey))
+                .Should()
+                .ThrowExactly<ArgumentException>()
+                .Which.Message.Should()
+                .Be("auth: invalid auth signature method");
     }
 
     /// <summary>A signed token ends with the users it was signed for.</summary>
@@ -110,13 +132,28 @@ public sealed class JwtTokensTests
     public async Task LogIn_GivesATokenThatAChangeOutdates()
     {
         var (publicKey, privateKey) = KeysOf("ES256");
-        var tokens = new JwtTokens(JwtKey.Load("ES256", publicKey, privateKey), TimeProvider.System, TimeSpan.FromMinutes(5));
+        var tokens = new JwtTokens(
+            JwtKey.Load("ES256", publicKey, privateKey),
+            TimeProvider.System,
+            TimeSpan.FromMinutes(5)
+        );
         await using var host = await AuthHost.StartAsync(ApiHost.SecurityWith(tokens));
         // A user was deleted after the last log-in.
-        (await host.RefusalAsync("writer", "KV/Put", new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k/1") })).Should().Be(
-            "InvalidArgument: etcdserver: revision of auth store is old");
+        (
+            await host.RefusalAsync(
+                "writer",
+                "KV/Put",
+                new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k/1") }
+            )
+        )
+            .Should()
+            .Be("InvalidArgument: etcdserver: revision of auth store is old");
         await host.LogInAsync("writer");
-        await host.CallAsync<PutResponse>("writer", "KV/Put", new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k/1") });
+        await host.CallAsync<PutResponse>(
+            "writer",
+            "KV/Put",
+            new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k/1") }
+        );
         host.TokenOf("writer").Split('.').Should().HaveCount(3);
     }
 
@@ -128,7 +165,8 @@ public sealed class JwtTokensTests
 
     private static string Token(string header, string claims, byte[] secret)
     {
-        var signed = $"{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(header))}.{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(claims))}";
+        var signed =
+            $"{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(header))}.{Base64Url.EncodeToString(Encoding.UTF8.GetBytes(claims))}";
         return $"{signed}.{Base64Url.EncodeToString(HMACSHA256.HashData(secret, Encoding.ASCII.GetBytes(signed)))}";
     }
 
@@ -139,15 +177,23 @@ public sealed class JwtTokensTests
         if (!method.StartsWith("ES", StringComparison.Ordinal))
         {
             using var rsa = RSA.Create(2048);
-            return (Encoding.ASCII.GetBytes(rsa.ExportSubjectPublicKeyInfoPem()), Encoding.ASCII.GetBytes(rsa.ExportPkcs8PrivateKeyPem()));
+            return (
+                Encoding.ASCII.GetBytes(rsa.ExportSubjectPublicKeyInfoPem()),
+                Encoding.ASCII.GetBytes(rsa.ExportPkcs8PrivateKeyPem())
+            );
         }
 
-        using var elliptic = ECDsa.Create(method switch
-        {
-            "ES256" => ECCurve.NamedCurves.nistP256,
-            "ES384" => ECCurve.NamedCurves.nistP384,
-            _ => ECCurve.NamedCurves.nistP521,
-        });
-        return (Encoding.ASCII.GetBytes(elliptic.ExportSubjectPublicKeyInfoPem()), Encoding.ASCII.GetBytes(elliptic.ExportECPrivateKeyPem()));
+        using var elliptic = ECDsa.Create(
+            method switch
+            {
+                "ES256" => ECCurve.NamedCurves.nistP256,
+                "ES384" => ECCurve.NamedCurves.nistP384,
+                _ => ECCurve.NamedCurves.nistP521,
+            }
+        );
+        return (
+            Encoding.ASCII.GetBytes(elliptic.ExportSubjectPublicKeyInfoPem()),
+            Encoding.ASCII.GetBytes(elliptic.ExportECPrivateKeyPem())
+        );
     }
 }

@@ -19,10 +19,20 @@ public sealed class LogInUnderChangesTests : IPasswordHashes
     [Fact]
     public async Task LogIn_WhileOthersAreChangedAtEachCheck_Succeeds()
     {
-        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with { Passwords = this };
+        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with
+        {
+            Passwords = this,
+        };
         await using var host = await AuthHost.StartAsync(security);
         var roles = 0;
-        _beforeCheck = () => host.CallAsync<AuthRoleAddResponse>("root", "Auth/RoleAdd", new AuthRoleAddRequest { Name = $"role{roles++}" }).GetAwaiter().GetResult();
+        _beforeCheck = () =>
+            host.CallAsync<AuthRoleAddResponse>(
+                    "root",
+                    "Auth/RoleAdd",
+                    new AuthRoleAddRequest { Name = $"role{roles++}" }
+                )
+                .GetAwaiter()
+                .GetResult();
         await host.LogInAsync("writer").WaitAsync(TimeSpan.FromSeconds(30));
         roles.Should().Be(1);
     }

@@ -14,7 +14,11 @@ public sealed class OpenWatchTests
     {
         await using var host = await AuthHost.StartAsync();
         var options = new CallOptions { Headers = host.As("reader"), Timeout = TimeSpan.FromMinutes(1) };
-        using var watch = host.Api.Channel.Duplex<WatchRequest, WatchResponse>(ApiHost.Path("Watch/Watch"), WatchResponse.Parser, options);
+        using var watch = host.Api.Channel.Duplex<WatchRequest, WatchResponse>(
+            ApiHost.Path("Watch/Watch"),
+            WatchResponse.Parser,
+            options
+        );
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = _key } };
         await watch.WriteAsync(create);
         (await NextAsync(watch)).Canceled.Should().BeFalse();
@@ -28,16 +32,25 @@ public sealed class OpenWatchTests
 
         foreach (var (method, request) in changes)
         {
-            await host.Api.Channel.UnaryAsync(ApiHost.Path(method), request.ToByteArray(), new CallOptions { Headers = host.As("root") });
+            await host.Api.Channel.UnaryAsync(
+                ApiHost.Path(method),
+                request.ToByteArray(),
+                new CallOptions { Headers = host.As("root") }
+            );
             // A further watcher is refused, but that does not end the stream.
             await watch.WriteAsync(create);
             (await NextAsync(watch)).Canceled.Should().BeTrue(method);
 
             var put = await host.CallAsync<PutResponse>("root", "KV/Put", new PutRequest { Key = _key });
-            (await NextAsync(watch)).Events.Select(static change => change.Kv.ModRevision).Should().Equal(put.Header.Revision);
+            (await NextAsync(watch))
+                .Events.Select(static change => change.Kv.ModRevision)
+                .Should()
+                .Equal(put.Header.Revision);
             await watch.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
             var progress = await NextAsync(watch);
-            (progress.WatchId, progress.Canceled, progress.Header.Revision).Should().Be((-1L, false, put.Header.Revision));
+            (progress.WatchId, progress.Canceled, progress.Header.Revision)
+                .Should()
+                .Be((-1L, false, put.Header.Revision));
         }
     }
 

@@ -20,9 +20,18 @@ public sealed class PasswordTests
     [Theory]
     [InlineData("", "$2a$04$abcdefghijklmnopqrstuubyCG3zY1GIXMyxfivm.ClDiInHzxjiq")]
     [InlineData("pässwörd ÿ", "$2a$04$abcdefghijklmnopqrstuuNi9xKXAqKIJH16w3lLUWwZa1tbiJ5eO")]
-    [InlineData("pppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppp", "$2a$04$abcdefghijklmnopqrstuuNt.0ah97gHY3F7JC1Z6EXmQc0bQBhIO")]
-    [InlineData("ppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppp", "$2a$04$abcdefghijklmnopqrstuuNt.0ah97gHY3F7JC1Z6EXmQc0bQBhIO")]
-    [InlineData("aüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüü", "$2a$04$abcdefghijklmnopqrstuuPdVENdnS.GrOFlJ.a8AQgmpuC8jgMhe")]
+    [InlineData(
+        "pppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppp",
+        "$2a$04$abcdefghijklmnopqrstuuNt.0ah97gHY3F7JC1Z6EXmQc0bQBhIO"
+    )]
+    [InlineData(
+        "ppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppppp",
+        "$2a$04$abcdefghijklmnopqrstuuNt.0ah97gHY3F7JC1Z6EXmQc0bQBhIO"
+    )]
+    [InlineData(
+        "aüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüü",
+        "$2a$04$abcdefghijklmnopqrstuuPdVENdnS.GrOFlJ.a8AQgmpuC8jgMhe"
+    )]
     public void HashOfOtherPrograms_MatchesItsPassword(string password, string hash)
     {
         BcryptPasswords.Instance.Matches(password, hash).Should().BeTrue();
@@ -37,7 +46,9 @@ public sealed class PasswordTests
         first.Should().StartWith("$2a$04$");
         first.Length.Should().Be(60);
         second.Should().NotBe(first);
-        (BcryptPasswords.Instance.Matches("secret", first) && BcryptPasswords.Instance.Matches("secret", second)).Should().BeTrue();
+        (BcryptPasswords.Instance.Matches("secret", first) && BcryptPasswords.Instance.Matches("secret", second))
+            .Should()
+            .BeTrue();
     }
 
     [Theory]
@@ -50,19 +61,38 @@ public sealed class PasswordTests
     [InlineData("$2a$03$abcdefghijklmnopqrstuubyCG3zY1GIXMyxfivm.ClDiInHzxjiq")]
     [InlineData("$2a$32$abcdefghijklmnopqrstuubyCG3zY1GIXMyxfivm.ClDiInHzxjiq")]
     [InlineData("$2a$xx$abcdefghijklmnopqrstuubyCG3zY1GIXMyxfivm.ClDiInHzxjiq")]
-    public void WhatIsNoHash_MatchesNothing(string hash) => BcryptPasswords.Instance.Matches("", hash).Should().BeFalse();
+    public void WhatIsNoHash_MatchesNothing(string hash) =>
+        BcryptPasswords.Instance.Matches("", hash).Should().BeFalse();
 
     // CVE-2020-15115: in etcd an empty password lets everybody in who knows the name.
     [Fact]
     public async Task EmptyPassword_IsAccepted_AndLetsNobodyIn()
     {
-        await using var host = await AuthHost.StartAsync(ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))));
+        await using var host = await AuthHost.StartAsync(
+            ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5)))
+        );
         await host.CallAsync<AuthUserAddResponse>("root", "Auth/UserAdd", new AuthUserAddRequest { Name = "empty" });
-        await host.CallAsync<AuthUserChangePasswordResponse>("root", "Auth/UserChangePassword", new AuthUserChangePasswordRequest { Name = "plain" });
+        await host.CallAsync<AuthUserChangePasswordResponse>(
+            "root",
+            "Auth/UserChangePassword",
+            new AuthUserChangePasswordRequest { Name = "plain" }
+        );
         const string failed = "InvalidArgument: etcdserver: authentication failed, invalid user ID or password";
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "empty" })).Should().Be(failed);
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain" })).Should().Be(failed);
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain", Password = AuthHost.Password })).Should().Be(failed);
+        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "empty" }))
+            .Should()
+            .Be(failed);
+        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain" }))
+            .Should()
+            .Be(failed);
+        (
+            await host.RefusalAsync(
+                "nobody",
+                "Auth/Authenticate",
+                new AuthenticateRequest { Name = "plain", Password = AuthHost.Password }
+            )
+        )
+            .Should()
+            .Be(failed);
     }
 
     /// <summary>etcd stores the hash of an empty password, and such users arrive here with its snapshots.</summary>
@@ -71,20 +101,49 @@ public sealed class PasswordTests
     {
         var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5)));
         await using var host = await AuthHost.StartAsync(security);
-        var hash = Convert.ToBase64String(System.Text.Encoding.ASCII.GetBytes(security.Passwords.Hash("", security.BcryptCost)));
-        await host.CallAsync<AuthUserChangePasswordResponse>("root", "Auth/UserChangePassword", new AuthUserChangePasswordRequest { Name = "plain", HashedPassword = hash });
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain" })).Should().Contain("authentication failed");
+        var hash = Convert.ToBase64String(
+            System.Text.Encoding.ASCII.GetBytes(security.Passwords.Hash("", security.BcryptCost))
+        );
+        await host.CallAsync<AuthUserChangePasswordResponse>(
+            "root",
+            "Auth/UserChangePassword",
+            new AuthUserChangePasswordRequest { Name = "plain", HashedPassword = hash }
+        );
+        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain" }))
+            .Should()
+            .Contain("authentication failed");
     }
 
     [Fact]
     public async Task ShortPassword_IsRefused_WhereAMinimumIsSet()
     {
         const string refusal = "InvalidArgument: etcdserver: password is too short";
-        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with { PasswordBytesMin = 2 };
+        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with
+        {
+            PasswordBytesMin = 2,
+        };
         await using var host = await AuthHost.StartAsync(security);
-        (await host.RefusalAsync("root", "Auth/UserAdd", new AuthUserAddRequest { Name = "short", Password = "p" })).Should().Be(refusal);
-        (await host.RefusalAsync("root", "Auth/UserChangePassword", new AuthUserChangePasswordRequest { Name = "plain" })).Should().Be(refusal);
-        await host.CallAsync<AuthUserAddResponse>("root", "Auth/UserAdd", new AuthUserAddRequest { Name = "none", Options = new UserAddOptions { NoPassword = true } });
+        (await host.RefusalAsync("root", "Auth/UserAdd", new AuthUserAddRequest { Name = "short", Password = "p" }))
+            .Should()
+            .Be(refusal);
+        (
+            await host.RefusalAsync(
+                "root",
+                "Auth/UserChangePassword",
+                new AuthUserChangePasswordRequest { Name = "plain" }
+            )
+        )
+            .Should()
+            .Be(refusal);
+        await host.CallAsync<AuthUserAddResponse>(
+            "root",
+            "Auth/UserAdd",
+            new AuthUserAddRequest
+            {
+                Name = "none",
+                Options = new UserAddOptions { NoPassword = true },
+            }
+        );
     }
 
     [Fact]
@@ -92,9 +151,13 @@ public sealed class PasswordTests
     {
         await using var host = await ApiHost.StartAsync();
         var request = new AuthUserAddRequest { Name = "a", Password = new string('p', 73) };
-        (await host.RefusalAsync("Auth/UserAdd", request)).Should().Be("Unknown: bcrypt: password length exceeds 72 bytes");
+        (await host.RefusalAsync("Auth/UserAdd", request))
+            .Should()
+            .Be("Unknown: bcrypt: password length exceeds 72 bytes");
         request.Password = "before\0after";
-        (await host.RefusalAsync("Auth/UserAdd", request)).Should().Be("InvalidArgument: etcdserver: password has a zero byte");
+        (await host.RefusalAsync("Auth/UserAdd", request))
+            .Should()
+            .Be("InvalidArgument: etcdserver: password has a zero byte");
     }
 
     // TOB-009: the caller hears one text for all; the operator's log has the reason.
@@ -102,31 +165,97 @@ public sealed class PasswordTests
     public async Task Refusal_IsToldTheOperatorWithItsReason()
     {
         var reasons = new System.Collections.Concurrent.ConcurrentQueue<string>();
-        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5)))
-            with { OnRefused = (user, reason) => reasons.Enqueue($"{user} {reason}") };
+        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with
+        {
+            OnRefused = (user, reason) => reasons.Enqueue($"{user} {reason}"),
+        };
         await using var host = await AuthHost.StartAsync(security);
-        await host.CallAsync<AuthUserAddResponse>("root", "Auth/UserAdd", new AuthUserAddRequest { Name = "cert", Options = new UserAddOptions { NoPassword = true } });
+        await host.CallAsync<AuthUserAddResponse>(
+            "root",
+            "Auth/UserAdd",
+            new AuthUserAddRequest
+            {
+                Name = "cert",
+                Options = new UserAddOptions { NoPassword = true },
+            }
+        );
         const string failed = "InvalidArgument: etcdserver: authentication failed, invalid user ID or password";
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "plain", Password = "x" })).Should().Be(failed);
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "who", Password = "x" })).Should().Be(failed);
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = "cert", Password = "x" })).Should().Be(
-            "Unknown: auth: authentication failed, password was given for no password user");
-        await host.RefusalAsync("gone", "KV/Put", new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k/1") });
+        (
+            await host.RefusalAsync(
+                "nobody",
+                "Auth/Authenticate",
+                new AuthenticateRequest { Name = "plain", Password = "x" }
+            )
+        )
+            .Should()
+            .Be(failed);
+        (
+            await host.RefusalAsync(
+                "nobody",
+                "Auth/Authenticate",
+                new AuthenticateRequest { Name = "who", Password = "x" }
+            )
+        )
+            .Should()
+            .Be(failed);
+        (
+            await host.RefusalAsync(
+                "nobody",
+                "Auth/Authenticate",
+                new AuthenticateRequest { Name = "cert", Password = "x" }
+            )
+        )
+            .Should()
+            .Be("Unknown: auth: authentication failed, password was given for no password user");
+        await host.RefusalAsync(
+            "gone",
+            "KV/Put",
+            new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k/1") }
+        );
         // Whoever asks needs no rights, and what is told waits in memory: a name is told in part.
-        (await host.RefusalAsync("nobody", "Auth/Authenticate", new AuthenticateRequest { Name = new string('x', 10_000), Password = "x" })).Should().Be(failed);
-        reasons.Should().Equal("plain WrongPassword", "who UnknownUser", "cert UserWithoutPassword", " InvalidToken", new string('x', 128) + "… UnknownUser");
+        (
+            await host.RefusalAsync(
+                "nobody",
+                "Auth/Authenticate",
+                new AuthenticateRequest { Name = new string('x', 10_000), Password = "x" }
+            )
+        )
+            .Should()
+            .Be(failed);
+        reasons
+            .Should()
+            .Equal(
+                "plain WrongPassword",
+                "who UnknownUser",
+                "cert UserWithoutPassword",
+                " InvalidToken",
+                new string('x', 128) + "… UnknownUser"
+            );
     }
 
     [Fact]
     public async Task ManyLogIns_WaitInLine_AndTooManyAreRefused()
     {
         using var passwords = new HeldPasswords();
-        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5)))
-            with { PasswordsAtOnceMax = 1, PasswordsWaitingMax = 2, Passwords = passwords };
+        var security = ApiHost.SecurityWith(new SimpleTokens(TimeProvider.System, TimeSpan.FromMinutes(5))) with
+        {
+            PasswordsAtOnceMax = 1,
+            PasswordsWaitingMax = 2,
+            Passwords = passwords,
+        };
         await using var host = await AuthHost.StartAsync(security);
         passwords.MayGoOn.Reset();
-        var calls = Enumerable.Range(0, 40).Select(_ =>
-            host.OutcomeAsync("nobody", "/etcdserverpb.Auth/Authenticate", isStream: false, new AuthenticateRequest { Name = "plain", Password = AuthHost.Password })).ToList();
+        var calls = Enumerable
+            .Range(0, 40)
+            .Select(_ =>
+                host.OutcomeAsync(
+                    "nobody",
+                    "/etcdserverpb.Auth/Authenticate",
+                    isStream: false,
+                    new AuthenticateRequest { Name = "plain", Password = AuthHost.Password }
+                )
+            )
+            .ToList();
         var outcomes = new List<string>();
         await foreach (var call in Task.WhenEach(calls))
         {

@@ -37,14 +37,28 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
         Enable();
         _host.Member.BeforeNextView = () =>
         {
-            _host.Member.Apply(CommandKind.UserRevokeRole, new AuthUserRevokeRoleRequest { Name = "second", Role = "root" }, Root);
-            _host.Member.Apply(CommandKind.Put, new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("secret") }, Root);
+            _host.Member.Apply(
+                CommandKind.UserRevokeRole,
+                new AuthUserRevokeRoleRequest { Name = "second", Role = "root" },
+                Root
+            );
+            _host.Member.Apply(
+                CommandKind.Put,
+                new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("secret") },
+                Root
+            );
         };
         var refusal = isTxn
-            ? await _host.RefusalAsync("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestRange = Range } } }, As("token.1"))
+            ? await _host.RefusalAsync(
+                "KV/Txn",
+                new TxnRequest { Success = { new RequestOp { RequestRange = Range } } },
+                As("token.1")
+            )
             : await _host.RefusalAsync("KV/Range", Range, As("token.1"));
         refusal.Should().Be("InvalidArgument: etcdserver: revision of auth store is old");
-        (await _host.RefusalAsync("KV/Range", Range, As("token.1"))).Should().Be("PermissionDenied: etcdserver: permission denied");
+        (await _host.RefusalAsync("KV/Range", Range, As("token.1")))
+            .Should()
+            .Be("PermissionDenied: etcdserver: permission denied");
     }
 
     [Fact]
@@ -65,7 +79,9 @@ public sealed class ReadAuthorizerTests : IAsyncLifetime, IDisposable
         await _host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Key }, As("later.9"));
         _host.Member.Reads.Should().Be(1);
         // One that should be known is not waited for.
-        (await _host.RefusalAsync("KV/Put", new PutRequest { Key = Key }, As("never.5"))).Should().Be("Unauthenticated: etcdserver: invalid auth token");
+        (await _host.RefusalAsync("KV/Put", new PutRequest { Key = Key }, As("never.5")))
+            .Should()
+            .Be("Unauthenticated: etcdserver: invalid auth token");
         _host.Member.Reads.Should().Be(1);
     }
 

@@ -22,10 +22,23 @@ public sealed class AddedMemberTests
         for (var i = 0; i < 3; i++)
         {
             var added = joins
-                ? (await host.CallAsync<JoinResponse>($"/{Membership.Descriptor.FullName}/Join", new JoinRequest { PeerUrls = { Url } })).Member
-                : (await host.CallAsync<MemberAddResponse>("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { Url }, IsLearner = true })).Member;
+                ? (
+                    await host.CallAsync<JoinResponse>(
+                        $"/{Membership.Descriptor.FullName}/Join",
+                        new JoinRequest { PeerUrls = { Url } }
+                    )
+                ).Member
+                : (
+                    await host.CallAsync<MemberAddResponse>(
+                        "Cluster/MemberAdd",
+                        new MemberAddRequest { PeerURLs = { Url }, IsLearner = true }
+                    )
+                ).Member;
             ids.Add(added.ID);
-            await host.CallAsync<MemberRemoveResponse>("Cluster/MemberRemove", new MemberRemoveRequest { ID = added.ID });
+            await host.CallAsync<MemberRemoveResponse>(
+                "Cluster/MemberRemove",
+                new MemberRemoveRequest { ID = added.ID }
+            );
         }
 
         ids.Should().OnlyHaveUniqueItems();

@@ -29,13 +29,24 @@ public sealed class PeerUrlTests : IAsyncLifetime
     public async Task Change_WithAnAddressThatCannotBeDialled_IsRefused(params string[] urls)
     {
         var expected = "InvalidArgument: " + Refusal;
-        (await _host.RefusalAsync("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { urls }, IsLearner = true })).Should().Be(expected);
-        (await _host.RefusalAsync("Cluster/MemberUpdate", new MemberUpdateRequest { ID = 10, PeerURLs = { urls } })).Should().Be(expected);
-        (await _host.RefusalAsync("/kvstore.membership.Membership/Join", new JoinRequest { PeerUrls = { urls } })).Should().Be(expected);
+        (await _host.RefusalAsync("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { urls }, IsLearner = true }))
+            .Should()
+            .Be(expected);
+        (await _host.RefusalAsync("Cluster/MemberUpdate", new MemberUpdateRequest { ID = 10, PeerURLs = { urls } }))
+            .Should()
+            .Be(expected);
+        (await _host.RefusalAsync("/kvstore.membership.Membership/Join", new JoinRequest { PeerUrls = { urls } }))
+            .Should()
+            .Be(expected);
         foreach (var path in (string[])["add", "update"])
         {
-            using var answer = await _host.Http.PostAsJsonAsync($"/v3/cluster/member/{path}", new Dictionary<string, object> { ["ID"] = "10", ["peerURLs"] = urls });
-            (answer.StatusCode, await answer.Content.ReadAsStringAsync()).Should().Be((HttpStatusCode.BadRequest, $$"""{"code":3,"message":"{{Refusal}}"}"""));
+            using var answer = await _host.Http.PostAsJsonAsync(
+                $"/v3/cluster/member/{path}",
+                new Dictionary<string, object> { ["ID"] = "10", ["peerURLs"] = urls }
+            );
+            (answer.StatusCode, await answer.Content.ReadAsStringAsync())
+                .Should()
+                .Be((HttpStatusCode.BadRequest, $$"""{"code":3,"message":"{{Refusal}}"}"""));
         }
 
         _host.Member.Changes.Should().BeEmpty();
@@ -43,12 +54,22 @@ public sealed class PeerUrlTests : IAsyncLifetime
 
     [Fact]
     public async Task Update_OfNoMember_SaysSoBeforeItLooksAtTheAddress() =>
-        (await _host.RefusalAsync("Cluster/MemberUpdate", new MemberUpdateRequest { ID = 77, PeerURLs = { "http://:1" } })).Should().Be("NotFound: etcdserver: member not found");
+        (
+            await _host.RefusalAsync(
+                "Cluster/MemberUpdate",
+                new MemberUpdateRequest { ID = 77, PeerURLs = { "http://:1" } }
+            )
+        )
+            .Should()
+            .Be("NotFound: etcdserver: member not found");
 
     [Fact]
     public async Task Add_KeepsTheAddressAsEtcdWritesIt()
     {
-        await _host.CallAsync<MemberAddResponse>("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { " HTTP://a:2380" }, IsLearner = true });
+        await _host.CallAsync<MemberAddResponse>(
+            "Cluster/MemberAdd",
+            new MemberAddRequest { PeerURLs = { " HTTP://a:2380" }, IsLearner = true }
+        );
         _host.Member.Changes.Should().ContainSingle().Which.PeerUrls.Should().Equal("http://a:2380");
     }
 
@@ -63,9 +84,15 @@ public sealed class PeerUrlTests : IAsyncLifetime
             try
             {
                 if (chance.Chance(1, 2))
-                    await _host.CallAsync<MemberAddResponse>("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { urls }, IsLearner = true });
+                    await _host.CallAsync<MemberAddResponse>(
+                        "Cluster/MemberAdd",
+                        new MemberAddRequest { PeerURLs = { urls }, IsLearner = true }
+                    );
                 else
-                    await _host.CallAsync<MemberUpdateResponse>("Cluster/MemberUpdate", new MemberUpdateRequest { ID = 10, PeerURLs = { urls } });
+                    await _host.CallAsync<MemberUpdateResponse>(
+                        "Cluster/MemberUpdate",
+                        new MemberUpdateRequest { ID = 10, PeerURLs = { urls } }
+                    );
             }
             catch (GrpcException refusal)
             {
@@ -76,6 +103,8 @@ public sealed class PeerUrlTests : IAsyncLifetime
 
         _host.Member.Changes.Should().HaveCount(400 - refused);
         refused.Should().BeInRange(100, 390);
-        Assert.All(_host.Member.Changes.SelectMany(static change => change.PeerUrls), static url => MemberUrl.TryRead(url, out _, out _).Should().BeTrue(url));
+        Assert.All(_host.Member.Changes.SelectMany(static change => change.PeerUrls), static url =>
+            MemberUrl.TryRead(url, out _, out _).Should().BeTrue(url)
+        );
     }
 }

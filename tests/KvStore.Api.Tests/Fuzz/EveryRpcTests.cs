@@ -24,13 +24,29 @@ public sealed class EveryRpcTests : IAsyncLifetime
 
     private static readonly TimeSpan _deadline = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _waitingDeadline = TimeSpan.FromMilliseconds(100);
-    private static readonly HashSet<string> _waiting = new(StringComparer.Ordinal) { "Lock", "Campaign", "Observe", "Watch" };
+    private static readonly HashSet<string> _waiting = new(StringComparer.Ordinal)
+    {
+        "Lock",
+        "Campaign",
+        "Observe",
+        "Watch",
+    };
 
     private Func<string?> _fatal = null!;
     private ApiHost _host = null!;
 
     public static MethodDescriptor[] Rpcs { get; } =
-        [.. new[] { RpcReflection.Descriptor, ElectionReflection.Descriptor, LockReflection.Descriptor, HealthReflection.Descriptor }.SelectMany(file => file.Services).SelectMany(service => service.Methods)];
+    [
+        .. new[]
+        {
+            RpcReflection.Descriptor,
+            ElectionReflection.Descriptor,
+            LockReflection.Descriptor,
+            HealthReflection.Descriptor,
+        }
+            .SelectMany(file => file.Services)
+            .SelectMany(service => service.Methods),
+    ];
 
     public async ValueTask InitializeAsync()
     {
@@ -56,7 +72,9 @@ public sealed class EveryRpcTests : IAsyncLifetime
             for (var round = _waiting.Contains(rpc.Name) ? WaitingRounds : Rounds; round > 0; round--)
             {
                 var bytes = messages.Make(rpc.InputType).ToByteArray();
-                answered += await IsAnsweredAsync(rpc, prng.Chance(1, 2) ? bytes : DamagedBytes.Of(bytes, prng)) ? 1 : 0;
+                answered += await IsAnsweredAsync(rpc, prng.Chance(1, 2) ? bytes : DamagedBytes.Of(bytes, prng))
+                    ? 1
+                    : 0;
             }
 
             _fatal().Should().BeNull();
@@ -70,7 +88,17 @@ public sealed class EveryRpcTests : IAsyncLifetime
     [Fact]
     public async Task HeadersThatAreNoText_EndTheCallAtMost()
     {
-        string[] names = ["token", "authorization", "hasleader", "client-api-version", "grpc-timeout", "grpc-encoding", "user-agent", "x-bin"];
+        string[] names =
+        [
+            "token",
+            "authorization",
+            "hasleader",
+            "client-api-version",
+            "grpc-timeout",
+            "grpc-encoding",
+            "user-agent",
+            "x-bin",
+        ];
         var prng = new Prng(7);
         using var wire = await Http2Wire.ConnectAsync(_host.Http.BaseAddress!.Port);
         await wire.SendAsync(Http2Wire.Hello);
@@ -80,9 +108,14 @@ public sealed class EveryRpcTests : IAsyncLifetime
             foreach (var name in names)
             {
                 stream += 2;
-                var value = new string([.. Enumerable.Range(0, 1 + prng.Below(20)).Select(_ => (char)(0x80 + prng.Below(0x80)))]);
+                var value = new string([
+                    .. Enumerable.Range(0, 1 + prng.Below(20)).Select(_ => (char)(0x80 + prng.Below(0x80))),
+                ]);
                 byte[] head = [.. Http2Wire.Head(PathOf(rpc)), .. Http2Wire.Literal(name, value)];
-                await wire.SendAsync([.. Http2Wire.Frame(Http2Frame.Headers, Http2Frame.EndHeaders, stream, head), .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message([]))]);
+                await wire.SendAsync([
+                    .. Http2Wire.Frame(Http2Frame.Headers, Http2Frame.EndHeaders, stream, head),
+                    .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message([])),
+                ]);
                 // Some wait by nature: what counts is that the connection and the server live.
                 if (_waiting.Contains(rpc.Name))
                     await wire.SendAsync(Http2Wire.Frame(Http2Frame.ResetStream, 0, stream, [0, 0, 0, 8]));
@@ -120,13 +153,18 @@ public sealed class EveryRpcTests : IAsyncLifetime
         {
             // The generated base class returns this status for a method that the service does not override.
             refused.Status.Should().NotBe(new GrpcStatus(StatusCode.Unimplemented, ""), $"{rpc.FullName} is served");
-            (refused.Status.Message != GrpcTexts.InternalError && (waits || refused.Code != StatusCode.DeadlineExceeded)).Should().BeTrue(
-                $"{rpc.FullName} {Convert.ToHexString(request)}: {refused.Status}");
+            (
+                refused.Status.Message != GrpcTexts.InternalError
+                && (waits || refused.Code != StatusCode.DeadlineExceeded)
+            )
+                .Should()
+                .BeTrue($"{rpc.FullName} {Convert.ToHexString(request)}: {refused.Status}");
             return false;
         }
     }
 
-    private async Task AssertServesAsync() => await _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
+    private async Task AssertServesAsync() =>
+        await _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
 
     private static string PathOf(MethodDescriptor rpc) => $"/{rpc.Service.FullName}/{rpc.Name}";
 }

@@ -18,34 +18,58 @@ public sealed class JwtTarget : FuzzTarget
 
     // PKCS #8 of fixed keys, so that the fuzzer's process accepts the starting inputs.
     private static readonly JwtTokens[] _methods = Array.ConvertAll(
-        [_secret, KeyOf("EdDSA", "302e020100300506032b657004220420"), KeyOf("ES256", "3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420")],
-        static key => new JwtTokens(key, new ManualTime(), TimeSpan.FromHours(1)));
+        [
+            _secret,
+            KeyOf("EdDSA", "302e020100300506032b657004220420"),
+            KeyOf("ES256", "3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420"),
+        ],
+        static key => new JwtTokens(key, new ManualTime(), TimeSpan.FromHours(1))
+    );
 
-    public override IEnumerable<string> Words => ["\"nbf\":", "\"exp\":", "\"none\"", "1e400", "18446744073709551615", "\\ud800", "=="];
+    public override IEnumerable<string> Words =>
+        ["\"nbf\":", "\"exp\":", "\"none\"", "1e400", "18446744073709551615", "\\ud800", "=="];
 
     public override IEnumerable<byte[]> StartingInputs() =>
-    [
-        .. _methods.Select(static tokens => Encoding.ASCII.GetBytes(tokens.Sign(User, new AuthRevision(3))!)),
-        Parts.Join("""{"alg":"HS256","typ":"JWT"}""", """{"exp":4000000000,"nbf":1,"revision":3,"username":"bob"}"""),
-    ];
+        [
+            .. _methods.Select(static tokens => Encoding.ASCII.GetBytes(tokens.Sign(User, new AuthRevision(3))!)),
+            Parts.Join(
+                """{"alg":"HS256","typ":"JWT"}""",
+                """{"exp":4000000000,"nbf":1,"revision":3,"username":"bob"}"""
+            ),
+        ];
 
-    protected override bool Read(byte[] input) => Parts.Split(input) is [var header, var claims] ? ReadSigned(header, claims) : ReadAsSent(Encoding.Latin1.GetString(input));
+    protected override bool Read(byte[] input) =>
+        Parts.Split(input) is [var header, var claims]
+            ? ReadSigned(header, claims)
+            : ReadAsSent(Encoding.Latin1.GetString(input));
 
     private static JwtKey KeyOf(string method, string head) =>
-        JwtKey.Load(method, null, Encoding.ASCII.GetBytes(PemEncoding.WriteString("PRIVATE KEY", Convert.FromHexString(head + new string('7', 64)))));
+        JwtKey.Load(
+            method,
+            null,
+            Encoding.ASCII.GetBytes(
+                PemEncoding.WriteString("PRIVATE KEY", Convert.FromHexString(head + new string('7', 64)))
+            )
+        );
 
     private static bool ReadAsSent(string token) => Array.Exists(_methods, tokens =>
-    {
-        if (!tokens.TryIdentify(token, default, out var caller))
-            return false;
-        Assert.Equal(new Caller(User, new AuthRevision(3)), caller);
-        return true;
-    });
+        {
+            if (!tokens.TryIdentify(token, default, out var caller))
+                return false;
+            Assert.Equal(new Caller(User, new AuthRevision(3)), caller);
+            return true;
+        });
 
     private static bool ReadSigned(byte[] header, byte[] claims)
     {
         var (signed, tokens) = ($"{Base64Url.EncodeToString(header)}.{Base64Url.EncodeToString(claims)}", _methods[0]);
-        if (!tokens.TryIdentify($"{signed}.{Base64Url.EncodeToString(_secret.Sign(Encoding.ASCII.GetBytes(signed)))}", default, out var caller))
+        if (
+            !tokens.TryIdentify(
+                $"{signed}.{Base64Url.EncodeToString(_secret.Sign(Encoding.ASCII.GetBytes(signed)))}",
+                default,
+                out var caller
+            )
+        )
             return false;
         Assert.True(tokens.TryIdentify(tokens.Sign(caller.User, caller.Revision)!, default, out var again));
         Assert.Equal(caller, again);

@@ -41,20 +41,23 @@ internal sealed class RandomMessages(Prng prng)
         }
     }
 
-    private object? Value(FieldDescriptor field, IMessage? owner, int depth) => field.FieldType switch
-    {
-        FieldType.Message => depth < DepthMax ? Make(field.MessageType, depth + 1) : null,
-        FieldType.Enum => owner is null ? null : EnumOf(owner.GetType().GetProperty(field.PropertyName)!.PropertyType),
-        FieldType.Bytes => ByteString.CopyFromUtf8(Text()),
-        FieldType.String => Text(),
-        FieldType.Bool => prng.Chance(1, 2),
-        FieldType.Int32 or FieldType.SInt32 or FieldType.SFixed32 => (int)Number(),
-        FieldType.UInt32 or FieldType.Fixed32 => (uint)Number(),
-        FieldType.UInt64 or FieldType.Fixed64 => (ulong)Number(),
-        FieldType.Double => (double)Number(),
-        FieldType.Float => (float)Number(),
-        _ => Number(),
-    };
+    private object? Value(FieldDescriptor field, IMessage? owner, int depth) =>
+        field.FieldType switch
+        {
+            FieldType.Message => depth < DepthMax ? Make(field.MessageType, depth + 1) : null,
+            FieldType.Enum => owner is null
+                ? null
+                : EnumOf(owner.GetType().GetProperty(field.PropertyName)!.PropertyType),
+            FieldType.Bytes => ByteString.CopyFromUtf8(Text()),
+            FieldType.String => Text(),
+            FieldType.Bool => prng.Chance(1, 2),
+            FieldType.Int32 or FieldType.SInt32 or FieldType.SFixed32 => (int)Number(),
+            FieldType.UInt32 or FieldType.Fixed32 => (uint)Number(),
+            FieldType.UInt64 or FieldType.Fixed64 => (ulong)Number(),
+            FieldType.Double => (double)Number(),
+            FieldType.Float => (float)Number(),
+            _ => Number(),
+        };
 
     private object EnumOf(Type type) => Enum.ToObject(type, prng.Chance(1, 4) ? 99 : prng.Below(4));
 

@@ -13,6 +13,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     private const int SmallRequestBytes = 1 << 16;
 
     private ApiHost _host = null!;
+
     public async ValueTask InitializeAsync() => _host = await ApiHost.StartAsync();
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
@@ -23,8 +24,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         await PostAsync("/v3/kv/put", """{"key":"YQ==","value":"AP8="}""");
         var (status, body) = await PostAsync("/v3/kv/range", """{"key":"YQ=="}""");
         status.Should().Be(HttpStatusCode.OK);
-        body.Should().Be(
-            """{"header":{"cluster_id":"12","member_id":"10","revision":"2","raft_term":"7"},"kvs":[{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"AP8="}],"count":"1"}""");
+        body.Should()
+            .Be(
+                """{"header":{"cluster_id":"12","member_id":"10","revision":"2","raft_term":"7"},"kvs":[{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"AP8="}],"count":"1"}"""
+            );
     }
 
     /// <summary>A success that a comparison with etcd cannot have: a learner that is in sync needs a second process.</summary>
@@ -41,7 +44,9 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task Body_InAnyPieces_IsTheSameRequest()
     {
-        var body = Encoding.UTF8.GetBytes("""  { "unknown" : "}{\"\\" , "key" : "YQ==" , "prev_kv" : true , "nested" : { "a" : [ "{" ] } }  """);
+        var body = Encoding.UTF8.GetBytes(
+            """  { "unknown" : "}{\"\\" , "key" : "YQ==" , "prev_kv" : true , "nested" : { "a" : [ "{" ] } }  """
+        );
         for (var piece = 1; piece <= body.Length; piece += 7)
         {
             using var content = new PiecesContent(body, piece);
@@ -53,8 +58,13 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task Watch_TellsEachEventAtOnce_AndEndsWithItsClient()
     {
-        var watch = _host.Services.Table.Counters.Single(counters => counters.Method.Path == "/etcdserverpb.Watch/Watch");
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri("/v3/watch", UriKind.Relative)) { Content = new StringContent("""{"create_request":{"key":"YQ=="}}""") };
+        var watch = _host.Services.Table.Counters.Single(counters =>
+            counters.Method.Path == "/etcdserverpb.Watch/Watch"
+        );
+        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri("/v3/watch", UriKind.Relative))
+        {
+            Content = new StringContent("""{"create_request":{"key":"YQ=="}}"""),
+        };
         var response = await _host.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         using (var lines = new StreamReader(await response.Content.ReadAsStreamAsync()))
         {
@@ -78,7 +88,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task Watch_ServerStops_EndsWithAnErrorLine()
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri("/v3/watch", UriKind.Relative)) { Content = new StringContent("""{"create_request":{"key":"YQ=="}}""") };
+        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri("/v3/watch", UriKind.Relative))
+        {
+            Content = new StringContent("""{"create_request":{"key":"YQ=="}}"""),
+        };
         using var response = await _host.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         using var lines = new StreamReader(await response.Content.ReadAsStreamAsync());
         await lines.ReadLineAsync();
@@ -92,7 +105,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     {
         var options = new ApiOptions { Time = TimeProvider.System };
         var huge = (2 * (options.RequestBytesMax + (1 << 19))) + SmallRequestBytes;
-        using var content = new PiecesContent(Encoding.UTF8.GetBytes("{\"key\":\"" + new string('A', huge)), SmallRequestBytes);
+        using var content = new PiecesContent(
+            Encoding.UTF8.GetBytes("{\"key\":\"" + new string('A', huge)),
+            SmallRequestBytes
+        );
         using var response = await _host.Http.PostAsync(new Uri("/v3/kv/put", UriKind.Relative), content);
         response.StatusCode.Should().Be(HttpStatusCode.TooManyRequests);
         (await response.Content.ReadAsStringAsync()).Should().Contain("\"code\":8");
@@ -101,7 +117,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task Body_DeeplyNested_IsRefused()
     {
-        var nested = string.Concat(Enumerable.Repeat("""{"success":[{"request_txn":""", 20_000)) + "{}" + string.Concat(Enumerable.Repeat("}]}", 20_000));
+        var nested =
+            string.Concat(Enumerable.Repeat("""{"success":[{"request_txn":""", 20_000))
+            + "{}"
+            + string.Concat(Enumerable.Repeat("}]}", 20_000));
         var (status, body) = await PostAsync("/v3/kv/txn", nested);
         status.Should().Be(HttpStatusCode.BadRequest);
         body.Should().Contain("\"code\":3");
@@ -113,7 +132,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     public async Task Txn_NestedAsDeepAsTheMemberTakesIt_IsAnswered()
     {
         const int Depth = 60;
-        var nested = string.Concat(Enumerable.Repeat("""{"success":[{"request_txn":""", Depth)) + """{"success":[{"request_put":{"key":"YQ=="}}]}""" + string.Concat(Enumerable.Repeat("}]}", Depth));
+        var nested =
+            string.Concat(Enumerable.Repeat("""{"success":[{"request_txn":""", Depth))
+            + """{"success":[{"request_put":{"key":"YQ=="}}]}"""
+            + string.Concat(Enumerable.Repeat("}]}", Depth));
         var (status, body) = await PostAsync("/v3/kv/txn", nested);
         (status, body.Split("\"succeeded\":true").Length - 1).Should().Be((HttpStatusCode.OK, Depth + 1));
     }
@@ -126,7 +148,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     public async Task Number_OfManyZeros_IsReadInOnePass(string number, HttpStatusCode expected)
     {
         var zeros = new string('0', SmallRequestBytes);
-        var (status, _) = await PostAsync("/v3/kv/range", $"{{\"key\":\"YQ==\",\"limit\":{number.Replace("{0}", zeros, StringComparison.Ordinal)}}}");
+        var (status, _) = await PostAsync(
+            "/v3/kv/range",
+            $"{{\"key\":\"YQ==\",\"limit\":{number.Replace("{0}", zeros, StringComparison.Ordinal)}}}"
+        );
         status.Should().Be(expected);
     }
 
@@ -135,8 +160,13 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     public async Task Garbage_IsAnsweredWithAClientsError()
     {
         var prng = new Prng(5);
-        var paths = GatewayRoutes.All.Where(route => !route.Value.IsServerStreaming && !route.Value.IsClientStreaming && IsDone(route.Value.FullName))
-            .Select(route => route.Key).Order(StringComparer.Ordinal).ToArray();
+        var paths = GatewayRoutes
+            .All.Where(route =>
+                !route.Value.IsServerStreaming && !route.Value.IsClientStreaming && IsDone(route.Value.FullName)
+            )
+            .Select(route => route.Key)
+            .Order(StringComparer.Ordinal)
+            .ToArray();
         var marks = "{}[]\":,\\ 0123456789eE.-keyvalueIDTTLsucceskvnullotargetYQ==\u0000\u00ff"u8.ToArray();
         for (var i = 0; i < 1000; i++)
         {
@@ -162,15 +192,28 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         var before = (put.Started, put.Handled(Grpc.StatusCode.OK), put.Handled(Grpc.StatusCode.InvalidArgument));
         await PostAsync("/v3/kv/put", """{"key":"YQ=="}""");
         await PostAsync("/v3/kv/put", "{}");
-        (put.Started, put.Handled(Grpc.StatusCode.OK), put.Handled(Grpc.StatusCode.InvalidArgument)).Should().Be((before.Item1 + 2, before.Item2 + 1, before.Item3 + 1));
+        (put.Started, put.Handled(Grpc.StatusCode.OK), put.Handled(Grpc.StatusCode.InvalidArgument))
+            .Should()
+            .Be((before.Item1 + 2, before.Item2 + 1, before.Item3 + 1));
     }
 
     [Fact]
     public void EveryRpcOfEtcd_HasAPath_ButRangeStream()
     {
-        var services = new[] { RpcReflection.Descriptor, Protocol.Election.ElectionReflection.Descriptor, Protocol.Lock.LockReflection.Descriptor };
-        var methods = services.SelectMany(file => file.Services).SelectMany(service => service.Methods).Select(method => method.FullName);
-        methods.Except(GatewayRoutes.All.Values.Select(method => method.FullName)).Should().Equal("etcdserverpb.KV.RangeStream");
+        var services = new[]
+        {
+            RpcReflection.Descriptor,
+            Protocol.Election.ElectionReflection.Descriptor,
+            Protocol.Lock.LockReflection.Descriptor,
+        };
+        var methods = services
+            .SelectMany(file => file.Services)
+            .SelectMany(service => service.Methods)
+            .Select(method => method.FullName);
+        methods
+            .Except(GatewayRoutes.All.Values.Select(method => method.FullName))
+            .Should()
+            .Equal("etcdserverpb.KV.RangeStream");
     }
 
     // Lock and Campaign correctly wait for the current holder, even when the request is garbage.

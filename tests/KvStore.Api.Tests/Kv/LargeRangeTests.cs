@@ -25,7 +25,10 @@ public sealed class LargeRangeTests : IAsyncLifetime
     {
         var options = new ApiOptions
         {
-            Time = _time, SweepInterval = Timeout.InfiniteTimeSpan, ResponseBytesMax = BuiltBytesMax, Memory = new() { PieceBytes = PieceBytes, ChunkBytesMax = PieceBytes },
+            Time = _time,
+            SweepInterval = Timeout.InfiniteTimeSpan,
+            ResponseBytesMax = BuiltBytesMax,
+            Memory = new() { PieceBytes = PieceBytes, ChunkBytesMax = PieceBytes },
         };
         var calls = new PendingCalls(options);
         (_budget, _node) = (new AnswerBudget(1 << 20, _time), new SingleNode(calls));
@@ -39,7 +42,11 @@ public sealed class LargeRangeTests : IAsyncLifetime
     public async Task SlowReaders_HoldOnePieceEach_AndDelayNobody()
     {
         using var first = await PausedCall.BeginAsync(_host, "KV/Range", _list);
-        using var filtered = await PausedCall.BeginAsync(_host, "KV/Range", new RangeRequest(_list) { MinModRevision = 1 });
+        using var filtered = await PausedCall.BeginAsync(
+            _host,
+            "KV/Range",
+            new RangeRequest(_list) { MinModRevision = 1 }
+        );
         _budget.HeldBytes.Should().Be(2 * 2 * PieceBytes);
         using var stream = await PausedCall.BeginAsync(_host, "KV/RangeStream", _list);
 
@@ -56,7 +63,9 @@ public sealed class LargeRangeTests : IAsyncLifetime
     public async Task LargeRange_CountsOnce(RangeRequest.Types.SortOrder order)
     {
         var before = Ranges();
-        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest(_list) { SortOrder = order })).Kvs.Should().HaveCount(Keys);
+        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest(_list) { SortOrder = order }))
+            .Kvs.Should()
+            .HaveCount(Keys);
         Ranges().Should().Be(before + 1);
     }
 
@@ -68,8 +77,14 @@ public sealed class LargeRangeTests : IAsyncLifetime
             host.Member.Apply(CommandKind.Put, KvServiceTests.Put($"k{key}", new string('v', 20_000)));
 
         (await host.CallAsync<RangeResponse>("KV/Range", _list)).Kvs.Should().HaveCount(10);
-        (await host.RefusalAsync("KV/Range", new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend }))
-            .Should().Be("ResourceExhausted: grpc: trying to send message larger than max (200180 vs. 100000)");
+        (
+            await host.RefusalAsync(
+                "KV/Range",
+                new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend }
+            )
+        )
+            .Should()
+            .Be("ResourceExhausted: grpc: trying to send message larger than max (200180 vs. 100000)");
     }
 
     [Fact]
@@ -132,7 +147,11 @@ public sealed class LargeRangeTests : IAsyncLifetime
     [Fact]
     public async Task Range_ThatWaitsForMemory_OutlastsAPhysicalCompaction()
     {
-        using var sorted = await PausedCall.BeginAsync(_host, "KV/Range", new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend });
+        using var sorted = await PausedCall.BeginAsync(
+            _host,
+            "KV/Range",
+            new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend }
+        );
         using var first = await PausedCall.BeginAsync(_host, "KV/Range", _list);
         using var second = await PausedCall.BeginAsync(_host, "KV/Range", _list);
         var waiting = _host.CallAsync<RangeResponse>("KV/Range", _list);
@@ -152,7 +171,10 @@ public sealed class LargeRangeTests : IAsyncLifetime
     {
         var sorted = new RangeRequest(_list) { SortOrder = RangeRequest.Types.SortOrder.Descend };
         using var frozen = await PausedCall.BeginAsync(_host, "KV/Range", sorted);
-        await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", new string('v', BuiltBytesMax - (Keys * 20_000))));
+        await _host.CallAsync<PutResponse>(
+            "KV/Put",
+            KvServiceTests.Put("k", new string('v', BuiltBytesMax - (Keys * 20_000)))
+        );
 
         var refusal = _host.RefusalAsync("KV/Range", sorted);
         await MemoryTrail.UntilAsync(() => refusal.IsCompleted || _budget.Waiting == 1);
@@ -167,7 +189,11 @@ public sealed class LargeRangeTests : IAsyncLifetime
         var frozen = new List<PausedCall>();
         while (frozen.Count < NodeOptions.StoreCopiesDefault)
             frozen.Add(await PausedCall.BeginAsync(_host, "Maintenance/Snapshot", new SnapshotRequest()));
-        using var other = _host.Channel.ServerStreaming(ApiHost.Path("Maintenance/Snapshot"), new SnapshotRequest(), SnapshotResponse.Parser);
+        using var other = _host.Channel.ServerStreaming(
+            ApiHost.Path("Maintenance/Snapshot"),
+            new SnapshotRequest(),
+            SnapshotResponse.Parser
+        );
         var first = Task.Run(async () => await other.MoveNextAsync());
 
         await RunUntilAsync(() => first.IsCompleted, secondsMax: int.MaxValue);
@@ -183,11 +209,12 @@ public sealed class LargeRangeTests : IAsyncLifetime
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     /// <summary>A timer does nothing while a piece is read, so the clock goes on until the condition holds.</summary>
-    private Task RunUntilAsync(Func<bool> holds, int secondsMax) => MemoryTrail.UntilAsync(() =>
-    {
-        _time.Run(seconds: secondsMax-- > 0 ? 1 : 0);
-        return holds();
-    });
+    private Task RunUntilAsync(Func<bool> holds, int secondsMax) =>
+        MemoryTrail.UntilAsync(() =>
+        {
+            _time.Run(seconds: secondsMax-- > 0 ? 1 : 0);
+            return holds();
+        });
 
     private long CompactedRevision()
     {
@@ -196,15 +223,23 @@ public sealed class LargeRangeTests : IAsyncLifetime
     }
 
     private Task<CompactionResponse> CompactAsync(long revision, bool physical) =>
-        _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = revision, Physical = physical });
+        _host.CallAsync<CompactionResponse>(
+            "KV/Compact",
+            new CompactionRequest { Revision = revision, Physical = physical }
+        );
 
     private async Task<long> WriteAllAsync(char letter)
     {
         long revision = 0;
         foreach (var keys in Enumerable.Range(0, Keys).Chunk(50))
         {
-            var puts = keys.Select(key => new RequestOp { RequestPut = KvServiceTests.Put($"k{key:d3}", new string(letter, 20_000)) });
-            revision = (await _host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { puts } })).Header.Revision;
+            var puts = keys.Select(key => new RequestOp
+            {
+                RequestPut = KvServiceTests.Put($"k{key:d3}", new string(letter, 20_000)),
+            });
+            revision = (await _host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { puts } }))
+                .Header
+                .Revision;
         }
 
         return revision;
@@ -214,7 +249,9 @@ public sealed class LargeRangeTests : IAsyncLifetime
     {
         var text = new PrometheusText();
         _host.Services.Metrics.WriteTo(text);
-        var line = text.ToString().Split('\n').Single(static line => line.StartsWith("etcd_mvcc_range_total ", StringComparison.Ordinal));
+        var line = text.ToString()
+            .Split('\n')
+            .Single(static line => line.StartsWith("etcd_mvcc_range_total ", StringComparison.Ordinal));
         return long.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
     }
 }

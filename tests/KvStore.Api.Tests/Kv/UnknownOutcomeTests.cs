@@ -25,7 +25,10 @@ public sealed class UnknownOutcomeTests
         var calls = new PendingCalls(options);
         var budget = new AnswerBudget(5 * LargeBytes, options.Time);
         await using var host = await ApiHost.ServeAsync(new SingleNode(calls), calls, options, answers: budget);
-        await host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = _large, Value = ByteString.CopyFrom(new byte[LargeBytes]) });
+        await host.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = _large, Value = ByteString.CopyFrom(new byte[LargeBytes]) }
+        );
         (await host.CallAsync<TxnResponse>("KV/Txn", WriteAndRead(4))).Responses.Should().HaveCount(5);
         await MemoryTrail.UntilAsync(() => budget.HeldBytes == 0);
 
@@ -34,8 +37,13 @@ public sealed class UnknownOutcomeTests
         await unread.SendAsync(Http2Wire.Call(1, ApiHost.Path("KV/Txn"), WriteAndRead(4).ToByteArray()));
         await unread.UntilAsync(Http2Frame.Data);
 
-        (await host.RefusalAsync("KV/Txn", WriteAndRead(4))).Should().Be(KvStoreErrors.AppliedWithoutResponse.ToString());
-        (await host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("w") })).Kvs.Single().Version.Should().Be(3);
+        (await host.RefusalAsync("KV/Txn", WriteAndRead(4)))
+            .Should()
+            .Be(KvStoreErrors.AppliedWithoutResponse.ToString());
+        (await host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("w") }))
+            .Kvs.Single()
+            .Version.Should()
+            .Be(3);
     }
 
     [Fact]
@@ -43,10 +51,14 @@ public sealed class UnknownOutcomeTests
     {
         await using var host = await ApiHost.StartAsync();
         host.Member.AtNextProposal = static () => throw new InsufficientMemoryException();
-        (await host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v"))).Should().Be(GrpcCall.OutcomeUnknown.ToString());
+        (await host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "v")))
+            .Should()
+            .Be(GrpcCall.OutcomeUnknown.ToString());
 
         host.Member.BeforeNextView = static () => throw new InsufficientMemoryException();
-        (await host.RefusalAsync("KV/Range", new RangeRequest { Key = _large })).Should().StartWith("ResourceExhausted");
+        (await host.RefusalAsync("KV/Range", new RangeRequest { Key = _large }))
+            .Should()
+            .StartWith("ResourceExhausted");
     }
 
     [Fact]
@@ -66,27 +78,40 @@ public sealed class UnknownOutcomeTests
     {
         await using var host = await ApiHost.StartAsync();
         var learner = host.Member.Status.Members.Single() with { Id = new MemberId(0xC), IsLearner = true };
-        host.Member.Status = host.Member.Status with { Role = NodeRole.Follower, Leader = new MemberId(0xB), Members = [learner] };
-        var errors = new Queue<EtcdError>([EtcdErrors.Stopped, EtcdErrors.MemberNotLearner, EtcdErrors.MemberNotLearner]);
+        host.Member.Status = host.Member.Status with
+        {
+            Role = NodeRole.Follower,
+            Leader = new MemberId(0xB),
+            Members = [learner],
+        };
+        var errors = new Queue<EtcdError>([
+            EtcdErrors.Stopped,
+            EtcdErrors.MemberNotLearner,
+            EtcdErrors.MemberNotLearner,
+        ]);
         host.Peers.Answer = (_, _, _) => throw new GrpcException(errors.Dequeue().ToStatus());
         var promote = new MemberPromoteRequest { ID = 0xC };
-        (await host.CallAsync<MemberPromoteResponse>("Cluster/MemberPromote", promote)).Members.Should().ContainSingle();
+        (await host.CallAsync<MemberPromoteResponse>("Cluster/MemberPromote", promote))
+            .Members.Should()
+            .ContainSingle();
         (await host.RefusalAsync("Cluster/MemberPromote", promote)).Should().Be(EtcdErrors.MemberNotLearner.ToString());
     }
 
-    private static TxnRequest WriteAndRead(int reads) => new()
-    {
-        Success =
+    private static TxnRequest WriteAndRead(int reads) =>
+        new()
         {
-            new RequestOp { RequestPut = KvServiceTests.Put("w", "") },
-            Enumerable.Repeat(new RequestOp { RequestRange = new RangeRequest { Key = _large } }, reads),
-        },
-    };
+            Success =
+            {
+                new RequestOp { RequestPut = KvServiceTests.Put("w", "") },
+                Enumerable.Repeat(new RequestOp { RequestRange = new RangeRequest { Key = _large } }, reads),
+            },
+        };
 
     /// <summary>A response that cannot be parsed fails at the same place as one that exceeds the heap.</summary>
     private sealed class DamagingReplies(PendingCalls calls) : Platform.IReplies<Reply>
     {
-        public void Complete(RequestId request, in Reply reply) => calls.Complete(request, reply with { Body = new byte[] { 0x12, 0x7f } });
+        public void Complete(RequestId request, in Reply reply) =>
+            calls.Complete(request, reply with { Body = new byte[] { 0x12, 0x7f } });
 
         public void Prolong(RequestId request) => calls.Prolong(request);
     }

@@ -18,7 +18,10 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _host = await ApiHost.StartAsync(answers: _budget);
-        await _host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Bytes("large"), Value = ByteString.CopyFrom(new byte[LargeBytes]) });
+        await _host.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = Bytes("large"), Value = ByteString.CopyFrom(new byte[LargeBytes]) }
+        );
     }
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
@@ -29,7 +32,9 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
         using var unread = await BeginAsync("KV/Range", _large);
         var waiting = _host.CallAsync<RangeResponse>("KV/Range", _large);
         await _host.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Bytes("small"), PrevKv = true });
-        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = Bytes("small") })).Count.Should().Be(1);
+        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = Bytes("small") }))
+            .Count.Should()
+            .Be(1);
         waiting.IsCompleted.Should().BeFalse();
 
         unread.Dispose();
@@ -41,7 +46,11 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
     {
         var txn = new TxnRequest
         {
-            Success = { new RequestOp { RequestPut = new PutRequest { Key = Bytes("k") } }, new RequestOp { RequestRange = _large } },
+            Success =
+            {
+                new RequestOp { RequestPut = new PutRequest { Key = Bytes("k") } },
+                new RequestOp { RequestRange = _large },
+            },
         };
         using var unread = await BeginAsync("KV/Txn", txn);
         _budget.HeldBytes.Should().BeInRange(LargeBytes, 3 * LargeBytes);

@@ -18,7 +18,8 @@ public sealed class LimitTests : IAsyncLifetime
     private ApiHost _host = null!;
 
     /// <summary>Without memory for pauses, every refusal is answered at once. A pause would never end with this clock.</summary>
-    public async ValueTask InitializeAsync() => _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, PausedRefusalBytesMax = 0 });
+    public async ValueTask InitializeAsync() =>
+        _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, PausedRefusalBytesMax = 0 });
 
     public ValueTask DisposeAsync() => _host.DisposeAsync();
 
@@ -27,12 +28,18 @@ public sealed class LimitTests : IAsyncLifetime
     {
         await SetAsync("a/", rate: 4);
         (await AcceptedAsync("a/1")).Should().Be(4);
-        (await _host.RefusalAsync("KV/Put", Put("a/1"))).Should().Be(
-            "ResourceExhausted: kvstore: rate limit exceeded for prefix \"a/\": the limit is 4 writes per second on each member; write more slowly or raise the limit");
+        (await _host.RefusalAsync("KV/Put", Put("a/1")))
+            .Should()
+            .Be(
+                "ResourceExhausted: kvstore: rate limit exceeded for prefix \"a/\": the limit is 4 writes per second on each member; write more slowly or raise the limit"
+            );
         (await AcceptedAsync("a0")).Should().Be(10);
         var delete = new DeleteRangeRequest { Key = Key("a/1") };
         (await _host.CallAsync<DeleteRangeResponse>("KV/DeleteRange", delete)).Deleted.Should().Be(1);
-        await _host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestDeleteRange = delete } } });
+        await _host.CallAsync<TxnResponse>(
+            "KV/Txn",
+            new TxnRequest { Success = { new RequestOp { RequestDeleteRange = delete } } }
+        );
 
         await SetAsync("other/", rate: 1);
         _time.Advance(TimeSpan.FromMilliseconds(500));
@@ -68,17 +75,27 @@ public sealed class LimitTests : IAsyncLifetime
     {
         await SetAsync("a/", byteRate: 400);
         (await AcceptedAsync("a/1", valueBytes: 97)).Should().Be(4);
-        (await _host.RefusalAsync("KV/Put", Put("a/1"))).Should().Be(
-            "ResourceExhausted: kvstore: byte rate limit exceeded for prefix \"a/\": the limit is 400 bytes per second on each member; write less or raise the limit");
-        (await _host.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Key("a/1") })).Deleted.Should().Be(1);
+        (await _host.RefusalAsync("KV/Put", Put("a/1")))
+            .Should()
+            .Be(
+                "ResourceExhausted: kvstore: byte rate limit exceeded for prefix \"a/\": the limit is 400 bytes per second on each member; write less or raise the limit"
+            );
+        (await _host.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Key("a/1") }))
+            .Deleted.Should()
+            .Be(1);
         _time.Advance(TimeSpan.FromMilliseconds(500));
         (await AcceptedAsync("a/1", valueBytes: 97)).Should().Be(2);
 
         var text = new PrometheusText();
         _host.Services.Metrics.WriteTo(text);
-        text.ToString().Split('\n').Where(static line => line.StartsWith("kvstore_limit_", StringComparison.Ordinal)).Should().Equal(
-            """kvstore_limit_max{limit="bytes_per_second",prefix="a/"} 400""",
-            """kvstore_limit_refused_total{limit="bytes_per_second",prefix="a/"} 15""");
+        text.ToString()
+            .Split('\n')
+            .Where(static line => line.StartsWith("kvstore_limit_", StringComparison.Ordinal))
+            .Should()
+            .Equal(
+                """kvstore_limit_max{limit="bytes_per_second",prefix="a/"} 400""",
+                """kvstore_limit_refused_total{limit="bytes_per_second",prefix="a/"} 15"""
+            );
     }
 
     /// <summary>The first put sends its value, and the second one keeps it. Each stores three seconds' bytes.</summary>
@@ -102,7 +119,10 @@ public sealed class LimitTests : IAsyncLifetime
     {
         await SetAsync("a/", rate: 5, byteRate: 100);
         static RequestOp Op(string key, int valueBytes) => new() { RequestPut = Put(key, valueBytes) };
-        await _host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { Op("a/1", 7), Op("a/2", 7), Op("b", 500) }, Failure = { Op("a/1", 57) } });
+        await _host.CallAsync<TxnResponse>(
+            "KV/Txn",
+            new TxnRequest { Success = { Op("a/1", 7), Op("a/2", 7), Op("b", 500) }, Failure = { Op("a/1", 57) } }
+        );
         (await AcceptedAsync("a/1", valueBytes: 27)).Should().Be(1);
         (await AcceptedAsync("a/1")).Should().Be(2);
     }
@@ -112,11 +132,28 @@ public sealed class LimitTests : IAsyncLifetime
     {
         await SetAsync("a/", keys: 1);
         var member = _host.Member;
-        member.Status = member.Status with { Members = [.. member.Status.Members, member.Status.Members.Single() with { Id = new MemberId(0xB), IsLearner = true }] };
-        _host.Peers.Answer = static (_, method, _) => method == LimitService.SupportMethod ? default : throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
+        member.Status = member.Status with
+        {
+            Members =
+            [
+                .. member.Status.Members,
+                member.Status.Members.Single() with
+                {
+                    Id = new MemberId(0xB),
+                    IsLearner = true,
+                },
+            ],
+        };
+        _host.Peers.Answer = static (_, method, _) =>
+            method == LimitService.SupportMethod
+                ? default
+                : throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
         var proposals = member.Proposals;
-        (await _host.RefusalAsync(Service + "LimitSet", new LimitSetRequest { Prefix = Key("a/"), BytesPerSecond = 1 })).Should().Be(
-            "FailedPrecondition: kvstore: member b runs a release without limits of bytes per second; upgrade all members first");
+        (await _host.RefusalAsync(Service + "LimitSet", new LimitSetRequest { Prefix = Key("a/"), BytesPerSecond = 1 }))
+            .Should()
+            .Be(
+                "FailedPrecondition: kvstore: member b runs a release without limits of bytes per second; upgrade all members first"
+            );
         member.Proposals.Should().Be(proposals);
         await SetAsync("a/", keys: 2, byteRate: 0);
         member.LastCommand.Should().Be(CommandKind.LimitSet);
@@ -140,7 +177,8 @@ public sealed class LimitTests : IAsyncLifetime
         _host.Member.Proposals.Should().Be(proposals + 1);
 
         // Another member has answered a delete that this member applies only now.
-        _host.Member.AtNextRead = () => _host.Member.Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = Key("a/1") });
+        _host.Member.AtNextRead = () =>
+            _host.Member.Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = Key("a/1") });
         (await AcceptedAsync("a/2")).Should().Be(10);
     }
 
@@ -151,7 +189,8 @@ public sealed class LimitTests : IAsyncLifetime
     public async Task Limit_ChangedDuringTheCheck_RefusesNothingThatFits(bool isRaised)
     {
         var member = _host.Member;
-        void Limit(long keys) => member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Keys = keys });
+        void Limit(long keys) =>
+            member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Keys = keys });
         void Raise()
         {
             Limit(3);
@@ -186,24 +225,47 @@ public sealed class LimitTests : IAsyncLifetime
         await AcceptedAsync("\"\n1");
         var text = new PrometheusText();
         _host.Services.Metrics.WriteTo(text);
-        text.ToString().Split('\n').Where(static line => line.StartsWith("kvstore_limit_", StringComparison.Ordinal)).Should().Equal(
-            """kvstore_limit_max{limit="keys",prefix="\\x22\\x0a"} 1""",
-            """kvstore_limit_max{limit="writes_per_second",prefix="\\x22\\x0a"} 15""",
-            """kvstore_limit_refused_total{limit="keys",prefix="\\x22\\x0a"} 10""",
-            """kvstore_limit_refused_total{limit="writes_per_second",prefix="\\x22\\x0a"} 6""",
-            """kvstore_limit_used{limit="keys",prefix="\\x22\\x0a"} 1""");
+        text.ToString()
+            .Split('\n')
+            .Where(static line => line.StartsWith("kvstore_limit_", StringComparison.Ordinal))
+            .Should()
+            .Equal(
+                """kvstore_limit_max{limit="keys",prefix="\\x22\\x0a"} 1""",
+                """kvstore_limit_max{limit="writes_per_second",prefix="\\x22\\x0a"} 15""",
+                """kvstore_limit_refused_total{limit="keys",prefix="\\x22\\x0a"} 10""",
+                """kvstore_limit_refused_total{limit="writes_per_second",prefix="\\x22\\x0a"} 6""",
+                """kvstore_limit_used{limit="keys",prefix="\\x22\\x0a"} 1"""
+            );
     }
 
     [Fact]
     public async Task FirstLimit_NeedsTheSupportOfEveryMember()
     {
         var member = _host.Member;
-        member.Status = member.Status with { Members = [.. member.Status.Members, member.Status.Members.Single() with { Id = new MemberId(0xB), IsLearner = true }] };
+        member.Status = member.Status with
+        {
+            Members =
+            [
+                .. member.Status.Members,
+                member.Status.Members.Single() with
+                {
+                    Id = new MemberId(0xB),
+                    IsLearner = true,
+                },
+            ],
+        };
         var request = new LimitSetRequest { Prefix = Key("a/"), Keys = 1 };
-        (await _host.RefusalAsync(Service + "LimitSet", request)).Should().StartWith("FailedPrecondition: kvstore: member b does not answer");
-        _host.Peers.Answer = static (_, _, _) => throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
-        (await _host.RefusalAsync(Service + "LimitSet", request)).Should().StartWith("FailedPrecondition: kvstore: member b runs a release without limits");
-        (await _host.RefusalAsync(Service + "LimitRemove", new LimitRemoveRequest { Prefix = Key("a/") })).Should().StartWith("NotFound");
+        (await _host.RefusalAsync(Service + "LimitSet", request))
+            .Should()
+            .StartWith("FailedPrecondition: kvstore: member b does not answer");
+        _host.Peers.Answer = static (_, _, _) =>
+            throw new GrpcException(StatusCode.Unimplemented, "unknown peer method");
+        (await _host.RefusalAsync(Service + "LimitSet", request))
+            .Should()
+            .StartWith("FailedPrecondition: kvstore: member b runs a release without limits");
+        (await _host.RefusalAsync(Service + "LimitRemove", new LimitRemoveRequest { Prefix = Key("a/") }))
+            .Should()
+            .StartWith("NotFound");
         member.Proposals.Should().Be(0);
 
         PeerCalls.Methods.Should().Contain(LimitService.SupportMethod);
@@ -218,7 +280,12 @@ public sealed class LimitTests : IAsyncLifetime
     public async Task FirstLimit_DoesNotWaitForAReadReplica()
     {
         var member = _host.Member;
-        var silent = member.Status.Members.Single() with { Id = new MemberId(0xB), IsLearner = true, IsReadReplica = true };
+        var silent = member.Status.Members.Single() with
+        {
+            Id = new MemberId(0xB),
+            IsLearner = true,
+            IsReadReplica = true,
+        };
         member.Status = member.Status with { Members = [.. member.Status.Members, silent] };
 
         (await SetAsync("a/", keys: 1)).Use.Limit.Keys.Should().Be(1);
@@ -229,8 +296,15 @@ public sealed class LimitTests : IAsyncLifetime
     public async Task Caller_WithoutPermission_NeitherUsesNorSeesTheRate()
     {
         await using var host = await AuthHost.StartAsync();
-        await host.CallAsync<LimitSetResponse>("root", Service + "LimitSet", new LimitSetRequest { Prefix = Key("k/"), WritesPerSecond = 1 });
-        var txn = new TxnRequest { Success = { Enumerable.Range(0, 100).Select(static i => new RequestOp { RequestPut = Put($"k/{i}") }) } };
+        await host.CallAsync<LimitSetResponse>(
+            "root",
+            Service + "LimitSet",
+            new LimitSetRequest { Prefix = Key("k/"), WritesPerSecond = 1 }
+        );
+        var txn = new TxnRequest
+        {
+            Success = { Enumerable.Range(0, 100).Select(static i => new RequestOp { RequestPut = Put($"k/{i}") }) },
+        };
         (await host.RefusalAsync("reader", "KV/Txn", txn)).Should().EndWith("permission denied");
         await host.CallAsync<TxnResponse>("writer", "KV/Txn", txn);
         (await host.RefusalAsync("reader", "KV/Put", Put("k/1"))).Should().EndWith("permission denied");
@@ -242,7 +316,10 @@ public sealed class LimitTests : IAsyncLifetime
     {
         await SetAsync("a/", rate: 1);
         var (accounts, limit) = (new LimitAccounts(_time), _host.Member.Limits.All[0]);
-        var pauses = Enumerable.Range(0, 300).Select(_ => accounts.OnRefused(limit, LimitKind.Rate).TotalMilliseconds).ToList();
+        var pauses = Enumerable
+            .Range(0, 300)
+            .Select(_ => accounts.OnRefused(limit, LimitKind.Rate).TotalMilliseconds)
+            .ToList();
         pauses[..101].Should().Equal(Enumerable.Range(0, 101).Select(static step => step * 10.0));
         pauses[101..].Should().OnlyContain(static pause => pause >= 500 && pause <= 1000);
         _time.Advance(TimeSpan.FromSeconds(2));
@@ -280,19 +357,32 @@ public sealed class LimitTests : IAsyncLifetime
         host.Member.Apply(CommandKind.LimitSet, new LimitSetRequest { Prefix = Key("a/"), Bytes = 1 });
         await host.RefusalAsync("KV/Put", Put("a/1"));
         host.Member.AtNextRead = () => _time.Advance(TimeSpan.FromMilliseconds(3));
-        var finished = new TaskCompletionSource<(TimeSpan, PutRequest, StatusCode)>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var middleware = new GrpcMiddleware(host.Services.Table, new GrpcMiddlewareOptions
-        {
-            Time = _time,
-            OnFinished = (call, status) => finished.SetResult((call.Elapsed, PutRequest.Parser.ParseFrom(call.Request), status.Code)),
-        });
+        var finished = new TaskCompletionSource<(TimeSpan, PutRequest, StatusCode)>(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
+        var middleware = new GrpcMiddleware(
+            host.Services.Table,
+            new GrpcMiddlewareOptions
+            {
+                Time = _time,
+                OnFinished = (call, status) =>
+                    finished.SetResult((call.Elapsed, PutRequest.Parser.ParseFrom(call.Request), status.Code)),
+            }
+        );
 
-        await using var channel = LocalChannel.Open(middleware, new HeaderDictionary(), timeout: null, new DefaultHttpContext());
+        await using var channel = LocalChannel.Open(
+            middleware,
+            new HeaderDictionary(),
+            timeout: null,
+            new DefaultHttpContext()
+        );
         using var put = new KV.KVClient(channel.Invoker).PutAsync(Put("a/1"));
         var end = await delays.Ends.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
         _time.Advance(TimeSpan.FromSeconds(1));
         end();
-        (await finished.Task.WaitAsync(TimeSpan.FromMinutes(1))).Should().Be((TimeSpan.FromMilliseconds(3), Put("a/1"), StatusCode.ResourceExhausted));
+        (await finished.Task.WaitAsync(TimeSpan.FromMinutes(1)))
+            .Should()
+            .Be((TimeSpan.FromMilliseconds(3), Put("a/1"), StatusCode.ResourceExhausted));
     }
 
     [Fact]
@@ -300,7 +390,9 @@ public sealed class LimitTests : IAsyncLifetime
     {
         await SetAsync("a/", keys: 1);
         _host.Member.Apply(CommandKind.Put, Put("a/1"));
-        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", new Protocol.Lock.LockRequest { Name = Key("a/lock") })).Should().StartWith("Unknown: kvstore: key limit exceeded");
+        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", new Protocol.Lock.LockRequest { Name = Key("a/lock") }))
+            .Should()
+            .StartWith("Unknown: kvstore: key limit exceeded");
     }
 
     /// <summary>How many of ten puts are accepted.</summary>
@@ -323,9 +415,19 @@ public sealed class LimitTests : IAsyncLifetime
     }
 
     private Task<LimitSetResponse> SetAsync(string prefix, long keys = 0, long rate = 0, long byteRate = 0) =>
-        _host.CallAsync<LimitSetResponse>(Service + "LimitSet", new LimitSetRequest { Prefix = Key(prefix), Keys = keys, WritesPerSecond = rate, BytesPerSecond = byteRate });
+        _host.CallAsync<LimitSetResponse>(
+            Service + "LimitSet",
+            new LimitSetRequest
+            {
+                Prefix = Key(prefix),
+                Keys = keys,
+                WritesPerSecond = rate,
+                BytesPerSecond = byteRate,
+            }
+        );
 
-    private static PutRequest Put(string key, int valueBytes = 0) => new() { Key = Key(key), Value = ByteString.CopyFrom(new byte[valueBytes]) };
+    private static PutRequest Put(string key, int valueBytes = 0) =>
+        new() { Key = Key(key), Value = ByteString.CopyFrom(new byte[valueBytes]) };
 
     private static ByteString Key(string text) => ByteString.CopyFromUtf8(text);
 

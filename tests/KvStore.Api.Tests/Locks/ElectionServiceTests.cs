@@ -22,7 +22,9 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         await GrantAsync(0xab);
         var elected = await CampaignAsync("post", 0xab, "me");
         elected.Header.Revision.Should().Be(2);
-        (Text(elected.Leader.Name), Text(elected.Leader.Key), elected.Leader.Rev, elected.Leader.Lease).Should().Be(("post", "post/ab", 2L, 0xabL));
+        (Text(elected.Leader.Name), Text(elected.Leader.Key), elected.Leader.Rev, elected.Leader.Lease)
+            .Should()
+            .Be(("post", "post/ab", 2L, 0xabL));
         var leader = await LeaderAsync("post");
         (Text(leader.Kv.Key), Text(leader.Kv.Value), leader.Header.Revision).Should().Be(("post/ab", "me", 2L));
     }
@@ -80,7 +82,12 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         await CampaignAsync("post", 1, "one");
         (await events.NextAsync()).Should().Be("PUT post/1");
         using var leaving = new CancellationTokenSource();
-        var waiting = _host.Channel.UnaryAsync(Service + "Campaign", Campaign("post", 2, "two").ToByteArray(), new CallOptions(), leaving.Token);
+        var waiting = _host.Channel.UnaryAsync(
+            Service + "Campaign",
+            Campaign("post", 2, "two").ToByteArray(),
+            new CallOptions(),
+            leaving.Token
+        );
         (await events.NextAsync()).Should().Be("PUT post/2");
         await leaving.CancelAsync();
         (await events.NextAsync()).Should().Be("DELETE post/2");
@@ -91,18 +98,27 @@ public sealed class ElectionServiceTests : IAsyncLifetime
     public async Task Observe_TellsLeadersAndProclamationsInOrder()
     {
         using var observer = _host.Channel.ServerStreaming(
-            Service + "Observe", new LeaderRequest { Name = ByteString.CopyFromUtf8("post") }, LeaderResponse.Parser);
+            Service + "Observe",
+            new LeaderRequest { Name = ByteString.CopyFromUtf8("post") },
+            LeaderResponse.Parser
+        );
         await GrantAsync(1);
         await GrantAsync(2);
         var first = await CampaignAsync("post", 1, "one");
         (await NextAsync(observer)).Should().Be("post/1 one");
-        await _host.CallAsync<ProclaimResponse>(Service + "Proclaim", new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("more") });
+        await _host.CallAsync<ProclaimResponse>(
+            Service + "Proclaim",
+            new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("more") }
+        );
         (await NextAsync(observer)).Should().Be("post/1 more");
         using var events = await KeyEvents.OfAsync(_host, "post/");
         var second = CampaignAsync("post", 2, "two");
         (await events.NextAsync()).Should().Be("PUT post/2");
         // The leader proclaims at a later revision than the second candidate's key. The observer must still see the second candidate take over.
-        await _host.CallAsync<ProclaimResponse>(Service + "Proclaim", new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("last") });
+        await _host.CallAsync<ProclaimResponse>(
+            Service + "Proclaim",
+            new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("last") }
+        );
         (await NextAsync(observer)).Should().Be("post/1 last");
         await _host.CallAsync<ResignResponse>(Service + "Resign", new ResignRequest { Leader = first.Leader });
         (await NextAsync(observer)).Should().Be("post/2 two");
@@ -116,12 +132,17 @@ public sealed class ElectionServiceTests : IAsyncLifetime
     public async Task Observe_ServerStops_Ends()
     {
         using var observer = _host.Channel.ServerStreaming(
-            Service + "Observe", new LeaderRequest { Name = ByteString.CopyFromUtf8("post") }, LeaderResponse.Parser);
+            Service + "Observe",
+            new LeaderRequest { Name = ByteString.CopyFromUtf8("post") },
+            LeaderResponse.Parser
+        );
         await GrantAsync(1);
         await CampaignAsync("post", 1, "one");
         (await NextAsync(observer)).Should().Be("post/1 one");
         _host.Stop();
-        var ended = (await Awaiting(async () => await observer.MoveNextAsync()).Should().ThrowExactlyAsync<Grpc.GrpcException>()).Which;
+        var ended = (
+            await Awaiting(async () => await observer.MoveNextAsync()).Should().ThrowExactlyAsync<Grpc.GrpcException>()
+        ).Which;
         ended.Status.ToString().Should().Be("Unavailable: etcdserver: server stopped");
     }
 
@@ -131,10 +152,14 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         await GrantAsync(1);
         var elected = await CampaignAsync("post", 1, "one");
         await _host.CallAsync<ResignResponse>(Service + "Resign", new ResignRequest { Leader = elected.Leader });
-        (await _host.RefusalAsync(Service + "Proclaim", new ProclaimRequest { Leader = elected.Leader })).Should().Be("Unknown: election: not leader");
+        (await _host.RefusalAsync(Service + "Proclaim", new ProclaimRequest { Leader = elected.Leader }))
+            .Should()
+            .Be("Unknown: election: not leader");
         // To resign twice is no error, as with etcd.
         await _host.CallAsync<ResignResponse>(Service + "Resign", new ResignRequest { Leader = elected.Leader });
-        (await _host.RefusalAsync(Service + "Leader", new LeaderRequest { Name = ByteString.CopyFromUtf8("post") })).Should().Be("Unknown: election: no leader");
+        (await _host.RefusalAsync(Service + "Leader", new LeaderRequest { Name = ByteString.CopyFromUtf8("post") }))
+            .Should()
+            .Be("Unknown: election: no leader");
     }
 
     [Theory]
@@ -143,7 +168,9 @@ public sealed class ElectionServiceTests : IAsyncLifetime
     public async Task Request_WithoutALeaderKey_IsRefused(string method)
     {
         // Both requests are empty here, and an empty message is the same for every type.
-        (await _host.RefusalAsync(Service + method, new ResignRequest())).Should().Be("Unknown: \"leader\" field must be provided");
+        (await _host.RefusalAsync(Service + method, new ResignRequest()))
+            .Should()
+            .Be("Unknown: \"leader\" field must be provided");
     }
 
     private static async Task<string> NextAsync(ServerStreamingCall<LeaderResponse> observer)
@@ -158,10 +185,16 @@ public sealed class ElectionServiceTests : IAsyncLifetime
     private Task<LeaderResponse> LeaderAsync(string name) =>
         _host.CallAsync<LeaderResponse>(Service + "Leader", new LeaderRequest { Name = ByteString.CopyFromUtf8(name) });
 
-    private Task<LeaseGrantResponse> GrantAsync(long lease) => _host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 100 });
+    private Task<LeaseGrantResponse> GrantAsync(long lease) =>
+        _host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 100 });
 
     private static CampaignRequest Campaign(string name, long lease, string value) =>
-        new() { Name = ByteString.CopyFromUtf8(name), Lease = lease, Value = ByteString.CopyFromUtf8(value) };
+        new()
+        {
+            Name = ByteString.CopyFromUtf8(name),
+            Lease = lease,
+            Value = ByteString.CopyFromUtf8(value),
+        };
 
     private static string Text(ByteString bytes) => bytes.ToStringUtf8();
 }

@@ -30,9 +30,18 @@ public sealed class LockServiceTests : IAsyncLifetime
     public async Task Lock_WithoutALease_IsASessionOfAMinute()
     {
         var locked = await LockAsync("door", 0);
-        var lease = (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = locked.Key })).Kvs[0].Lease;
+        var lease = (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = locked.Key }))
+            .Kvs[0]
+            .Lease;
         locked.Key.ToStringUtf8().Should().Be($"door/{lease:x}");
-        (await _host.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease })).GrantedTTL.Should().Be(60);
+        (
+            await _host.CallAsync<LeaseTimeToLiveResponse>(
+                "Lease/LeaseTimeToLive",
+                new LeaseTimeToLiveRequest { ID = lease }
+            )
+        )
+            .GrantedTTL.Should()
+            .Be(60);
     }
 
     [Fact]
@@ -72,16 +81,20 @@ public sealed class LockServiceTests : IAsyncLifetime
     {
         var inside = 0;
         var turns = 0;
-        await Parallel.ForEachAsync(Enumerable.Range(1, 24), new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (lease, _) =>
-        {
-            await GrantAsync(lease);
-            var locked = await LockAsync("door", lease);
-            Interlocked.Increment(ref inside).Should().Be(1);
-            await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("work", $"{lease}"));
-            Interlocked.Decrement(ref inside).Should().Be(0);
-            turns++;
-            await UnlockAsync(locked.Key);
-        });
+        await Parallel.ForEachAsync(
+            Enumerable.Range(1, 24),
+            new ParallelOptions { MaxDegreeOfParallelism = 8 },
+            async (lease, _) =>
+            {
+                await GrantAsync(lease);
+                var locked = await LockAsync("door", lease);
+                Interlocked.Increment(ref inside).Should().Be(1);
+                await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("work", $"{lease}"));
+                Interlocked.Decrement(ref inside).Should().Be(0);
+                turns++;
+                await UnlockAsync(locked.Key);
+            }
+        );
         turns.Should().Be(24);
     }
 
@@ -94,7 +107,12 @@ public sealed class LockServiceTests : IAsyncLifetime
         await LockAsync("door", 1);
         (await events.NextAsync()).Should().Be("PUT door/1");
         using var leaving = new CancellationTokenSource();
-        var waiting = _host.Channel.UnaryAsync("/v3lockpb.Lock/Lock", Request("door", 2).ToByteArray(), new CallOptions(), leaving.Token);
+        var waiting = _host.Channel.UnaryAsync(
+            "/v3lockpb.Lock/Lock",
+            Request("door", 2).ToByteArray(),
+            new CallOptions(),
+            leaving.Token
+        );
         (await events.NextAsync()).Should().Be("PUT door/2");
         await leaving.CancelAsync();
         (await events.NextAsync()).Should().Be("DELETE door/2");
@@ -112,7 +130,9 @@ public sealed class LockServiceTests : IAsyncLifetime
         var queued = events.NextAsync();
         // On a busy machine, a short deadline passes before the request has arrived.
         for (var timeout = TimeSpan.FromMilliseconds(300); !queued.IsCompleted; timeout *= 2)
-            (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 2), timeout: timeout)).Should().Be("DeadlineExceeded: context deadline exceeded");
+            (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 2), timeout: timeout))
+                .Should()
+                .Be("DeadlineExceeded: context deadline exceeded");
         (await queued).Should().Be("PUT door/2");
         (await events.NextAsync()).Should().Be("DELETE door/2");
     }
@@ -139,8 +159,11 @@ public sealed class LockServiceTests : IAsyncLifetime
     public async Task Lock_LeaseLostBeforeTheQueueIsRead_IsAnError()
     {
         await GrantAsync(1);
-        _host.Member.AtNextRead = () => _host.Member.Apply(StateMachine.CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 1 });
-        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 1))).Should().Be("Unknown: mutex: session is expired");
+        _host.Member.AtNextRead = () =>
+            _host.Member.Apply(StateMachine.CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 1 });
+        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 1)))
+            .Should()
+            .Be("Unknown: mutex: session is expired");
     }
 
     [Fact]
@@ -154,7 +177,10 @@ public sealed class LockServiceTests : IAsyncLifetime
         (await events.NextAsync()).Should().Be("PUT door/1");
         (await events.NextAsync()).Should().Be("PUT door/2");
         var latest = await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("other", "x"));
-        await _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = latest.Header.Revision });
+        await _host.CallAsync<CompactionResponse>(
+            "KV/Compact",
+            new CompactionRequest { Revision = latest.Header.Revision }
+        );
         await UnlockAsync(held.Key);
         (await waiting).Key.ToStringUtf8().Should().Be("door/2");
     }
@@ -162,18 +188,27 @@ public sealed class LockServiceTests : IAsyncLifetime
     [Fact]
     public async Task Refusals_AreEtcdsTextsWithoutACode()
     {
-        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 99))).Should().Be("Unknown: etcdserver: requested lease not found");
-        (await _host.RefusalAsync("/v3lockpb.Lock/Unlock", new UnlockRequest())).Should().Be("Unknown: etcdserver: key is not provided");
+        (await _host.RefusalAsync("/v3lockpb.Lock/Lock", Request("door", 99)))
+            .Should()
+            .Be("Unknown: etcdserver: requested lease not found");
+        (await _host.RefusalAsync("/v3lockpb.Lock/Unlock", new UnlockRequest()))
+            .Should()
+            .Be("Unknown: etcdserver: key is not provided");
     }
 
     [Fact]
-    public async Task Unlock_OfWhatNobodyHolds_IsGranted() => (await UnlockAsync(ByteString.CopyFromUtf8("door/1"))).Header.Revision.Should().Be(1);
+    public async Task Unlock_OfWhatNobodyHolds_IsGranted() =>
+        (await UnlockAsync(ByteString.CopyFromUtf8("door/1"))).Header.Revision.Should().Be(1);
 
-    private Task<LockResponse> LockAsync(string name, long lease) => _host.CallAsync<LockResponse>("/v3lockpb.Lock/Lock", Request(name, lease));
+    private Task<LockResponse> LockAsync(string name, long lease) =>
+        _host.CallAsync<LockResponse>("/v3lockpb.Lock/Lock", Request(name, lease));
 
-    private Task<UnlockResponse> UnlockAsync(ByteString key) => _host.CallAsync<UnlockResponse>("/v3lockpb.Lock/Unlock", new UnlockRequest { Key = key });
+    private Task<UnlockResponse> UnlockAsync(ByteString key) =>
+        _host.CallAsync<UnlockResponse>("/v3lockpb.Lock/Unlock", new UnlockRequest { Key = key });
 
-    private Task<LeaseGrantResponse> GrantAsync(long lease) => _host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 100 });
+    private Task<LeaseGrantResponse> GrantAsync(long lease) =>
+        _host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 100 });
 
-    private static LockRequest Request(string name, long lease) => new() { Name = ByteString.CopyFromUtf8(name), Lease = lease };
+    private static LockRequest Request(string name, long lease) =>
+        new() { Name = ByteString.CopyFromUtf8(name), Lease = lease };
 }

@@ -19,8 +19,13 @@ public sealed class AbandonedCallTests
     public async Task Call_WhoseCallerLeaves_IsNoLongerAwaited(string method)
     {
         var calls = new PendingCalls(_options);
-        await using var host = await ApiHost.ServeAsync(new InstantNode(calls) { HoldsReplies = true }, calls, _options);
-        var request = method == "KV/Compact" ? new CompactionRequest { Revision = 1, Physical = true }.ToByteArray() : [];
+        await using var host = await ApiHost.ServeAsync(
+            new InstantNode(calls) { HoldsReplies = true },
+            calls,
+            _options
+        );
+        var request =
+            method == "KV/Compact" ? new CompactionRequest { Revision = 1, Physical = true }.ToByteArray() : [];
 
         await LeaveAsync(host, method, request, () => host.Member.HeldReplies == 1);
 
@@ -57,7 +62,8 @@ public sealed class AbandonedCallTests
             Interlocked.Increment(ref merges);
             merged.Wait(Patience);
         };
-        Task DefragmentAsync(int _) => host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
+        Task DefragmentAsync(int _) =>
+            host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
         var first = DefragmentAsync(0);
         await UntilAsync(() => Volatile.Read(ref merges) == 1);
         var later = Enumerable.Range(1, 20).Select(DefragmentAsync).ToArray();
@@ -73,7 +79,11 @@ public sealed class AbandonedCallTests
     public async Task Hash_WhosePeerLeaves_IsNoLongerAwaited()
     {
         var calls = new PendingCalls(_options);
-        await using var host = await ApiHost.ServeAsync(new InstantNode(calls) { HoldsReplies = true }, calls, _options);
+        await using var host = await ApiHost.ServeAsync(
+            new InstantNode(calls) { HoldsReplies = true },
+            calls,
+            _options
+        );
         using var leaving = new CancellationTokenSource();
         var hash = host.Services.PeerCalls.AnswerAsync("hashkv", default, leaving.Token).AsTask();
         calls.Count.Should().Be(1);

@@ -49,7 +49,12 @@ public sealed class CompactionScheduleTests
         schedule.Due(TimeSpan.FromHours(9), new Revision(106), isLeader: true).Should().BeNull();
     }
 
-    private static List<(int Turn, long Revision)> Run(CompactionSchedule schedule, int turns, Func<int, bool> leads, Func<int, long>? revisionOf = null)
+    private static List<(int Turn, long Revision)> Run(
+        CompactionSchedule schedule,
+        int turns,
+        Func<int, bool> leads,
+        Func<int, long>? revisionOf = null
+    )
     {
         revisionOf ??= turn => 100 + turn;
         schedule.Due(TimeSpan.Zero, new Revision(revisionOf(0)), isLeader: false);

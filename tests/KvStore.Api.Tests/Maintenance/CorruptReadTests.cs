@@ -12,7 +12,10 @@ public sealed class CorruptReadTests : IAsyncLifetime
     private const ulong Self = 0xA;
 
     private static readonly RangeRequest Range = new() { Key = ByteString.CopyFromUtf8("k") };
-    private static readonly WatchRequest Watch = new() { CreateRequest = new WatchCreateRequest { Key = Range.Key, StartRevision = 1 } };
+    private static readonly WatchRequest Watch = new()
+    {
+        CreateRequest = new WatchCreateRequest { Key = Range.Key, StartRevision = 1 },
+    };
 
     private ApiHost _host = null!;
 
@@ -46,7 +49,9 @@ public sealed class CorruptReadTests : IAsyncLifetime
         (await EndAsync(watch)).Should().Be(Corrupt);
 
         // The operator needs these to find and remove the member.
-        (await _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest())).Errors.Should().ContainSingle();
+        (await _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest()))
+            .Errors.Should()
+            .ContainSingle();
         (await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest())).HashRevision.Should().Be(2);
         await AlarmAsync(AlarmRequest.Types.AlarmAction.Deactivate, named);
         (await _host.CallAsync<RangeResponse>("KV/Range", Range)).Kvs.Should().ContainSingle();
@@ -71,7 +76,9 @@ public sealed class CorruptReadTests : IAsyncLifetime
     public async Task WatchStream_OpenedBeforeTheAlarm_SendsNothingMore()
     {
         using var watch = OpenWatch();
-        await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("other") } });
+        await watch.WriteAsync(
+            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("other") } }
+        );
         (await watch.MoveNextAsync(default)).Should().BeTrue();
 
         await AlarmAsync(AlarmRequest.Types.AlarmAction.Activate, Self);
@@ -82,13 +89,27 @@ public sealed class CorruptReadTests : IAsyncLifetime
     private static async Task<string> EndAsync(DuplexCall<WatchRequest, WatchResponse> watch)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(20));
-        var ended = await Awaiting(async () => await watch.MoveNextAsync(limit.Token)).Should().ThrowExactlyAsync<GrpcException>();
+        var ended = await Awaiting(async () => await watch.MoveNextAsync(limit.Token))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
         return ended.Which.Status.ToString();
     }
 
     private DuplexCall<WatchRequest, WatchResponse> OpenWatch() =>
-        _host.Channel.Duplex<WatchRequest, WatchResponse>(ApiHost.Path("Watch/Watch"), WatchResponse.Parser, new CallOptions());
+        _host.Channel.Duplex<WatchRequest, WatchResponse>(
+            ApiHost.Path("Watch/Watch"),
+            WatchResponse.Parser,
+            new CallOptions()
+        );
 
     private Task<AlarmResponse> AlarmAsync(AlarmRequest.Types.AlarmAction action, ulong member) =>
-        _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest { Action = action, MemberID = member, Alarm = AlarmType.Corrupt });
+        _host.CallAsync<AlarmResponse>(
+            "Maintenance/Alarm",
+            new AlarmRequest
+            {
+                Action = action,
+                MemberID = member,
+                Alarm = AlarmType.Corrupt,
+            }
+        );
 }

@@ -20,7 +20,10 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         _host = await ApiHost.StartAsync();
         var self = _host.Member.Status.Members.Single();
-        _host.Member.Status = _host.Member.Status with { Members = [self, self with { Id = Other }, self with { Id = Third }] };
+        _host.Member.Status = _host.Member.Status with
+        {
+            Members = [self, self with { Id = Other }, self with { Id = Third }],
+        };
         await _host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
         _check = _host.Services.Corruption;
@@ -45,7 +48,9 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _check.OnChecked = runs.Add;
         Answer(other: _own.Hash, third: null);
         await _check.CheckAsync(atCompaction: false, default);
-        runs.Select(static run => (run.Revision.Value, run.PeersChecked, run.PeersSkipped)).Should().Equal((_own.HashRevision, 1, 1));
+        runs.Select(static run => (run.Revision.Value, run.PeersChecked, run.PeersSkipped))
+            .Should()
+            .Equal((_own.HashRevision, 1, 1));
     }
 
     [Fact]
@@ -58,8 +63,12 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         var alarms = await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest());
         alarms.Alarms.Should().Equal(new AlarmMember { MemberID = Third.Value, Alarm = AlarmType.Corrupt });
         // Writes are now refused, and a sound member still serves reads.
-        (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "w"))).Should().Be("DataLoss: etcdserver: corrupt cluster");
-        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("k") })).Kvs.Should().ContainSingle();
+        (await _host.RefusalAsync("KV/Put", KvServiceTests.Put("k", "w")))
+            .Should()
+            .Be("DataLoss: etcdserver: corrupt cluster");
+        (await _host.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("k") }))
+            .Kvs.Should()
+            .ContainSingle();
     }
 
     /// <summary>The majority is right, also against the leader.</summary>
@@ -97,7 +106,9 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         Answer(other: 5, third: _own.Hash);
         var (answer, asked) = (_host.Peers.Answer, 0);
         _host.Peers.Answer = (to, method, request) =>
-            to == Third && ++asked == 1 ? throw new GrpcException(StatusCode.OutOfRange, "a future revision") : answer!(to, method, request);
+            to == Third && ++asked == 1
+                ? throw new GrpcException(StatusCode.OutOfRange, "a future revision")
+                : answer!(to, method, request);
         await _check.CheckAsync(atCompaction: false, default);
         _told.Should().Equal(Other);
     }
@@ -108,8 +119,16 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         var status = _host.Member.Status;
         MemberId[] learners = [new(0xD), new(0xE)];
-        _host.Member.Status = status with { Members = [.. status.Members, .. learners.Select(id => new StateMachine.Member { Id = id, IsLearner = true })] };
-        _host.Peers.Answer = (to, _, _) => new HashKVResponse(_own) { Hash = learners.Contains(to) ? _own.Hash : 5 }.ToByteArray();
+        _host.Member.Status = status with
+        {
+            Members =
+            [
+                .. status.Members,
+                .. learners.Select(id => new StateMachine.Member { Id = id, IsLearner = true }),
+            ],
+        };
+        _host.Peers.Answer = (to, _, _) =>
+            new HashKVResponse(_own) { Hash = learners.Contains(to) ? _own.Hash : 5 }.ToByteArray();
         await _check.CheckAsync(atCompaction: false, default);
         _told.Should().BeEquivalentTo([status.Self, .. learners]);
     }
@@ -134,8 +153,14 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     [Fact]
     public async Task CheckOfCompaction_NobodyHasCompactedSoFar_IsToBeDoneAgain()
     {
-        await _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = _own.HashRevision, Physical = true });
-        _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest { Revision = _own.HashRevision });
+        await _host.CallAsync<CompactionResponse>(
+            "KV/Compact",
+            new CompactionRequest { Revision = _own.HashRevision, Physical = true }
+        );
+        _own = await _host.CallAsync<HashKVResponse>(
+            "Maintenance/HashKV",
+            new HashKVRequest { Revision = _own.HashRevision }
+        );
         Answer(other: null, third: _own.Hash + 1, compacted: _own.CompactRevision - 1);
         await _check.CheckAsync(atCompaction: true, default);
         _check.HasNewCompaction().Should().BeTrue();
@@ -149,12 +174,19 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     [Fact]
     public async Task CheckOfCompaction_NoMajorityAgrees_IsRepeatedUntilOneDoes()
     {
-        await _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = _own.HashRevision, Physical = true });
-        _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest { Revision = _own.HashRevision });
+        await _host.CallAsync<CompactionResponse>(
+            "KV/Compact",
+            new CompactionRequest { Revision = _own.HashRevision, Physical = true }
+        );
+        _own = await _host.CallAsync<HashKVResponse>(
+            "Maintenance/HashKV",
+            new HashKVRequest { Revision = _own.HashRevision }
+        );
         Answer(other: null, third: _own.Hash + 1, compacted: _own.CompactRevision);
         await _check.CheckAsync(atCompaction: true, default);
         _check.HasNewCompaction().Should().BeTrue();
-        _host.Peers.Answer = (to, _, _) => new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray();
+        _host.Peers.Answer = (to, _, _) =>
+            new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray();
         await _check.CheckAsync(atCompaction: true, default);
         _told.Should().Equal(MemberId.None, Third);
         _check.HasNewCompaction().Should().BeFalse();
@@ -164,17 +196,27 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     public async Task CheckOfCompaction_IsRepeatedUntilALearnerHasHeardThatItDiffers()
     {
         var status = _host.Member.Status;
-        _host.Member.Status = status with { Members = [.. status.Members.Select(static member => member with { IsLearner = member.Id == Third })] };
-        await _host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = _own.HashRevision, Physical = true });
-        _own = await _host.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest { Revision = _own.HashRevision });
+        _host.Member.Status = status with
+        {
+            Members = [.. status.Members.Select(static member => member with { IsLearner = member.Id == Third })],
+        };
+        await _host.CallAsync<CompactionResponse>(
+            "KV/Compact",
+            new CompactionRequest { Revision = _own.HashRevision, Physical = true }
+        );
+        _own = await _host.CallAsync<HashKVResponse>(
+            "Maintenance/HashKV",
+            new HashKVRequest { Revision = _own.HashRevision }
+        );
         var told = 0;
         _host.Peers.Features = Platform.PeerFeatures.ReadReplicas;
-        _host.Peers.Answer = (to, method, _) => method switch
-        {
-            "hashkv" => new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray(),
-            NonVoterGuard.DiffersMethod when ++told > 1 => [],
-            _ => throw new GrpcException(StatusCode.Unavailable, "away"),
-        };
+        _host.Peers.Answer = (to, method, _) =>
+            method switch
+            {
+                "hashkv" => new HashKVResponse(_own) { Hash = to == Third ? _own.Hash + 1 : _own.Hash }.ToByteArray(),
+                NonVoterGuard.DiffersMethod when ++told > 1 => [],
+                _ => throw new GrpcException(StatusCode.Unavailable, "away"),
+            };
 
         await _check.CheckAsync(atCompaction: true, default);
         _check.HasNewCompaction().Should().BeTrue();
@@ -188,7 +230,9 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     public async Task Start_AnotherDiffers_IsNotSound()
     {
         Answer(other: null, third: _own.Hash + 1);
-        (await _check.CheckSelfAsync(default)).Should().Be(new Difference(_host.Member.Status.Self, Third, "keys", Record: null));
+        (await _check.CheckSelfAsync(default))
+            .Should()
+            .Be(new Difference(_host.Member.Status.Self, Third, "keys", Record: null));
     }
 
     [Fact]
@@ -196,8 +240,10 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         var (questions, page) = (0, new Protocol.Commands.StateRecords());
         _host.Peers.Connected = null;
-        _host.Peers.Answer = (_, method, _) => method == "hashkv" ? new HashKVResponse(_own) { Hash = _own.Hash + 1 }.ToByteArray() : page.ToByteArray();
-        _host.Peers.OnFeaturesAsked = () => _host.Peers.Features = ++questions < 3 ? Platform.PeerFeatures.None : Platform.PeerFeatures.All;
+        _host.Peers.Answer = (_, method, _) =>
+            method == "hashkv" ? new HashKVResponse(_own) { Hash = _own.Hash + 1 }.ToByteArray() : page.ToByteArray();
+        _host.Peers.OnFeaturesAsked = () =>
+            _host.Peers.Features = ++questions < 3 ? Platform.PeerFeatures.None : Platform.PeerFeatures.All;
         (await _check.CheckSelfAsync(default))!.Record.Should().Be($"k at revision {_own.HashRevision}");
     }
 
@@ -207,8 +253,15 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     {
         foreach (var action in Enum.GetValues<AlarmRequest.Types.AlarmAction>())
         {
-            var request = new AlarmRequest { Action = action, MemberID = 1, Alarm = (AlarmType)9 };
-            (await _host.RefusalAsync("Maintenance/Alarm", request)).Should().Be("InvalidArgument: etcdserver: invalid alarm");
+            var request = new AlarmRequest
+            {
+                Action = action,
+                MemberID = 1,
+                Alarm = (AlarmType)9,
+            };
+            (await _host.RefusalAsync("Maintenance/Alarm", request))
+                .Should()
+                .Be("InvalidArgument: etcdserver: invalid alarm");
         }
 
         (await _host.CallAsync<AlarmResponse>("Maintenance/Alarm", new AlarmRequest())).Alarms.Should().BeEmpty();
@@ -217,17 +270,34 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
     [Fact]
     public async Task PeerCall_IsAnsweredWithTheHash()
     {
-        var answer = await _host.Services.PeerCalls.AnswerAsync("hashkv", new HashKVRequest { Revision = _own.Header.Revision }.ToByteArray());
+        var answer = await _host.Services.PeerCalls.AnswerAsync(
+            "hashkv",
+            new HashKVRequest { Revision = _own.Header.Revision }.ToByteArray()
+        );
         HashKVResponse.Parser.ParseFrom(answer.Span).Hash.Should().Be(_own.Hash);
-        var refused = (await Awaiting(async () => await _host.Services.PeerCalls.AnswerAsync("hashkv", new HashKVRequest { Revision = 99 }.ToByteArray()))
-            .Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(async () =>
+                    await _host.Services.PeerCalls.AnswerAsync(
+                        "hashkv",
+                        new HashKVRequest { Revision = 99 }.ToByteArray()
+                    )
+                )
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         refused.Status.Message.Should().Be("etcdserver: mvcc: required revision is a future revision");
     }
 
-    private void Answer(uint? other, uint? third, long compacted = -1) => _host.Peers.Answer = (to, method, request) =>
-    {
-        (method, HashKVRequest.Parser.ParseFrom(request.Span).Revision).Should().Be(("hashkv", _own.HashRevision));
-        var hash = (to == Other ? other : third) ?? throw new GrpcException(StatusCode.Unavailable, "away");
-        return new HashKVResponse { Hash = hash, CompactRevision = to == Third ? compacted : -1, HashRevision = _own.HashRevision }.ToByteArray();
-    };
+    private void Answer(uint? other, uint? third, long compacted = -1) =>
+        _host.Peers.Answer = (to, method, request) =>
+        {
+            (method, HashKVRequest.Parser.ParseFrom(request.Span).Revision).Should().Be(("hashkv", _own.HashRevision));
+            var hash = (to == Other ? other : third) ?? throw new GrpcException(StatusCode.Unavailable, "away");
+            return new HashKVResponse
+            {
+                Hash = hash,
+                CompactRevision = to == Third ? compacted : -1,
+                HashRevision = _own.HashRevision,
+            }.ToByteArray();
+        };
 }

@@ -8,7 +8,11 @@ public sealed class DefragmentTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    private readonly ApiOptions _options = new() { Time = TimeProvider.System, TickInterval = TimeSpan.FromMilliseconds(10) };
+    private readonly ApiOptions _options = new()
+    {
+        Time = TimeProvider.System,
+        TickInterval = TimeSpan.FromMilliseconds(10),
+    };
     private PendingCalls _calls = null!;
     private ApiHost _host = null!;
 
@@ -42,7 +46,10 @@ public sealed class DefragmentTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(StorageFailure.NoSpace, "ResourceExhausted: kvstore: not enough free disk space to defragment this member: it needs the size of the database files plus 192 MiB for the log")]
+    [InlineData(
+        StorageFailure.NoSpace,
+        "ResourceExhausted: kvstore: not enough free disk space to defragment this member: it needs the size of the database files plus 192 MiB for the log"
+    )]
     [InlineData(StorageFailure.Io, "Internal: kvstore: defragmenting this member failed")]
     public async Task Failure_OfTheMerge_IsSaid(StorageFailure failure, string status)
     {
@@ -56,7 +63,9 @@ public sealed class DefragmentTests : IAsyncLifetime
     public async Task UnexpectedFailure_OfTheMerge_EndsOnlyItsCall()
     {
         _host.Member.Merging = static () => throw new InvalidOperationException();
-        (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Patience)).Should().Be("Internal: kvstore: defragmenting this member failed");
+        (await _host.RefusalAsync("Maintenance/Defragment", new DefragmentRequest(), timeout: Patience))
+            .Should()
+            .Be("Internal: kvstore: defragmenting this member failed");
         _host.Member.Merging = static () => { };
         await DefragmentAsync();
     }
@@ -95,7 +104,10 @@ public sealed class DefragmentTests : IAsyncLifetime
         // Old versions can be read, so they are in use.
         full.DbSizeInUse.Should().Be(full.DbSize);
 
-        await host.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = full.Header.Revision });
+        await host.CallAsync<CompactionResponse>(
+            "KV/Compact",
+            new CompactionRequest { Revision = full.Header.Revision }
+        );
         await host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
 
         (await StatusAsync(host)).DbSize.Should().BeInRange(100_000, 110_000);
@@ -110,7 +122,9 @@ public sealed class DefragmentTests : IAsyncLifetime
         for (var id = 1; id <= 3; id++)
             await host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = id, TTL = 3600 });
         (await StatusAsync(host)).DbSize.Should().Be(3 * 64);
-        (await host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })).Should().Be("ResourceExhausted: etcdserver: mvcc: database space exceeded");
+        (await host.RefusalAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 }))
+            .Should()
+            .Be("ResourceExhausted: etcdserver: mvcc: database space exceeded");
 
         await host.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = 1 });
         (await StatusAsync(host)).DbSize.Should().Be(2 * 64);
@@ -128,7 +142,9 @@ public sealed class DefragmentTests : IAsyncLifetime
         (await StatusAsync(host)).DbSizeQuota.Should().Be(published);
     }
 
-    private static Task<StatusResponse> StatusAsync(ApiHost host) => host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
+    private static Task<StatusResponse> StatusAsync(ApiHost host) =>
+        host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
 
-    private Task<DefragmentResponse> DefragmentAsync() => _host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
+    private Task<DefragmentResponse> DefragmentAsync() =>
+        _host.CallAsync<DefragmentResponse>("Maintenance/Defragment", new DefragmentRequest());
 }

@@ -54,22 +54,40 @@ public sealed class DowngradeTests : IAsyncLifetime
         var status = await StatusAsync();
         (status.DowngradeInfo.Enabled, status.DowngradeInfo.TargetVersion).Should().Be((true, "3.6.0"));
         await UntilVersionAsync("3.6");
-        (await _host.RefusalAsync("Maintenance/Downgrade", new DowngradeRequest { Action = Action.Enable, Version = "3.6" })).Should().Be(
-            "InvalidArgument: etcdserver: invalid downgrade target version");
-        (await _host.RefusalAsync("Maintenance/Downgrade", new DowngradeRequest { Action = Action.Validate, Version = "3.5" })).Should().Be(
-            "FailedPrecondition: etcdserver: cluster has a downgrade job in progress");
+        (
+            await _host.RefusalAsync(
+                "Maintenance/Downgrade",
+                new DowngradeRequest { Action = Action.Enable, Version = "3.6" }
+            )
+        )
+            .Should()
+            .Be("InvalidArgument: etcdserver: invalid downgrade target version");
+        (
+            await _host.RefusalAsync(
+                "Maintenance/Downgrade",
+                new DowngradeRequest { Action = Action.Validate, Version = "3.5" }
+            )
+        )
+            .Should()
+            .Be("FailedPrecondition: etcdserver: cluster has a downgrade job in progress");
         await CallAsync(Action.Cancel, "");
         await UntilVersionAsync("3.7");
         (await StatusAsync()).DowngradeInfo.Enabled.Should().BeFalse();
         // Nothing under way is no error since etcd 3.6.
         await CallAsync(Action.Cancel, "");
-        (await _host.RefusalAsync("Maintenance/Downgrade", new DowngradeRequest { Action = (Action)9 })).Should().Be("Unknown: etcdserver: unknown method");
+        (await _host.RefusalAsync("Maintenance/Downgrade", new DowngradeRequest { Action = (Action)9 }))
+            .Should()
+            .Be("Unknown: etcdserver: unknown method");
     }
 
     private Task<DowngradeResponse> CallAsync(Action action, string version) =>
-        _host.CallAsync<DowngradeResponse>("Maintenance/Downgrade", new DowngradeRequest { Action = action, Version = version });
+        _host.CallAsync<DowngradeResponse>(
+            "Maintenance/Downgrade",
+            new DowngradeRequest { Action = action, Version = version }
+        );
 
-    private Task<StatusResponse> StatusAsync() => _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
+    private Task<StatusResponse> StatusAsync() =>
+        _host.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
 
     private async Task UntilVersionAsync(string version)
     {

@@ -27,7 +27,11 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     {
         _hosts = await Task.WhenAll(Ids.Select(static _ => ApiHost.StartAsync()));
         foreach (var (host, id) in _hosts.Zip(Ids))
-            host.Member.Status = host.Member.Status with { Self = id, Members = [.. Ids.Select(static member => new StateMachine.Member { Id = member })] };
+            host.Member.Status = host.Member.Status with
+            {
+                Self = id,
+                Members = [.. Ids.Select(static member => new StateMachine.Member { Id = member })],
+            };
         Leader.Peers.Features = PeerFeatures.All;
         Leader.Peers.AnswerRequest = async (to, method, request) =>
         {
@@ -36,7 +40,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
                 ? throw new GrpcException(StatusCode.Unavailable, "away")
                 : await _hosts[Array.IndexOf(Ids, to)].Services.PeerCalls.AnswerAsync(method, request);
         };
-        Leader.Services.Corruption.OnCorrupt = (member, difference) => _found.Add((member, difference.Table, difference.Record));
+        Leader.Services.Corruption.OnCorrupt = (member, difference) =>
+            _found.Add((member, difference.Table, difference.Record));
         Leader.Services.Comparison.OnAligned = _aligned.AddRange;
     }
 
@@ -66,7 +71,10 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     [InlineData(true)]
     public async Task Learner_ThatDiffers_RaisesNoAlarm_AndIsToldIfAMajorityAgrees(bool isVoterAway)
     {
-        Leader.Member.Status = Leader.Member.Status with { Members = [.. Ids.Select(static id => new StateMachine.Member { Id = id, IsLearner = id == Ids[2] })] };
+        Leader.Member.Status = Leader.Member.Status with
+        {
+            Members = [.. Ids.Select(static id => new StateMachine.Member { Id = id, IsLearner = id == Ids[2] })],
+        };
         _away = isVoterAway ? Ids[1] : default;
         Each(static (member, i) => AddUsers(member, (i == 2 ? "mallory" : "alice", "same")));
         await CheckAsync();
@@ -77,7 +85,10 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     [Fact]
     public async Task Passwords_OfMoreUsersThanAPageHolds_AreAllAligned()
     {
-        Each(static (member, i) => AddUsers(member, [.. Enumerable.Range(0, 2100).Select(user => ($"u{user:d4}", $"salt{i}"))]));
+        Each(
+            static (member, i) =>
+                AddUsers(member, [.. Enumerable.Range(0, 2100).Select(user => ($"u{user:d4}", $"salt{i}"))])
+        );
         await CheckAsync();
         _aligned.Should().HaveCount(2100);
         Hashes("u2099").Should().Equal("salt0", "salt0", "salt0");
@@ -101,7 +112,10 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Leader.Peers.AnswerRequest = (to, method, request) =>
         {
             if (method == "state-records" && !_methods.Contains(method))
-                Leader.Member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("new") });
+                Leader.Member.Apply(
+                    CommandKind.UserChangePassword,
+                    new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("new") }
+                );
             return answer(to, method, request);
         };
         await CheckAsync();
@@ -114,11 +128,16 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     [InlineData(1)]
     public async Task Alarm_ThatAnEarlierReleaseRaisedForPasswords_IsCleared(int salts)
     {
-        Each((member, i) =>
-        {
-            AddUsers(member, ("alice", $"salt{i % salts}"));
-            member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt });
-        });
+        Each(
+            (member, i) =>
+            {
+                AddUsers(member, ("alice", $"salt{i % salts}"));
+                member.Apply(
+                    CommandKind.Alarm,
+                    new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt }
+                );
+            }
+        );
         await CheckAsync();
         if (salts == 1)
         {
@@ -146,7 +165,11 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         _away = Ids[2];
         Leader.Member.Followers = [_hosts[1].Member];
 
-        var verdict = await Leader.Services.Comparison.CompareStateAsync(mark: 0, countsCopies: false, CancellationToken.None);
+        var verdict = await Leader.Services.Comparison.CompareStateAsync(
+            mark: 0,
+            countsCopies: false,
+            CancellationToken.None
+        );
 
         verdict!.Groups.Should().HaveCount(2);
     }
@@ -154,17 +177,31 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     [Fact]
     public async Task WhatMayDifferBetweenSoundMembers_RaisesNothing()
     {
-        Each(static (member, i) =>
-        {
-            member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 1, TTL = 2 + i });
-            member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 2, TTL = 900 });
-            member.Apply(CommandKind.LeaseCheckpoint, new LeaseCheckpointRequest { Checkpoints = { new LeaseCheckpoint { ID = 2, RemainingTTL = 300 * i } } });
-            member.Apply(CommandKind.ClusterVersion, new ClusterVersion { Version = $"3.{5 + i}" });
-            member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = (AlarmType)(7 + i) });
-            member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" });
-            foreach (var end in i == 0 ? "xy" : "yx")
-                Grant(member, end.ToString());
-        });
+        Each(
+            static (member, i) =>
+            {
+                member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 1, TTL = 2 + i });
+                member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 2, TTL = 900 });
+                member.Apply(
+                    CommandKind.LeaseCheckpoint,
+                    new LeaseCheckpointRequest
+                    {
+                        Checkpoints =
+                        {
+                            new LeaseCheckpoint { ID = 2, RemainingTTL = 300 * i },
+                        },
+                    }
+                );
+                member.Apply(CommandKind.ClusterVersion, new ClusterVersion { Version = $"3.{5 + i}" });
+                member.Apply(
+                    CommandKind.Alarm,
+                    new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = (AlarmType)(7 + i) }
+                );
+                member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" });
+                foreach (var end in i == 0 ? "xy" : "yx")
+                    Grant(member, end.ToString());
+            }
+        );
         (await CheckAsync()).PeersChecked.Should().Be(2);
         _found.Should().BeEmpty();
     }
@@ -180,23 +217,42 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     [InlineData("alarm", "alarms", "NOSPACE of 9")]
     public async Task RealDifference_IsNamedByItsTableAndRecord(string fault, string table, string record)
     {
-        Each((member, i) =>
-        {
-            var odd = i == 2 ? fault : "";
-            for (var key = 0; key < (table == "keys" ? 3000 : 1); key++)
-                member.Apply(CommandKind.Put, KvServiceTests.Put($"k{key}", odd == "value" && key == 2500 ? "odd" : "v"));
-            if (odd == "further key")
-                member.Apply(CommandKind.Put, KvServiceTests.Put("more", "v"));
-            foreach (var lease in odd == "missing lease" ? [1, 3] : new[] { 3, 2, 1 })
-                member.Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = odd == "long TTL" && lease == 3 ? 601 : 600 });
-            AddUsers(member, odd == "further user" ? [("adam", "a"), ("alice", "a")] : [("alice", "a")]);
-            if (odd != "missed password")
-                member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("new") });
-            member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" });
-            Grant(member, odd == "permission" ? "z" : "m");
-            if (odd == "alarm")
-                member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 9, Alarm = AlarmType.Nospace });
-        });
+        Each(
+            (member, i) =>
+            {
+                var odd = i == 2 ? fault : "";
+                for (var key = 0; key < (table == "keys" ? 3000 : 1); key++)
+                    member.Apply(
+                        CommandKind.Put,
+                        KvServiceTests.Put($"k{key}", odd == "value" && key == 2500 ? "odd" : "v")
+                    );
+                if (odd == "further key")
+                    member.Apply(CommandKind.Put, KvServiceTests.Put("more", "v"));
+                foreach (var lease in odd == "missing lease" ? [1, 3] : new[] { 3, 2, 1 })
+                    member.Apply(
+                        CommandKind.LeaseGrant,
+                        new LeaseGrantRequest { ID = lease, TTL = odd == "long TTL" && lease == 3 ? 601 : 600 }
+                    );
+                AddUsers(member, odd == "further user" ? [("adam", "a"), ("alice", "a")] : [("alice", "a")]);
+                if (odd != "missed password")
+                    member.Apply(
+                        CommandKind.UserChangePassword,
+                        new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("new") }
+                    );
+                member.Apply(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" });
+                Grant(member, odd == "permission" ? "z" : "m");
+                if (odd == "alarm")
+                    member.Apply(
+                        CommandKind.Alarm,
+                        new AlarmRequest
+                        {
+                            Action = AlarmRequest.Types.AlarmAction.Activate,
+                            MemberID = 9,
+                            Alarm = AlarmType.Nospace,
+                        }
+                    );
+            }
+        );
         await CheckAsync();
         _found.Should().Equal((Ids[2], table, record));
         Leader.Member.Applied.IsNamedCorrupt(Ids[2]).Should().BeTrue();
@@ -227,16 +283,52 @@ public sealed class MemberComparisonTests : IAsyncLifetime
         Leader.Member.Apply(CommandKind.Put, KvServiceTests.Put("k", "v"));
         var keys = await Leader.CallAsync<HashKVResponse>("Maintenance/HashKV", new HashKVRequest());
         Leader.Member.Apply(CommandKind.MemberAttributes, new MemberAttributes { HashState = 5 });
-        var answer = await Leader.Services.PeerCalls.AnswerAsync("state-hash", new StateHash { Id = 5, Revision = 9, Keys = 1, Tables = 77, Copied = true }.ToByteArray());
-        StateHash.Parser.ParseFrom(answer.Span).Should().Be(new StateHash { Id = 5, Revision = 2, Keys = keys.Hash, Tables = 77 });
+        var answer = await Leader.Services.PeerCalls.AnswerAsync(
+            "state-hash",
+            new StateHash
+            {
+                Id = 5,
+                Revision = 9,
+                Keys = 1,
+                Tables = 77,
+                Copied = true,
+            }.ToByteArray()
+        );
+        StateHash
+            .Parser.ParseFrom(answer.Span)
+            .Should()
+            .Be(
+                new StateHash
+                {
+                    Id = 5,
+                    Revision = 2,
+                    Keys = keys.Hash,
+                    Tables = 77,
+                }
+            );
     }
 
     [Fact]
     public async Task AlarmOfAnUnknownKind_FromEtcd_IsListed_AndCanBeCleared()
     {
-        Leader.Member.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 1, Alarm = (AlarmType)9 });
-        var clear = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = 1, Alarm = (AlarmType)9 };
-        (await Leader.CallAsync<AlarmResponse>("Maintenance/Alarm", clear)).Alarms.Should().Equal(new AlarmMember { MemberID = 1, Alarm = (AlarmType)9 });
+        Leader.Member.Apply(
+            CommandKind.Alarm,
+            new AlarmRequest
+            {
+                Action = AlarmRequest.Types.AlarmAction.Activate,
+                MemberID = 1,
+                Alarm = (AlarmType)9,
+            }
+        );
+        var clear = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Deactivate,
+            MemberID = 1,
+            Alarm = (AlarmType)9,
+        };
+        (await Leader.CallAsync<AlarmResponse>("Maintenance/Alarm", clear))
+            .Alarms.Should()
+            .Equal(new AlarmMember { MemberID = 1, Alarm = (AlarmType)9 });
         Leader.Member.Applied.Alarms.Should().BeEmpty();
     }
 
@@ -252,12 +344,21 @@ public sealed class MemberComparisonTests : IAsyncLifetime
     {
         AddUsers(member, ("alice", "same"));
         for (var again = 0; again < times; again++)
-            member.Apply(CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("same") });
+            member.Apply(
+                CommandKind.UserChangePassword,
+                new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = Base64("same") }
+            );
     }
 
-    private static void Grant(InstantNode member, string end) => member.Apply(
-        CommandKind.RoleGrantPermission,
-        new AuthRoleGrantPermissionRequest { Name = "reader", Perm = new Permission { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8(end) } });
+    private static void Grant(InstantNode member, string end) =>
+        member.Apply(
+            CommandKind.RoleGrantPermission,
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = "reader",
+                Perm = new Permission { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8(end) },
+            }
+        );
 
     private void Each(Action<InstantNode, int> past)
     {
@@ -265,7 +366,8 @@ public sealed class MemberComparisonTests : IAsyncLifetime
             past(host.Member, i);
     }
 
-    private IEnumerable<string> Hashes(string user) => _hosts.Select(host => Encoding.ASCII.GetString(host.Member.Auth.FindUser(user)!.PasswordHash.Span));
+    private IEnumerable<string> Hashes(string user) =>
+        _hosts.Select(host => Encoding.ASCII.GetString(host.Member.Auth.FindUser(user)!.PasswordHash.Span));
 
     private async Task<CorruptionCheckRun> CheckAsync()
     {

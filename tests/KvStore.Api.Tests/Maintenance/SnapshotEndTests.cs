@@ -19,14 +19,22 @@ public sealed class SnapshotEndTests
         for (var i = 0; i < Transactions; i++)
         {
             var txn = new TxnRequest();
-            txn.Success.Add(Enumerable.Range(0, PutsOfEach).Select(j => new RequestOp { RequestPut = KvServiceTests.Put($"{i}/{j}", "v") }));
+            txn.Success.Add(
+                Enumerable
+                    .Range(0, PutsOfEach)
+                    .Select(j => new RequestOp { RequestPut = KvServiceTests.Put($"{i}/{j}", "v") })
+            );
             await host.CallAsync<TxnResponse>("KV/Txn", txn);
         }
 
         var stopped = Task.CompletedTask;
         // Its copy is opened to be read.
         node.Stores.BeforeCall = call => stopped = call == StoreCall.Open ? Task.Run(host.Stop) : stopped;
-        using var stream = host.Channel.ServerStreaming(ApiHost.Path("Maintenance/Snapshot"), new SnapshotRequest(), SnapshotResponse.Parser);
+        using var stream = host.Channel.ServerStreaming(
+            ApiHost.Path("Maintenance/Snapshot"),
+            new SnapshotRequest(),
+            SnapshotResponse.Parser
+        );
         var left = ulong.MaxValue;
         while (await stream.MoveNextAsync())
             left = stream.Current.RemainingBytes;

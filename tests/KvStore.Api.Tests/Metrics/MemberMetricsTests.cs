@@ -16,7 +16,8 @@ public sealed class MemberMetricsTests : IAsyncLifetime
 
     /// <summary>Scripts find the leader with grep 'etcd_server_is_leader 1', which must not match the help line.</summary>
     [Fact]
-    public void HelpTexts_DoNotLookLikeValues() => MetricTable.All.Should().OnlyContain(static metric => char.IsAsciiLetter(metric.Help[0]));
+    public void HelpTexts_DoNotLookLikeValues() =>
+        MetricTable.All.Should().OnlyContain(static metric => char.IsAsciiLetter(metric.Help[0]));
 
     [Fact]
     public void Status_OfTheNode_IsShown()
@@ -25,7 +26,15 @@ public sealed class MemberMetricsTests : IAsyncLifetime
         {
             Leader = MemberId.None,
             Role = NodeRole.Learner,
-            Counters = new NodeCounters { ProposalsFailed = 3, ProposalsHeld = 4, ReadsFailed = 5, LeaderChanges = 6, ReadsTimedOut = 7, HeartbeatsLate = 8 },
+            Counters = new NodeCounters
+            {
+                ProposalsFailed = 3,
+                ProposalsHeld = 4,
+                ReadsFailed = 5,
+                LeaderChanges = 6,
+                ReadsTimedOut = 7,
+                HeartbeatsLate = 8,
+            },
         };
         var page = Page();
         page.Should().Contain("\netcd_server_has_leader 0\n");
@@ -48,10 +57,15 @@ public sealed class MemberMetricsTests : IAsyncLifetime
 
         var time = new ManualTime();
         using var calls = new PendingCalls(new ApiOptions { Time = time });
-        var (write, read) = (calls.Begin(new RequestId(1), marked: null, isCommand: true).AsTask(), calls.Begin(new RequestId(2)).AsTask());
+        var (write, read) = (
+            calls.Begin(new RequestId(1), marked: null, isCommand: true).AsTask(),
+            calls.Begin(new RequestId(2)).AsTask()
+        );
         time.Advance(TimeSpan.FromMinutes(1));
         calls.Expire();
-        ((await write).Error, (await read).Error, calls.FailedCommands).Should().Be((Protocol.EtcdErrors.Timeout, Protocol.EtcdErrors.Timeout, 1L));
+        ((await write).Error, (await read).Error, calls.FailedCommands)
+            .Should()
+            .Be((Protocol.EtcdErrors.Timeout, Protocol.EtcdErrors.Timeout, 1L));
     }
 
     [Fact]
@@ -70,8 +84,12 @@ public sealed class MemberMetricsTests : IAsyncLifetime
         var page = Page();
         page.Should().Contain("\netcd_server_health_failures 1\n");
         page.Should().Contain("\netcd_server_healthcheck{name=\"linearizable_read\",type=\"readyz\"} 0\n");
-        page.Should().Contain("\netcd_server_healthchecks_total{name=\"linearizable_read\",status=\"error\",type=\"readyz\"} 1\n");
-        page.Should().Contain("\netcd_server_healthchecks_total{name=\"non_learner\",status=\"success\",type=\"readyz\"} 1\n");
+        page.Should()
+            .Contain(
+                "\netcd_server_healthchecks_total{name=\"linearizable_read\",status=\"error\",type=\"readyz\"} 1\n"
+            );
+        page.Should()
+            .Contain("\netcd_server_healthchecks_total{name=\"non_learner\",status=\"success\",type=\"readyz\"} 1\n");
     }
 
     [Fact]

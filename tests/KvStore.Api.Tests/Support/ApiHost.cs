@@ -21,7 +21,15 @@ internal sealed class ApiHost : IAsyncDisposable
     private readonly CallerSecurity _security;
     private readonly CancellationTokenSource _stopping;
 
-    private ApiHost(WebApplication app, PendingCalls calls, IDisposable member, NoPeers peers, EtcdServices services, CancellationTokenSource stopping, CallerSecurity security)
+    private ApiHost(
+        WebApplication app,
+        PendingCalls calls,
+        IDisposable member,
+        NoPeers peers,
+        EtcdServices services,
+        CancellationTokenSource stopping,
+        CallerSecurity security
+    )
     {
         _app = app;
         _calls = calls;
@@ -30,7 +38,10 @@ internal sealed class ApiHost : IAsyncDisposable
         _security = security;
         Peers = peers;
         Services = services;
-        var address = app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single();
+        var address = app
+            .Services.GetRequiredService<IServer>()
+            .Features.Get<IServerAddressesFeature>()!
+            .Addresses.Single();
         Http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{new Uri(address).Port}") };
         Channel = new GrpcChannel(Http.BaseAddress.OriginalString, new GrpcChannelOptions { RepeatsMax = 0 });
     }
@@ -45,7 +56,11 @@ internal sealed class ApiHost : IAsyncDisposable
 
     public GrpcChannel Channel { get; }
 
-    public static Task<ApiHost> StartAsync(ApiOptions? options = null, CallerSecurity? security = null, AnswerBudget? answers = null)
+    public static Task<ApiHost> StartAsync(
+        ApiOptions? options = null,
+        CallerSecurity? security = null,
+        AnswerBudget? answers = null
+    )
     {
         options ??= new ApiOptions { Time = TimeProvider.System };
         var calls = new PendingCalls(options);
@@ -53,31 +68,59 @@ internal sealed class ApiHost : IAsyncDisposable
     }
 
     /// <summary>Serves a member, which is disposed with the host.</summary>
-    public static Task<ApiHost> ServeAsync(InstantNode member, PendingCalls calls, ApiOptions options, CallerSecurity? security = null, AnswerBudget? answers = null) =>
-        ServeAsync(member, member, calls, options, security, answers);
+    public static Task<ApiHost> ServeAsync(
+        InstantNode member,
+        PendingCalls calls,
+        ApiOptions options,
+        CallerSecurity? security = null,
+        AnswerBudget? answers = null
+    ) => ServeAsync(member, member, calls, options, security, answers);
 
     /// <summary>Serves a real node, which is disposed with the host.</summary>
-    public static Task<ApiHost> ServeAsync(SingleNode member, PendingCalls calls, ApiOptions options, CallerSecurity? security = null, AnswerBudget? answers = null) =>
-        ServeAsync(member.Node, member, calls, options, security, answers);
+    public static Task<ApiHost> ServeAsync(
+        SingleNode member,
+        PendingCalls calls,
+        ApiOptions options,
+        CallerSecurity? security = null,
+        AnswerBudget? answers = null
+    ) => ServeAsync(member.Node, member, calls, options, security, answers);
 
-    private static async Task<ApiHost> ServeAsync(IKvNode node, IDisposable member, PendingCalls calls, ApiOptions options, CallerSecurity? security, AnswerBudget? answers)
+    private static async Task<ApiHost> ServeAsync(
+        IKvNode node,
+        IDisposable member,
+        PendingCalls calls,
+        ApiOptions options,
+        CallerSecurity? security,
+        AnswerBudget? answers
+    )
     {
         var peers = new NoPeers();
         security ??= SecurityWith(new SimpleTokens(options.Time, TimeSpan.FromMinutes(5)));
-        var services = new EtcdServices(node, calls, new RequestIds(node.Status.Self, entropy: 1), peers, options, security);
+        var services = new EtcdServices(
+            node,
+            calls,
+            new RequestIds(node.Status.Self, entropy: 1),
+            peers,
+            options,
+            security
+        );
         var stopping = new CancellationTokenSource();
         var limits = new GrpcKestrelOptions { ClientPingTimeMin = TimeSpan.FromSeconds(5) };
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
-        {
-            GrpcKestrel.Configure(kestrel, limits);
-            kestrel.Listen(IPAddress.Loopback, 0, listen => listen.UseClearText(limits));
-        });
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
+            {
+                GrpcKestrel.Configure(kestrel, limits);
+                kestrel.Listen(IPAddress.Loopback, 0, listen => listen.UseClearText(limits));
+            });
         var app = builder.Build();
         var hooks = new GrpcMiddlewareOptions
         {
             OnFinished = (call, status) => services.Record(call, status, options.Time.GetTimestamp()),
-            Admit = services.Admit, Stopping = stopping.Token, Answers = answers ?? AnswerBudget.OfProcess(options.Time),
+            Admit = services.Admit,
+            Stopping = stopping.Token,
+            Answers = answers ?? AnswerBudget.OfProcess(options.Time),
         };
         var middleware = new GrpcMiddleware(services.Table, options.Audit?.Observe(hooks) ?? hooks);
         var json = new JsonGateway(middleware);
@@ -88,17 +131,36 @@ internal sealed class ApiHost : IAsyncDisposable
 
     /// <summary>Real passwords at the least cost. The host disposes the tokens.</summary>
     public static CallerSecurity SecurityWith(ICallerTokens tokens) =>
-        new() { Passwords = BcryptPasswords.Instance, Tokens = tokens, BcryptCost = 4 };
+        new()
+        {
+            Passwords = BcryptPasswords.Instance,
+            Tokens = tokens,
+            BcryptCost = 4,
+        };
 
-    public Task<TResponse> CallAsync<TResponse>(string method, IMessage request, Metadata? headers = null, TimeSpan? timeout = null)
+    public Task<TResponse> CallAsync<TResponse>(
+        string method,
+        IMessage request,
+        Metadata? headers = null,
+        TimeSpan? timeout = null
+    )
         where TResponse : IMessage<TResponse>, new() =>
         CallAsync(method, request.ToByteArray(), new MessageParser<TResponse>(() => new TResponse()), headers, timeout);
 
     /// <summary>The status of a call that is refused.</summary>
-    public async Task<string> RefusalAsync(string method, IMessage request, Metadata? headers = null, TimeSpan? timeout = null)
+    public async Task<string> RefusalAsync(
+        string method,
+        IMessage request,
+        Metadata? headers = null,
+        TimeSpan? timeout = null
+    )
     {
         var options = new CallOptions { Headers = headers ?? Metadata.Empty, Timeout = timeout };
-        var refused = (await Awaiting(() => Channel.UnaryAsync(Path(method), request.ToByteArray(), options)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => Channel.UnaryAsync(Path(method), request.ToByteArray(), options))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         return refused.Status.ToString();
     }
 
@@ -122,7 +184,12 @@ internal sealed class ApiHost : IAsyncDisposable
     }
 
     private async Task<TResponse> CallAsync<TResponse>(
-        string method, byte[] request, MessageParser<TResponse> parser, Metadata? headers, TimeSpan? timeout)
+        string method,
+        byte[] request,
+        MessageParser<TResponse> parser,
+        Metadata? headers,
+        TimeSpan? timeout
+    )
         where TResponse : IMessage<TResponse>
     {
         var options = new CallOptions { Headers = headers ?? Metadata.Empty, Timeout = timeout };

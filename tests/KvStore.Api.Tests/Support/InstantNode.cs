@@ -43,7 +43,16 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
             Role = NodeRole.Leader,
             Term = new Term(7),
             ClusterVersion = "3.7",
-            Members = [new StateMachine.Member { Id = new MemberId(0xA), Name = "a", PeerUrls = ["http://a:2380"], ClientUrls = ["http://a:2379"] }],
+            Members =
+            [
+                new StateMachine.Member
+                {
+                    Id = new MemberId(0xA),
+                    Name = "a",
+                    PeerUrls = ["http://a:2380"],
+                    ClientUrls = ["http://a:2379"],
+                },
+            ],
         };
     }
 
@@ -59,7 +68,12 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public long RetainedBytes { get; set; }
 
-    public AppliedStatus Applied => new(_applier.Alarms.Alarms, RetainedBytes, _applier.Leases.Count) { Counts = _applier.Counts, Marks = _applier.Marks };
+    public AppliedStatus Applied =>
+        new(_applier.Alarms.Alarms, RetainedBytes, _applier.Leases.Count)
+        {
+            Counts = _applier.Counts,
+            Marks = _applier.Marks,
+        };
 
     public AuthTable Auth => _applier.Auth;
 
@@ -110,7 +124,13 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
     {
         var (command, encoded) = (new ByteWriter(), new ByteWriter());
         caller.WriteTo(encoded);
-        CommandWriter.Write(command, default, encoded.WrittenSpan, kind, Google.Protobuf.MessageExtensions.ToByteArray(request));
+        CommandWriter.Write(
+            command,
+            default,
+            encoded.WrittenSpan,
+            kind,
+            Google.Protobuf.MessageExtensions.ToByteArray(request)
+        );
         TryPropose(default, command.ToArray());
     }
 
@@ -193,9 +213,7 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         }
     }
 
-    public void Emit(in TraceEvent traceEvent)
-    {
-    }
+    public void Emit(in TraceEvent traceEvent) { }
 
     public void Dispose() => _store.Dispose();
 
@@ -228,27 +246,42 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
                 return new Reply { Error = EtcdErrors.NotLeader };
             case NodeRequest.KeepAlive { Lease: var lease }:
                 var outcome = _applier.Leases.Renew(lease, Now, out var ttl);
-                return BodyOf(new LeaseKeepAliveResponse { ID = lease.Value, TTL = outcome == RenewOutcome.Renewed ? ttl : 0 });
+                return BodyOf(
+                    new LeaseKeepAliveResponse { ID = lease.Value, TTL = outcome == RenewOutcome.Renewed ? ttl : 0 }
+                );
             case NodeRequest.KeepAlives { Renewals: var renewals }:
-                return BodyOf(new Protocol.Peers.LeaseTtls
-                {
-                    Ttls = { renewals.Select(renewal => _applier.Leases.Renew(renewal.Lease, Now, out var ttl) == RenewOutcome.Renewed ? ttl : 0) },
-                });
+                return BodyOf(
+                    new Protocol.Peers.LeaseTtls
+                    {
+                        Ttls =
+                        {
+                            renewals.Select(renewal =>
+                                _applier.Leases.Renew(renewal.Lease, Now, out var ttl) == RenewOutcome.Renewed ? ttl : 0
+                            ),
+                        },
+                    }
+                );
             case NodeRequest.TimeToLive { Lease: var lease, WithKeys: var withKeys }:
                 var keys = new List<ReadOnlyMemory<byte>>();
                 if (withKeys && _applier.Leases.TryGetTtl(lease, out _))
                     _applier.Leases.CopyKeysTo(lease, keys);
-                return BodyOf(_applier.Leases.TryGetExpiry(lease, Now, out var expiry)
-                    ? new LeaseTimeToLiveResponse
-                    {
-                        ID = lease.Value, TTL = (long)expiry.Remaining.TotalSeconds, GrantedTTL = expiry.GrantedTtlSeconds,
-                        Keys = { keys.Select(static key => Google.Protobuf.ByteString.CopyFrom(key.Span)) },
-                    }
-                    : new LeaseTimeToLiveResponse { ID = lease.Value, TTL = -1 });
+                return BodyOf(
+                    _applier.Leases.TryGetExpiry(lease, Now, out var expiry)
+                        ? new LeaseTimeToLiveResponse
+                        {
+                            ID = lease.Value,
+                            TTL = (long)expiry.Remaining.TotalSeconds,
+                            GrantedTTL = expiry.GrantedTtlSeconds,
+                            Keys = { keys.Select(static key => Google.Protobuf.ByteString.CopyFrom(key.Span)) },
+                        }
+                        : new LeaseTimeToLiveResponse { ID = lease.Value, TTL = -1 }
+                );
             case NodeRequest.ListLeases:
                 var ids = new List<LeaseId>();
                 _applier.Leases.CopyLeasesTo(ids);
-                return BodyOf(new LeaseLeasesResponse { Leases = { ids.Select(static id => new LeaseStatus { ID = id.Value }) } });
+                return BodyOf(
+                    new LeaseLeasesResponse { Leases = { ids.Select(static id => new LeaseStatus { ID = id.Value }) } }
+                );
             case NodeRequest.HashKv hash:
                 return Hash(hash.At);
             case MembershipRequest change:
@@ -270,11 +303,14 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
         if (at > view.Current)
             return new Reply { Error = EtcdErrors.FutureRevision };
         var hash = view.BeginHash(at);
-        while (!hash.Next(100))
-        {
-        }
+        while (!hash.Next(100)) { }
 
-        var response = new HashKVResponse { Hash = hash.Value, CompactRevision = hash.CompactRevision, HashRevision = hash.Revision.Value };
+        var response = new HashKVResponse
+        {
+            Hash = hash.Value,
+            CompactRevision = hash.CompactRevision,
+            HashRevision = hash.Revision.Value,
+        };
         return BodyOf(response) with { Revision = view.Current };
     }
 
@@ -286,5 +322,6 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
             _replies.Complete(request, reply);
     }
 
-    private static Reply BodyOf(Google.Protobuf.IMessage response) => new() { Body = Google.Protobuf.MessageExtensions.ToByteArray(response) };
+    private static Reply BodyOf(Google.Protobuf.IMessage response) =>
+        new() { Body = Google.Protobuf.MessageExtensions.ToByteArray(response) };
 }

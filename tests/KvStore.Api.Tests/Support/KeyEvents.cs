@@ -16,8 +16,16 @@ internal sealed class KeyEvents : IDisposable
     public static async Task<KeyEvents> OfAsync(ApiHost host, string prefix)
     {
         var watch = host.Channel.Duplex<WatchRequest, WatchResponse>(ApiHost.Path("Watch/Watch"), WatchResponse.Parser);
-        var (key, end) = (ByteString.CopyFromUtf8(prefix), ByteString.CopyFromUtf8(prefix[..^1] + (char)(prefix[^1] + 1)));
-        await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key, RangeEnd = end } });
+        var (key, end) = (
+            ByteString.CopyFromUtf8(prefix),
+            ByteString.CopyFromUtf8(prefix[..^1] + (char)(prefix[^1] + 1))
+        );
+        await watch.WriteAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = key, RangeEnd = end },
+            }
+        );
         (await watch.MoveNextAsync()).Should().BeTrue();
         return new KeyEvents(watch);
     }

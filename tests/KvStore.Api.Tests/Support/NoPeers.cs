@@ -22,10 +22,17 @@ internal sealed class NoPeers : IPeerCalls
 
     public TimeSpan? Connected { get; set; } = TimeSpan.FromHours(1);
 
-    public ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken) =>
+    public ValueTask<ReadOnlyMemory<byte>> CallAsync(
+        MemberId to,
+        string method,
+        ReadOnlyMemory<byte> request,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    ) =>
         AnswerRequest is not null ? new(AnswerRequest(to, method, request.ToArray()))
         : AnswerLater is not null ? new(AnswerLater(to, method, cancellationToken))
-        : Answer is null ? throw new GrpcException(StatusCode.Unavailable, "no connection") : ValueTask.FromResult(Answer(to, method, request));
+        : Answer is null ? throw new GrpcException(StatusCode.Unavailable, "no connection")
+        : ValueTask.FromResult(Answer(to, method, request));
 
     public TimeSpan? ConnectedFor(MemberId member) => Connected;
 

@@ -19,7 +19,10 @@ internal sealed class PausedCall(Http2Wire wire) : IDisposable
     public static async Task<PausedCall> BeginAsync(ApiHost host, string method, IMessage request)
     {
         var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
-        await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(Stream, ApiHost.Path(method), request.ToByteArray())]);
+        await wire.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Call(Stream, ApiHost.Path(method), request.ToByteArray()),
+        ]);
         var call = new PausedCall(wire);
         call._received.AddRange((await wire.UntilAsync(Http2Frame.Data)).Payload);
         return call;
@@ -34,7 +37,9 @@ internal sealed class PausedCall(Http2Wire wire) : IDisposable
             if (frame.Type == Http2Frame.Data)
                 _received.AddRange(frame.Payload);
             else if (frame.Type == Http2Frame.Headers)
-                return _received.Count < PrefixBytes + MessageBytes ? null : [.. _received.GetRange(PrefixBytes, MessageBytes)];
+                return _received.Count < PrefixBytes + MessageBytes
+                    ? null
+                    : [.. _received.GetRange(PrefixBytes, MessageBytes)];
         }
 
         return null;

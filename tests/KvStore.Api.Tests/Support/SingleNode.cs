@@ -19,7 +19,12 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
         {
             DataDirectory = "data",
             TickInterval = TimeSpan.FromMilliseconds(10),
-            Applier = new ApplierOptions { IsAwaitedHere = calls.IsAwaited, ResponseBytesFree = calls.ResponseBytesFree, Tokens = tokens ?? NoTokens.Instance },
+            Applier = new ApplierOptions
+            {
+                IsAwaitedHere = calls.IsAwaited,
+                ResponseBytesFree = calls.ResponseBytesFree,
+                Tokens = tokens ?? NoTokens.Instance,
+            },
         };
         _lanes = new ThreadLaneFactory((lane, exception) => Fatal = $"{lane}: {exception}");
         var clock = new MonotonicClock(TimeProvider.System);
@@ -37,7 +42,8 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
                 Seed = 3,
             },
             options,
-            BootstrapPlan.Found([("default", ["http://a:2380"])], "token", "default"));
+            BootstrapPlan.Found([("default", ["http://a:2380"])], "token", "default")
+        );
         _pump = new TickPump(clock, options.TickInterval, Node.Tick);
     }
 
@@ -50,17 +56,11 @@ internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
 
     public bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame) => false;
 
-    public void SetPeer(MemberId member, IReadOnlyList<string> urls)
-    {
-    }
+    public void SetPeer(MemberId member, IReadOnlyList<string> urls) { }
 
-    public void RemovePeer(MemberId member)
-    {
-    }
+    public void RemovePeer(MemberId member) { }
 
-    public void Emit(in TraceEvent traceEvent)
-    {
-    }
+    public void Emit(in TraceEvent traceEvent) { }
 
     public void Dispose()
     {

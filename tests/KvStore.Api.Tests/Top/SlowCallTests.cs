@@ -29,8 +29,19 @@ public sealed class SlowCallTests
         clock.OnApplyStarted();
         var marks = clock.OnReplied(default, asked, isCommand);
 
-        clock.Divide(arrived, marks, After(50_000)).Should()
-            .Be(new SlowCall { ReceiveMicros = 1, DiskMicros = disk, ConsensusMicros = consensus, ApplyMicros = apply, AnswerMicros = 50_000 });
+        clock
+            .Divide(arrived, marks, After(50_000))
+            .Should()
+            .Be(
+                new SlowCall
+                {
+                    ReceiveMicros = 1,
+                    DiskMicros = disk,
+                    ConsensusMicros = consensus,
+                    ApplyMicros = apply,
+                    AnswerMicros = 50_000,
+                }
+            );
     }
 
     [Fact]
@@ -47,11 +58,18 @@ public sealed class SlowCallTests
     public void Slowest_OfRandomCalls_AreThoseOfAFullList()
     {
         var (slowest, random) = (new SlowestCalls(_time), new Prng(3));
-        var all = Enumerable.Range(0, 5000).Select(_ => (Ended: After(1000), Took: (long)random.Below(1_000_000))).ToList();
+        var all = Enumerable
+            .Range(0, 5000)
+            .Select(_ => (Ended: After(1000), Took: (long)random.Below(1_000_000)))
+            .ToList();
         foreach (var (ended, took) in all.Where(call => slowest.Accepts(call.Ended, call.Took)))
             slowest.Add(ended, took, new SlowCall { AnswerMicros = took });
 
-        slowest.Since(all[3000].Ended, default).Select(call => call.AnswerMicros).Should().Equal(all.Skip(3000).Select(call => call.Took).OrderDescending().Take(10));
+        slowest
+            .Since(all[3000].Ended, default)
+            .Select(call => call.AnswerMicros)
+            .Should()
+            .Equal(all.Skip(3000).Select(call => call.Took).OrderDescending().Take(10));
     }
 
     private long After(int micros)

@@ -10,14 +10,24 @@ namespace KvStore.Api.Tests;
 
 public sealed class TopServiceTests
 {
-    internal static TopRequest Request(string prefix = "", int depth = 1) => new() { Prefix = Bytes(prefix), Delimiter = Bytes("/"), Depth = depth, WindowSeconds = 300 };
+    internal static TopRequest Request(string prefix = "", int depth = 1) =>
+        new()
+        {
+            Prefix = Bytes(prefix),
+            Delimiter = Bytes("/"),
+            Depth = depth,
+            WindowSeconds = 300,
+        };
 
     /// <summary>Method: the test notes each of its operations, and reads all keys at the end. Every row must equal that full count.</summary>
     [Fact]
     public async Task PlantedPrefixUserAndClient_AmongTenThousandPrefixes_AreFoundWithExactFigures()
     {
         await using var host = await AuthHost.StartAsync();
-        using var planted = new GrpcChannel(host.Api.Http.BaseAddress!.OriginalString, new GrpcChannelOptions { LocalAddress = IPAddress.Parse("127.0.0.2") });
+        using var planted = new GrpcChannel(
+            host.Api.Http.BaseAddress!.OriginalString,
+            new GrpcChannelOptions { LocalAddress = IPAddress.Parse("127.0.0.2") }
+        );
         var done = new List<(string Prefix, string User, string Client, bool IsWrite)>();
         var random = new Prng(21);
         for (var round = 0; round < 100; round++)
@@ -28,15 +38,29 @@ public sealed class TopServiceTests
         }
 
         var report = await host.CallAsync<TopResponse>("root", TopService.Path, Request("k/p"));
-        var stored = await host.CallAsync<RangeResponse>("root", "KV/Range", new RangeRequest { Key = Bytes("k/p"), RangeEnd = Bytes("k/q") });
+        var stored = await host.CallAsync<RangeResponse>(
+            "root",
+            "KV/Range",
+            new RangeRequest { Key = Bytes("k/p"), RangeEnd = Bytes("k/q") }
+        );
 
         (report.Prefixes.Count, report.Truncated).Should().Be((10_000, false));
-        new[] { report.Prefixes, report.Users, report.Clients }.Select(rows => rows.MaxBy(row => row.Writes)!.Name.ToStringUtf8()).Should().Equal("k/p4711/", "writer", "127.0.0.2");
+        new[] { report.Prefixes, report.Users, report.Clients }
+            .Select(rows => rows.MaxBy(row => row.Writes)!.Name.ToStringUtf8())
+            .Should()
+            .Equal("k/p4711/", "writer", "127.0.0.2");
         Compare(report.Prefixes, done.GroupBy(use => use.Prefix, use => use.IsWrite));
         Compare(report.Users, done.GroupBy(use => use.User, use => use.IsWrite));
         Compare(report.Clients, done.GroupBy(use => use.Client, use => use.IsWrite));
-        Sorted(report.Prefixes, row => $"{row.Keys} {row.Bytes}").Should().Equal(stored.Kvs.GroupBy(pair => pair.Key.ToStringUtf8()[..8])
-            .Select(pairs => $"{pairs.Key} {pairs.Count()} {pairs.Sum(pair => pair.Key.Length + pair.Value.Length)}"));
+        Sorted(report.Prefixes, row => $"{row.Keys} {row.Bytes}")
+            .Should()
+            .Equal(
+                stored
+                    .Kvs.GroupBy(pair => pair.Key.ToStringUtf8()[..8])
+                    .Select(pairs =>
+                        $"{pairs.Key} {pairs.Count()} {pairs.Sum(pair => pair.Key.Length + pair.Value.Length)}"
+                    )
+            );
         (report.Total.Calls, report.Total.Keys).Should().Be((300, stored.Count));
 
         async Task SendAsync(string user, IEnumerable<int> prefixes)
@@ -45,15 +69,31 @@ public sealed class TopServiceTests
             foreach (var prefix in prefixes.Select(number => $"k/p{number:0000}/"))
             {
                 var key = $"{prefix}{txn.Success.Count}";
-                txn.Success.Add(user == "reader" ? Read(key) : new RequestOp { RequestPut = Put(key, new string('v', random.Below(20))) });
+                txn.Success.Add(
+                    user == "reader"
+                        ? Read(key)
+                        : new RequestOp { RequestPut = Put(key, new string('v', random.Below(20))) }
+                );
                 done.Add((prefix, user, user == "writer" ? "127.0.0.2" : "127.0.0.1", user != "reader"));
             }
 
-            await (user == "writer" ? planted : host.Api.Channel).UnaryAsync(ApiHost.Path("KV/Txn"), txn.ToByteArray(), new CallOptions { Headers = host.As(user) });
+            await (user == "writer" ? planted : host.Api.Channel).UnaryAsync(
+                ApiHost.Path("KV/Txn"),
+                txn.ToByteArray(),
+                new CallOptions { Headers = host.As(user) }
+            );
         }
 
-        static void Compare(IEnumerable<TopRow> rows, IEnumerable<IGrouping<string, bool>> counted) => Sorted(rows, row => $"{row.Writes} {row.Reads}").Should()
-            .Equal(counted.Select(uses => $"{uses.Key} {uses.Count(isWrite => isWrite)} {uses.Count(isWrite => !isWrite)}").Order(StringComparer.Ordinal));
+        static void Compare(IEnumerable<TopRow> rows, IEnumerable<IGrouping<string, bool>> counted) =>
+            Sorted(rows, row => $"{row.Writes} {row.Reads}")
+                .Should()
+                .Equal(
+                    counted
+                        .Select(uses =>
+                            $"{uses.Key} {uses.Count(isWrite => isWrite)} {uses.Count(isWrite => !isWrite)}"
+                        )
+                        .Order(StringComparer.Ordinal)
+                );
     }
 
     [Fact]
@@ -61,39 +101,90 @@ public sealed class TopServiceTests
     {
         await using var host = await ApiHost.StartAsync();
         var never = new Compare { Key = Bytes("compared/k"), Version = 5 };
-        var inner = new TxnRequest { Compare = { never }, Success = { Write("skipped/1") }, Failure = { Write("inner/k") } };
+        var inner = new TxnRequest
+        {
+            Compare = { never },
+            Success = { Write("skipped/1") },
+            Failure = { Write("inner/k") },
+        };
         var second = new TxnRequest { Success = { Read("second/k") }, Failure = { Write("skipped/2") } };
-        await host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestTxn = inner }, new RequestOp { RequestTxn = second } } });
-        await host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Compare = { never }, Success = { Read("skipped/3") } });
-        await host.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("deleted/"), RangeEnd = Bytes("deleted0") });
+        await host.CallAsync<TxnResponse>(
+            "KV/Txn",
+            new TxnRequest
+            {
+                Success =
+                {
+                    new RequestOp { RequestTxn = inner },
+                    new RequestOp { RequestTxn = second },
+                },
+            }
+        );
+        await host.CallAsync<TxnResponse>(
+            "KV/Txn",
+            new TxnRequest { Compare = { never }, Success = { Read("skipped/3") } }
+        );
+        await host.CallAsync<DeleteRangeResponse>(
+            "KV/DeleteRange",
+            new DeleteRangeRequest { Key = Bytes("deleted/"), RangeEnd = Bytes("deleted0") }
+        );
         await host.RefusalAsync("KV/Put", new PutRequest { Key = Bytes("refused/k"), Lease = 99 });
         await host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600 });
         using var json = new StringContent($$"""{"key":"{{Bytes("json/k").ToBase64()}}","value":"YWJj"}""");
         using var answered = await host.Http.PostAsync(new Uri("/v3/kv/put", UriKind.Relative), json);
-        using var stream = host.Channel.ServerStreaming(ApiHost.Path("KV/RangeStream"), new RangeRequest { Key = Bytes("streamed/k") }, RangeStreamResponse.Parser);
+        using var stream = host.Channel.ServerStreaming(
+            ApiHost.Path("KV/RangeStream"),
+            new RangeRequest { Key = Bytes("streamed/k") },
+            RangeStreamResponse.Parser
+        );
         (await stream.MoveNextAsync(), await stream.MoveNextAsync()).Should().Be((true, false));
 
         var report = await host.CallAsync<TopResponse>(TopService.Path, Request());
 
-        Sorted(report.Prefixes, row => $"w{row.Writes} r{row.Reads} e{row.Errors} {row.WrittenBytes}").Should().Equal(
-            "compared/ w0 r1 e0 0", "deleted/ w1 r0 e0 0", "inner/ w1 r0 e0 8", "json/ w1 r0 e0 9", "refused/ w0 r0 e1 0", "second/ w0 r1 e0 0", "streamed/ w0 r1 e0 0");
+        Sorted(report.Prefixes, row => $"w{row.Writes} r{row.Reads} e{row.Errors} {row.WrittenBytes}")
+            .Should()
+            .Equal(
+                "compared/ w0 r1 e0 0",
+                "deleted/ w1 r0 e0 0",
+                "inner/ w1 r0 e0 8",
+                "json/ w1 r0 e0 9",
+                "refused/ w0 r0 e1 0",
+                "second/ w0 r1 e0 0",
+                "streamed/ w0 r1 e0 0"
+            );
         report.Prefixes.Should().OnlyContain(row => (row.ReadBytes > 0) == (row.Reads > 0));
         Sorted(report.Clients, row => $"{row.Calls}").Should().Equal("127.0.0.1 7");
-        report.Slowest.Should().HaveCount(6).And.ContainSingle(call => call.Code == "NotFound").Which.Key.ToStringUtf8().Should().Be("refused/k");
+        report
+            .Slowest.Should()
+            .HaveCount(6)
+            .And.ContainSingle(call => call.Code == "NotFound")
+            .Which.Key.ToStringUtf8()
+            .Should()
+            .Be("refused/k");
     }
 
     [Fact]
     public async Task FailedTxn_CountsAtItsFirstPut_OrElseAtAnotherKey()
     {
         await using var host = await ApiHost.StartAsync();
-        host.Member.Apply(StateMachine.CommandKind.LimitSet, new Protocol.PrefixLimits.LimitSetRequest { Prefix = Bytes("full"), Bytes = 1 });
+        host.Member.Apply(
+            StateMachine.CommandKind.LimitSet,
+            new Protocol.PrefixLimits.LimitSetRequest { Prefix = Bytes("full"), Bytes = 1 }
+        );
         var never = new Compare { Key = Bytes("compared/k"), Version = 5 };
-        var future = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("future/k"), Revision = 99 } };
+        var future = new RequestOp
+        {
+            RequestRange = new RangeRequest { Key = Bytes("future/k"), Revision = 99 },
+        };
         TxnRequest[] refused =
         [
             new() { Success = { Write("full-batch/1"), Write("full-batch/2") } },
             new() { Success = { Read("other/k"), Write("full-then/k") }, Failure = { Write("other/k") } },
-            new() { Compare = { never }, Success = { Read("other/k") }, Failure = { new RequestOp { RequestTxn = new() { Success = { Write("full-else/k") } } } } },
+            new()
+            {
+                Compare = { never },
+                Success = { Read("other/k") },
+                Failure = { new RequestOp { RequestTxn = new() { Success = { Write("full-else/k") } } } },
+            },
             new() { Compare = { never }, Failure = { future } },
         ];
         foreach (var txn in refused)
@@ -101,8 +192,9 @@ public sealed class TopServiceTests
 
         var report = await host.CallAsync<TopResponse>(TopService.Path, Request());
 
-        Sorted(report.Prefixes, row => $"w{row.Writes} r{row.Reads} e{row.Errors}").Should().Equal(
-            "full-batch/ w0 r0 e1", "full-else/ w0 r0 e1", "full-then/ w0 r0 e1", "future/ w0 r0 e1");
+        Sorted(report.Prefixes, row => $"w{row.Writes} r{row.Reads} e{row.Errors}")
+            .Should()
+            .Equal("full-batch/ w0 r0 e1", "full-else/ w0 r0 e1", "full-then/ w0 r0 e1", "future/ w0 r0 e1");
     }
 
     [Fact]
@@ -125,7 +217,9 @@ public sealed class TopServiceTests
             op = new RequestOp { RequestTxn = new TxnRequest { Success = { op } } };
         await host.Channel.UnaryAsync(ApiHost.Path("KV/Txn"), op.RequestTxn.ToByteArray(), new CallOptions());
 
-        Sorted((await host.CallAsync<TopResponse>(TopService.Path, Request())).Prefixes, row => $"{row.Writes}").Should().Equal("deep/ 1");
+        Sorted((await host.CallAsync<TopResponse>(TopService.Path, Request())).Prefixes, row => $"{row.Writes}")
+            .Should()
+            .Equal("deep/ 1");
     }
 
     [Fact]
@@ -133,8 +227,20 @@ public sealed class TopServiceTests
     {
         await using var host = await ApiHost.StartAsync();
         var (random, errors) = (new Prng(5), 0);
-        var inner = new TxnRequest { Compare = { new Compare { Key = Bytes("c") } }, Success = { Read("r") }, Failure = { Write("f") } };
-        var txn = new TxnRequest { Success = { new RequestOp { RequestTxn = inner }, Write("w") } };
+        var inner = new TxnRequest
+        {
+            Compare = { new Compare { Key = Bytes("c") } },
+            Success = { Read("r") },
+            Failure = { Write("f") },
+        };
+        var txn = new TxnRequest
+        {
+            Success =
+            {
+                new RequestOp { RequestTxn = inner },
+                Write("w"),
+            },
+        };
         string[] methods = ["KV/Txn", "KV/Txn", "KV/Txn", "KV/Put", "KV/Range", "KV/DeleteRange"];
         for (var step = 0; step < 300; step++)
         {
@@ -159,9 +265,15 @@ public sealed class TopServiceTests
     public async Task Watchers_AreCountedByPrefixUserAndClient_UntilCancelled()
     {
         await using var host = await AuthHost.StartAsync();
-        using var stream = host.Api.Channel.OpenStream(ApiHost.Path("Watch/Watch"), new CallOptions { Headers = host.As("reader") });
+        using var stream = host.Api.Channel.OpenStream(
+            ApiHost.Path("Watch/Watch"),
+            new CallOptions { Headers = host.As("reader") }
+        );
         string[] keys = ["k/wa/1", "k/wb/1", "k/wb/2", "k/wc/1"];
-        foreach (var request in keys.Select(key => new WatchRequest { CreateRequest = new() { Key = Bytes(key) } }).Append(new WatchRequest { CancelRequest = new() }))
+        foreach (
+            var request in keys.Select(key => new WatchRequest { CreateRequest = new() { Key = Bytes(key) } })
+                .Append(new WatchRequest { CancelRequest = new() })
+        )
         {
             await stream.WriteAsync(request.ToByteArray());
             await stream.MoveNextAsync();
@@ -169,7 +281,9 @@ public sealed class TopServiceTests
 
         var report = await host.CallAsync<TopResponse>("root", TopService.Path, Request("k/w"));
 
-        Sorted([.. report.Prefixes, .. report.Users, .. report.Clients], row => $"{row.Watchers}").Should().Equal("127.0.0.1 3", "k/wa/ 0", "k/wb/ 2", "k/wc/ 1", "reader 3");
+        Sorted([.. report.Prefixes, .. report.Users, .. report.Clients], row => $"{row.Watchers}")
+            .Should()
+            .Equal("127.0.0.1 3", "k/wa/ 0", "k/wb/ 2", "k/wc/ 1", "reader 3");
     }
 
     [Fact]
@@ -178,10 +292,18 @@ public sealed class TopServiceTests
         await using var host = await AuthHost.StartAsync();
         foreach (var (user, key, rounds) in new[] { ("reader", "k/wa/1", 5), ("plain", "k/wb/1", 2) })
         {
-            using var stream = host.Api.Channel.OpenStream(ApiHost.Path("Watch/Watch"), new CallOptions { Headers = host.As(user) });
+            using var stream = host.Api.Channel.OpenStream(
+                ApiHost.Path("Watch/Watch"),
+                new CallOptions { Headers = host.As(user) }
+            );
             for (var id = 1; id <= rounds; id++)
             {
-                await stream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes(key), WatchId = id } }.ToByteArray());
+                await stream.WriteAsync(
+                    new WatchRequest
+                    {
+                        CreateRequest = new() { Key = Bytes(key), WatchId = id },
+                    }.ToByteArray()
+                );
                 await stream.MoveNextAsync();
                 if (WatchResponse.Parser.ParseFrom(stream.Current.Span).Canceled)
                     continue;
@@ -192,7 +314,10 @@ public sealed class TopServiceTests
 
         var report = await host.CallAsync<TopResponse>("root", TopService.Path, Request("k/w"));
 
-        Sorted([.. report.Prefixes, .. report.Users, .. report.Clients], row => $"{row.NewWatchers} {row.Watchers} {row.Calls}").Should()
+        Sorted([.. report.Prefixes, .. report.Users, .. report.Clients], row =>
+                $"{row.NewWatchers} {row.Watchers} {row.Calls}"
+            )
+            .Should()
             .Equal("127.0.0.1 7 0 0", "k/wa/ 5 0 0", "k/wb/ 2 0 0", "plain 2 0 0", "reader 5 0 0");
     }
 
@@ -202,7 +327,13 @@ public sealed class TopServiceTests
     public async Task Calls_BeforeTheWindowOrWithoutBuffer_AreNotCounted(int bufferBytes, int writes, long windowMicros)
     {
         var time = new ManualTime();
-        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = time, Top = new TopOptions { BufferBytes = bufferBytes } });
+        await using var host = await ApiHost.StartAsync(
+            new ApiOptions
+            {
+                Time = time,
+                Top = new TopOptions { BufferBytes = bufferBytes },
+            }
+        );
         foreach (var key in new[] { "a/old", "a/new" })
         {
             await host.CallAsync<PutResponse>("KV/Put", Put(key, "v"));
@@ -211,17 +342,28 @@ public sealed class TopServiceTests
 
         var report = await host.CallAsync<TopResponse>(TopService.Path, Request());
 
-        (report.Counting, report.Total.Keys, report.Total.Writes, report.Slowest.Count, report.WindowMicros).Should().Be((bufferBytes > 0, 2, writes, writes, windowMicros));
+        (report.Counting, report.Total.Keys, report.Total.Writes, report.Slowest.Count, report.WindowMicros)
+            .Should()
+            .Be((bufferBytes > 0, 2, writes, writes, windowMicros));
     }
 
     [Fact]
     public async Task MoreRowsThanTheLimit_KeepTheLargeAndBusyOnes_WithExactFigures()
     {
-        await using var host = await ApiHost.StartAsync(new ApiOptions { Time = TimeProvider.System, Top = new TopOptions { RowsMax = 50, MetricsDepth = 1 } });
+        await using var host = await ApiHost.StartAsync(
+            new ApiOptions
+            {
+                Time = TimeProvider.System,
+                Top = new TopOptions { RowsMax = 50, MetricsDepth = 1 },
+            }
+        );
         for (var round = 0; round < 30; round++)
         {
             var flat = Enumerable.Range(round * 100, 100).Select(number => Write($"flat{number}"));
-            await host.CallAsync<TxnResponse>("KV/Txn", new TxnRequest { Success = { flat, Write($"many/{round}"), Enumerable.Repeat(Read("read/k"), 5) } });
+            await host.CallAsync<TxnResponse>(
+                "KV/Txn",
+                new TxnRequest { Success = { flat, Write($"many/{round}"), Enumerable.Repeat(Read("read/k"), 5) } }
+            );
         }
 
         await host.CallAsync<PutResponse>("KV/Put", Put("large\n\"é/k", new string('v', 1000)));
@@ -231,9 +373,19 @@ public sealed class TopServiceTests
 
         (report.Truncated, report.Total.Keys, report.Total.Writes).Should().Be((true, 3031, 3031));
         report.Prefixes.Should().HaveCountLessThanOrEqualTo(2050);
-        Sorted(report.Prefixes.Where(row => !row.IsKey), row => $"{row.Keys} {row.Writes} {row.Reads}").Should().Equal("large\n\"é/ 1 1 0", "many/ 30 30 0", "read/ 0 0 150");
-        metrics.ToString().Split('\n').Where(line => line.StartsWith("kvstore_", StringComparison.Ordinal)).Should().HaveCount(40)
-            .And.Contain(["kvstore_prefix_keys{prefix=\"many/\"} 30", "kvstore_prefix_bytes{prefix=\"large%0A\\\"%C3%A9/\"} 1011"]);
+        Sorted(report.Prefixes.Where(row => !row.IsKey), row => $"{row.Keys} {row.Writes} {row.Reads}")
+            .Should()
+            .Equal("large\n\"é/ 1 1 0", "many/ 30 30 0", "read/ 0 0 150");
+        metrics
+            .ToString()
+            .Split('\n')
+            .Where(line => line.StartsWith("kvstore_", StringComparison.Ordinal))
+            .Should()
+            .HaveCount(40)
+            .And.Contain([
+                "kvstore_prefix_keys{prefix=\"many/\"} 30",
+                "kvstore_prefix_bytes{prefix=\"large%0A\\\"%C3%A9/\"} 1011",
+            ]);
     }
 
     /// <summary>Method: few different bytes, so that delimiters repeat and overlap; the model splits strings.</summary>
@@ -255,18 +407,35 @@ public sealed class TopServiceTests
         for (var query = 0; query < 40; query++)
         {
             var (prefix, delimiter, depth) = (Text(random.Below(3)), Text(1 + random.Below(2)), 1 + random.Below(3));
-            var report = await host.CallAsync<TopResponse>(TopService.Path, new TopRequest { Prefix = Raw(prefix), Delimiter = Raw(delimiter), Depth = depth, WindowSeconds = 1 });
-            var rows = keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal)).GroupBy(key =>
-            {
-                var parts = key[prefix.Length..Math.Min(key.Length, 255)].Split(delimiter);
-                var taken = depth + (parts[0].Length == 0 ? 1 : 0);
-                return prefix + string.Join(delimiter, parts.Length > taken ? [.. parts[..taken], ""] : parts);
-            });
-            report.Prefixes.Select(row => $"{row.Name.ToBase64()} {row.Keys} {row.Bytes}").Order(StringComparer.Ordinal).Should()
-                .Equal(rows.Select(row => $"{Raw(row.Key).ToBase64()} {row.Count()} {row.Sum(key => key.Length)}").Order(StringComparer.Ordinal));
+            var report = await host.CallAsync<TopResponse>(
+                TopService.Path,
+                new TopRequest
+                {
+                    Prefix = Raw(prefix),
+                    Delimiter = Raw(delimiter),
+                    Depth = depth,
+                    WindowSeconds = 1,
+                }
+            );
+            var rows = keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal))
+                .GroupBy(key =>
+                {
+                    var parts = key[prefix.Length..Math.Min(key.Length, 255)].Split(delimiter);
+                    var taken = depth + (parts[0].Length == 0 ? 1 : 0);
+                    return prefix + string.Join(delimiter, parts.Length > taken ? [.. parts[..taken], ""] : parts);
+                });
+            report
+                .Prefixes.Select(row => $"{row.Name.ToBase64()} {row.Keys} {row.Bytes}")
+                .Order(StringComparer.Ordinal)
+                .Should()
+                .Equal(
+                    rows.Select(row => $"{Raw(row.Key).ToBase64()} {row.Count()} {row.Sum(key => key.Length)}")
+                        .Order(StringComparer.Ordinal)
+                );
         }
 
-        string Text(int length) => string.Concat(Enumerable.Range(0, length).Select(_ => "\0/a\u00ff"[random.Below(4)]));
+        string Text(int length) =>
+            string.Concat(Enumerable.Range(0, length).Select(_ => "\0/a\u00ff"[random.Below(4)]));
         static ByteString Raw(string text) => ByteString.CopyFrom(text, System.Text.Encoding.Latin1);
     }
 
@@ -276,11 +445,16 @@ public sealed class TopServiceTests
         await using var host = await ApiHost.StartAsync();
         (TopRequest, string)[] refused =
         [
-            (Request(new string('p', 255)), "prefix"), (new TopRequest(), "delimiter"), (Request(depth: 0), "depth"), (Request(depth: 33), "depth"),
+            (Request(new string('p', 255)), "prefix"),
+            (new TopRequest(), "delimiter"),
+            (Request(depth: 0), "depth"),
+            (Request(depth: 33), "depth"),
             (new TopRequest(Request()) { WindowSeconds = 301 }, "window"),
         ];
         foreach (var (request, word) in refused)
-            (await host.RefusalAsync(TopService.Path, request)).Should().ContainAll("InvalidArgument", $"the {word} must");
+            (await host.RefusalAsync(TopService.Path, request))
+                .Should()
+                .ContainAll("InvalidArgument", $"the {word} must");
     }
 
     private static IEnumerable<string> Sorted(IEnumerable<TopRow> rows, Func<TopRow, string> figures) =>

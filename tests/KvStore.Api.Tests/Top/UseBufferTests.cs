@@ -14,7 +14,16 @@ public sealed class UseBufferTests
     {
         var buffer = new UseBuffer(BytesMax, _time);
         var now = _time.GetTimestamp();
-        Parallel.For(0, 20_000, use => buffer.Add(Interlocked.Increment(ref now), UseKinds.Write, 1, [1, 2, 3, 4], "user"u8, _key.AsSpan(0, use % 1000)));
+        Parallel.For(0, 20_000, use =>
+            buffer.Add(
+                Interlocked.Increment(ref now),
+                UseKinds.Write,
+                1,
+                [1, 2, 3, 4],
+                "user"u8,
+                _key.AsSpan(0, use % 1000)
+            )
+        );
 
         long from = 0;
         var blocks = buffer.BeginRead(ref from);
@@ -23,7 +32,13 @@ public sealed class UseBufferTests
             buffer.Add(now + 1, UseKinds.Read, 1, [], [], _key);
 
         blocks.Sum(block => block.Length).Should().BeInRange(BytesMax / 2, BytesMax);
-        blocks.SelectMany(Times).Where(time => time >= from).Order().Should().NotBeEmpty().And.Equal(Enumerable.Range(0, (int)(now - from + 1)).Select(step => from + step));
+        blocks
+            .SelectMany(Times)
+            .Where(time => time >= from)
+            .Order()
+            .Should()
+            .NotBeEmpty()
+            .And.Equal(Enumerable.Range(0, (int)(now - from + 1)).Select(step => from + step));
     }
 
     private static IEnumerable<long> Times(ReadOnlyMemory<byte> rest)

@@ -49,8 +49,16 @@ public sealed class CallEndTests : IAsyncLifetime
     [InlineData("AAEC,AAEC", 4)]
     public async Task BinaryHeader_ThatIsNoBase64_EndsTheCall(string value, int? fault)
     {
-        var answer = await _caller.CallAsync("KV/Range", new RangeRequest { Key = KvServiceTests.Put("a", "").Key }, ("x-bin", value));
-        var refusal = (400, "13", $"malformed binary metadata \"{value}\" in header \"x-bin\": illegal base64 data at input byte {fault}");
+        var answer = await _caller.CallAsync(
+            "KV/Range",
+            new RangeRequest { Key = KvServiceTests.Put("a", "").Key },
+            ("x-bin", value)
+        );
+        var refusal = (
+            400,
+            "13",
+            $"malformed binary metadata \"{value}\" in header \"x-bin\": illegal base64 data at input byte {fault}"
+        );
         (answer.HttpStatus, answer.Status!, answer.Message!).Should().Be(fault is null ? (200, "0", "") : refusal);
     }
 }

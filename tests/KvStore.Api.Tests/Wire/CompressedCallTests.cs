@@ -44,7 +44,9 @@ public sealed class CompressedCallTests : IAsyncLifetime
     public async Task Message_ThatGrowsTooLarge_IsRefused()
     {
         var answer = await _caller.SendAsync("KV/Put", Compressed(new byte[3_000_000]), Gzip);
-        (answer.Status, answer.Message).Should().Be(("8", "grpc: received message after decompression larger than max 2097152"));
+        (answer.Status, answer.Message)
+            .Should()
+            .Be(("8", "grpc: received message after decompression larger than max 2097152"));
     }
 
     /// <summary>Nothing, something else, and every beginning of a message that would be a smaller one.</summary>
@@ -52,7 +54,12 @@ public sealed class CompressedCallTests : IAsyncLifetime
     public async Task Message_ThatIsDamaged_IsRefusedAndDoesNothing()
     {
         var whole = Zip(KvServiceTests.Put("k", new string('v', 100)).ToByteArray());
-        foreach (var damaged in Enumerable.Range(0, whole.Length).Select(length => whole[..length]).Append("this is no gzip, whatever it says"u8.ToArray()))
+        foreach (
+            var damaged in Enumerable
+                .Range(0, whole.Length)
+                .Select(length => whole[..length])
+                .Append("this is no gzip, whatever it says"u8.ToArray())
+        )
         {
             var answer = await _caller.SendAsync("KV/Put", Flagged(damaged), Gzip);
             answer.Status.Should().Be("13");

@@ -19,7 +19,11 @@ public sealed class GatewayChunkTests
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, host.Http.BaseAddress!.Port);
         await using var connection = client.GetStream();
-        await connection.WriteAsync(Encoding.ASCII.GetBytes($"POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: {Create.Length}\r\n\r\n{Create}"));
+        await connection.WriteAsync(
+            Encoding.ASCII.GetBytes(
+                $"POST /v3/watch HTTP/1.1\r\nHost: x\r\nContent-Length: {Create.Length}\r\n\r\n{Create}"
+            )
+        );
         while (await LineAsync(connection) != "")
         {
             // the headers
@@ -30,14 +34,22 @@ public sealed class GatewayChunkTests
         {
             await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", new string('v', length)));
             var changed = await ChunkAsync(connection);
-            changed.GetProperty("events")[0].GetProperty("kv").GetProperty("value").GetBytesFromBase64().Length.Should().Be(length);
+            changed
+                .GetProperty("events")[0]
+                .GetProperty("kv")
+                .GetProperty("value")
+                .GetBytesFromBase64()
+                .Length.Should()
+                .Be(length);
         }
     }
 
     /// <summary>The result in a chunk that must be a whole document.</summary>
     private static async Task<JsonElement> ChunkAsync(Stream connection)
     {
-        var chunk = new byte[int.Parse(await LineAsync(connection), NumberStyles.HexNumber, CultureInfo.InvariantCulture)];
+        var chunk = new byte[
+            int.Parse(await LineAsync(connection), NumberStyles.HexNumber, CultureInfo.InvariantCulture)
+        ];
         await connection.ReadExactlyAsync(chunk);
         (await LineAsync(connection)).Should().Be("");
         using var document = JsonDocument.Parse(chunk);

@@ -17,9 +17,14 @@ internal sealed class PlainCaller(int port) : IDisposable
     /// <param name="headers">Beside those that every call has.</param>
     public async Task<PlainAnswer> SendAsync(string method, byte[] body, params (string Name, string Value)[] headers)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri($"http://127.0.0.1:{port}/etcdserverpb.{method}"))
+        using var request = new HttpRequestMessage(
+            HttpMethod.Post,
+            new Uri($"http://127.0.0.1:{port}/etcdserverpb.{method}")
+        )
         {
-            Version = HttpVersion.Version20, VersionPolicy = HttpVersionPolicy.RequestVersionExact, Content = new ByteArrayContent(body),
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Content = new ByteArrayContent(body),
         };
         request.Content.Headers.TryAddWithoutValidation("content-type", "application/grpc");
         request.Headers.TryAddWithoutValidation("te", "trailers");
@@ -27,12 +32,19 @@ internal sealed class PlainCaller(int port) : IDisposable
             request.Headers.TryAddWithoutValidation(name, value);
         using var response = await _http.SendAsync(request, CancellationToken.None);
         var messages = await response.Content.ReadAsByteArrayAsync();
-        return new PlainAnswer((int)response.StatusCode, messages, Ending(response, "grpc-status"), Ending(response, "grpc-message"));
+        return new PlainAnswer(
+            (int)response.StatusCode,
+            messages,
+            Ending(response, "grpc-status"),
+            Ending(response, "grpc-message")
+        );
     }
 
     public void Dispose() => _http.Dispose();
 
     // Without messages the headers are the end.
     private static string? Ending(HttpResponseMessage response, string name) =>
-        response.TrailingHeaders.TryGetValues(name, out var values) || response.Headers.TryGetValues(name, out values) ? string.Join(',', values) : null;
+        response.TrailingHeaders.TryGetValues(name, out var values) || response.Headers.TryGetValues(name, out values)
+            ? string.Join(',', values)
+            : null;
 }

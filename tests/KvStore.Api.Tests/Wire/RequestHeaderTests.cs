@@ -17,7 +17,10 @@ public sealed class RequestHeaderTests : IAsyncLifetime
         _host = await ApiHost.StartAsync();
         _wire = await Http2Wire.ConnectAsync(_host.Http.BaseAddress!.Port);
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } };
-        await _wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, "/etcdserverpb.Watch/Watch", create.ToByteArray(), isLast: false)]);
+        await _wire.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Call(1, "/etcdserverpb.Watch/Watch", create.ToByteArray(), isLast: false),
+        ]);
         await _wire.UntilAsync(Http2Frame.Data);
     }
 
@@ -50,8 +53,15 @@ public sealed class RequestHeaderTests : IAsyncLifetime
     /// <summary>True when a message came back.</summary>
     private async Task<bool> IsAnsweredAsync(int stream, int count, int length)
     {
-        byte[] block = [.. Http2Wire.Head("/etcdserverpb.KV/Range"), .. Enumerable.Range(0, count).SelectMany(i => Http2Wire.Literal($"x-{i}", new string('a', length)))];
-        await _wire.SendAsync([.. Http2Wire.Headers(stream, block), .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message(Range))]);
+        byte[] block =
+        [
+            .. Http2Wire.Head("/etcdserverpb.KV/Range"),
+            .. Enumerable.Range(0, count).SelectMany(i => Http2Wire.Literal($"x-{i}", new string('a', length))),
+        ];
+        await _wire.SendAsync([
+            .. Http2Wire.Headers(stream, block),
+            .. Http2Wire.Frame(Http2Frame.Data, Http2Frame.EndStream, stream, Http2Wire.Message(Range)),
+        ]);
         var hasMessage = false;
         while (await _wire.ReadAsync() is { } frame)
         {
@@ -59,7 +69,10 @@ public sealed class RequestHeaderTests : IAsyncLifetime
             if (frame.Stream != stream)
                 continue;
             hasMessage |= frame.Type == Http2Frame.Data && frame.Payload.Length > 0;
-            if (frame.Type == Http2Frame.ResetStream || (frame.Type <= Http2Frame.Headers && (frame.Flags & Http2Frame.EndStream) != 0))
+            if (
+                frame.Type == Http2Frame.ResetStream
+                || (frame.Type <= Http2Frame.Headers && (frame.Flags & Http2Frame.EndStream) != 0)
+            )
                 return hasMessage;
         }
 

@@ -25,13 +25,18 @@ public sealed class SharedConnectionTests
             host.Member.Apply(CommandKind.Put, new PutRequest { Key = Bytes($"large/{i}"), Value = value });
         using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
         // The streams get windows without an end (SETTINGS_INITIAL_WINDOW_SIZE), so flow control does not make the server take turns.
-        await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0x7f, 0, 0, 0])]);
+        await wire.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0x7f, 0, 0, 0]),
+        ]);
         var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("watched") } };
-        await wire.SendAsync(Http2Wire.Call(WatchStream, ApiHost.Path("Watch/Watch"), create.ToByteArray(), isLast: false));
+        await wire.SendAsync(
+            Http2Wire.Call(WatchStream, ApiHost.Path("Watch/Watch"), create.ToByteArray(), isLast: false)
+        );
         await wire.UntilAsync(Http2Frame.Data);
         var range = new RangeRequest { Key = Bytes("large/"), RangeEnd = Bytes("large0") };
         await wire.SendAsync(Http2Wire.Call(RangeStream, ApiHost.Path("KV/Range"), range.ToByteArray()));
-        for (var read = 0; read < ValueBytes;)
+        for (var read = 0; read < ValueBytes; )
             read += (await wire.UntilAsync(Http2Frame.Data)).Payload.Length;
 
         await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("watched", "v"));

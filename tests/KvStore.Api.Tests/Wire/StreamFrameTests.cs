@@ -19,12 +19,19 @@ public sealed class StreamFrameTests
         await host.CallAsync<PutResponse>("KV/Put", KvServiceTests.Put("k", "v"));
         using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
         await wire.SendAsync(Http2Wire.Hello);
-        var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k"), StartRevision = 2 } }.ToByteArray();
+        var create = new WatchRequest
+        {
+            CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k"), StartRevision = 2 },
+        }.ToByteArray();
         for (var stream = 1; stream < 2 * Rounds; stream += 2)
         {
             await wire.SendAsync(Http2Wire.Call(stream, "/etcdserverpb.Watch/Watch", create, isLast: false));
             Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data)).Created.Should().BeTrue();
-            Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data)).Events.Single().Kv.Value.ToStringUtf8().Should().Be("v");
+            Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data))
+                .Events.Single()
+                .Kv.Value.ToStringUtf8()
+                .Should()
+                .Be("v");
             // A second watcher of the same stream, whose answer may meet events of the first.
             await wire.SendAsync(Http2Wire.Frame(Http2Frame.Data, 0, stream, Http2Wire.Message(create)));
             Only<WatchResponse>(await wire.UntilAsync(Http2Frame.Data)).Created.Should().BeTrue();
@@ -39,13 +46,27 @@ public sealed class StreamFrameTests
         await using var host = await ApiHost.StartAsync();
         var post = ByteString.CopyFromUtf8("post");
         await host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = 1, TTL = 100 });
-        var elected = await host.CallAsync<CampaignResponse>("/v3electionpb.Election/Campaign", new CampaignRequest { Name = post, Lease = 1 });
+        var elected = await host.CallAsync<CampaignResponse>(
+            "/v3electionpb.Election/Campaign",
+            new CampaignRequest { Name = post, Lease = 1 }
+        );
         using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
-        await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, "/v3electionpb.Election/Observe", new LeaderRequest { Name = post }.ToByteArray())]);
+        await wire.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Call(1, "/v3electionpb.Election/Observe", new LeaderRequest { Name = post }.ToByteArray()),
+        ]);
         Only<LeaderResponse>(await wire.UntilAsync(Http2Frame.Data)).Kv.Value.ToStringUtf8().Should().Be("");
         var said = Enumerable.Range(0, Rounds).Select(number => $"{number}").ToList();
         foreach (var value in said)
-            host.Member.Apply(CommandKind.Put, new PutRequest { Key = elected.Leader.Key, Value = ByteString.CopyFromUtf8(value), Lease = 1 });
+            host.Member.Apply(
+                CommandKind.Put,
+                new PutRequest
+                {
+                    Key = elected.Leader.Key,
+                    Value = ByteString.CopyFromUtf8(value),
+                    Lease = 1,
+                }
+            );
         foreach (var value in said)
             Only<LeaderResponse>(await wire.UntilAsync(Http2Frame.Data)).Kv.Value.ToStringUtf8().Should().Be(value);
     }
@@ -58,8 +79,17 @@ public sealed class StreamFrameTests
         await host.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = 1, TTL = 100 });
         using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
         var renew = new LeaseKeepAliveRequest { ID = 1 }.ToByteArray();
-        byte[] more = [.. Enumerable.Range(1, Rounds - 1).SelectMany(_ => Http2Wire.Frame(Http2Frame.Data, 0, 1, Http2Wire.Message(renew)))];
-        await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, "/etcdserverpb.Lease/LeaseKeepAlive", renew, isLast: false), .. more]);
+        byte[] more =
+        [
+            .. Enumerable
+                .Range(1, Rounds - 1)
+                .SelectMany(_ => Http2Wire.Frame(Http2Frame.Data, 0, 1, Http2Wire.Message(renew))),
+        ];
+        await wire.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Call(1, "/etcdserverpb.Lease/LeaseKeepAlive", renew, isLast: false),
+            .. more,
+        ]);
         for (var i = 0; i < Rounds; i++)
             Only<LeaseKeepAliveResponse>(await wire.UntilAsync(Http2Frame.Data)).TTL.Should().Be(100);
     }

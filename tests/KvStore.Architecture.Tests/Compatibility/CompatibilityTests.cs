@@ -7,20 +7,23 @@ namespace KvStore.Architecture.Tests;
 public sealed class CompatibilityTests
 {
     [Fact]
-    public void CompatibilityPage_SaysWhatTheCodeDoes() => MarkdownPage.Compare("docs/reference/compatibility.md", DifferencesPage.Write(Kinds.All()));
+    public void CompatibilityPage_SaysWhatTheCodeDoes() =>
+        MarkdownPage.Compare("docs/reference/compatibility.md", DifferencesPage.Write(Kinds.All()));
 
     [Fact]
-    public void ContractPage_SaysWhatTheTestsShow() => MarkdownPage.Compare("docs/internals/testing/contract.md", ContractPage.Write(Kinds.All()));
+    public void ContractPage_SaysWhatTheTestsShow() =>
+        MarkdownPage.Compare("docs/internals/testing/contract.md", ContractPage.Write(Kinds.All()));
 
     [Fact]
     public void EveryCitedTest_Exists()
     {
         var index = new TestIndex();
-        var unknown = from kind in Kinds.All()
-                      from row in kind.Rows
-                      from test in row.Tests
-                      where !index.Contains(test)
-                      select $"{kind.Title}: {row.Key}: {test}";
+        var unknown =
+            from kind in Kinds.All()
+            from row in kind.Rows
+            from test in row.Tests
+            where !index.Contains(test)
+            select $"{kind.Title}: {row.Key}: {test}";
         unknown.Should().BeEmpty();
     }
 
@@ -29,12 +32,15 @@ public sealed class CompatibilityTests
     public void EveryCitedTest_NamesItsRow()
     {
         var index = new TestIndex();
-        var silent = from kind in Kinds.All()
-                     where kind.Mentions is not null
-                     from row in kind.Rows
-                     from test in row.Tests
-                     where index.Contains(test) && !kind.Mentions!(row).Any(name => index.SourceOf(test).Contains(name, StringComparison.Ordinal))
-                     select $"{kind.Title}: {row.Key}: {test}";
+        var silent =
+            from kind in Kinds.All()
+            where kind.Mentions is not null
+            from row in kind.Rows
+            from test in row.Tests
+            where
+                index.Contains(test)
+                && !kind.Mentions!(row).Any(name => index.SourceOf(test).Contains(name, StringComparison.Ordinal))
+            select $"{kind.Title}: {row.Key}: {test}";
         silent.Should().BeEmpty();
     }
 }

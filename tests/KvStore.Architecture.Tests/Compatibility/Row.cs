@@ -6,7 +6,13 @@ namespace KvStore.Architecture.Tests;
 /// <param name="Tests">Tests that show it, as Class.Method.</param>
 /// <param name="ByDesign">Why KvStore differs on purpose; null when it does not.</param>
 /// <param name="Missing">Why nothing shows it; null when something does.</param>
-internal sealed record Row(string Key, IReadOnlyList<string> Facts, IReadOnlyList<string> Tests, string? ByDesign, string? Missing)
+internal sealed record Row(
+    string Key,
+    IReadOnlyList<string> Facts,
+    IReadOnlyList<string> Tests,
+    string? ByDesign,
+    string? Missing
+)
 {
     private const string NoTest = "no test shows it";
 
@@ -20,7 +26,13 @@ internal sealed record Row(string Key, IReadOnlyList<string> Facts, IReadOnlyLis
             return new Row(key, facts, [], design, null);
         if (Reason(evidence, "missing:") is { } missing)
             return new Row(key, facts, [], null, missing);
-        string[] tests = [.. evidence.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Concat(witnesses).Distinct(StringComparer.Ordinal)];
+        string[] tests =
+        [
+            .. evidence
+                .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                .Concat(witnesses)
+                .Distinct(StringComparer.Ordinal),
+        ];
         return new Row(key, facts, tests, null, tests.Length > 0 ? null : NoTest);
     }
 

@@ -19,7 +19,11 @@ internal sealed class RowTable
 
     public IEnumerable<string> Keys => _rows.Keys;
 
-    public static RowTable Read(string name) => new(name, File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/Compatibility/Tables", name)));
+    public static RowTable Read(string name) =>
+        new(
+            name,
+            File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Architecture.Tests/Compatibility/Tables", name))
+        );
 
     /// <summary>The columns between key and evidence; none for a key without a row.</summary>
     public IReadOnlyList<string> Facts(string key) => _rows.TryGetValue(key, out var columns) ? columns[1..^1] : [];
@@ -28,5 +32,9 @@ internal sealed class RowTable
 
     /// <summary>All rows as they stand.</summary>
     public IReadOnlyList<Row> Rows(Func<string, IEnumerable<string>>? witnesses = null) =>
-        [.. _rows.Values.Select(columns => Row.Of(columns[0], columns[1..^1], columns[^1], witnesses?.Invoke(columns[0]) ?? []))];
+        [
+            .. _rows.Values.Select(columns =>
+                Row.Of(columns[0], columns[1..^1], columns[^1], witnesses?.Invoke(columns[0]) ?? [])
+            ),
+        ];
 }

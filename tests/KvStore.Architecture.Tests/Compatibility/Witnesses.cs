@@ -10,7 +10,11 @@ internal sealed class Witnesses
 
     public Witnesses()
     {
-        foreach (var file in Directory.EnumerateFiles(Path.Combine(Checkout.Root, "tests"), "witnessed-*.txt", SearchOption.AllDirectories).Order(StringComparer.Ordinal))
+        foreach (
+            var file in Directory
+                .EnumerateFiles(Path.Combine(Checkout.Root, "tests"), "witnessed-*.txt", SearchOption.AllDirectories)
+                .Order(StringComparer.Ordinal)
+        )
         {
             if (file.Contains("/bin/", StringComparison.Ordinal) || file.Contains("/obj/", StringComparison.Ordinal))
                 continue;

@@ -12,18 +12,26 @@ internal static partial class AlertsPage
         var file = new YamlStream();
         using (var text = File.OpenText(Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml")))
             file.Load(text);
-        var rules = ((YamlSequenceNode)file.Documents[0].RootNode["groups"][0]["rules"]).Cast<YamlMappingNode>().ToList();
+        var rules = ((YamlSequenceNode)file.Documents[0].RootNode["groups"][0]["rules"])
+            .Cast<YamlMappingNode>()
+            .ToList();
 
         var page = new MarkdownPage();
         page.Heading("# Alerts");
-        page.Line("[alerts.yml](../../deploy/monitoring/alerts.yml) has these rules for Prometheus. The package installs it in `/usr/share/kvstore/monitoring`.");
-        page.Line("In a message, a word in capitals stands for the label of that name, and VALUE for the result of the rule.");
+        page.Line(
+            "[alerts.yml](../../deploy/monitoring/alerts.yml) has these rules for Prometheus. The package installs it in `/usr/share/kvstore/monitoring`."
+        );
+        page.Line(
+            "In a message, a word in capitals stands for the label of that name, and VALUE for the result of the rule."
+        );
         foreach (var rule in rules.Where(static rule => rule.Children.ContainsKey("alert")))
         {
             var wait = rule.Children.TryGetValue("for", out var time) ? $"after {time}" : "at once";
             page.Heading($"## {rule["alert"]}");
             page.Line($"> {Prose(Readable(rule["annotations"]["summary"].ToString()))}");
-            page.Paragraph($"The severity is {Code(rule["labels"]["severity"].ToString())}, and the alert fires {wait}. [What to do](../{Runbook(rule)}).");
+            page.Paragraph(
+                $"The severity is {Code(rule["labels"]["severity"].ToString())}, and the alert fires {wait}. [What to do](../{Runbook(rule)})."
+            );
             AppendExpression(page, rule);
         }
 
@@ -38,18 +46,25 @@ internal static partial class AlertsPage
         return page.MadeFrom("deploy/monitoring/alerts.yml");
     }
 
-    private static void AppendExpression(MarkdownPage page, YamlMappingNode rule) => page.Paragraph($"```\n{rule["expr"]}\n```");
+    private static void AppendExpression(MarkdownPage page, YamlMappingNode rule) =>
+        page.Paragraph($"```\n{rule["expr"]}\n```");
 
     /// <summary>From docs/, with the anchor.</summary>
-    private static string Runbook(YamlMappingNode rule) => InstalledPage().Match(rule["annotations"]["runbook_url"].ToString()).Result("$1$2");
+    private static string Runbook(YamlMappingNode rule) =>
+        InstalledPage().Match(rule["annotations"]["runbook_url"].ToString()).Result("$1$2");
 
-    private static string Readable(string summary) => Action().Replace(summary, static found => found.Groups[1].Value switch
-    {
-        "else" => ", or ",
-        "end" or ['i', 'f', ' ', ..] => "",
-        var action when action.StartsWith("$labels.", StringComparison.Ordinal) => action["$labels.".Length..].ToUpperInvariant(),
-        _ => "VALUE",
-    });
+    private static string Readable(string summary) =>
+        Action()
+            .Replace(summary, static found => found.Groups[1].Value switch
+                {
+                    "else" => ", or ",
+                    "end" or ['i', 'f', ' ', ..] => "",
+                    var action when action.StartsWith("$labels.", StringComparison.Ordinal) => action[
+                        "$labels.".Length..
+                    ]
+                        .ToUpperInvariant(),
+                    _ => "VALUE",
+                });
 
     [GeneratedRegex(@"\{\{ (.*?) \}\}")]
     private static partial Regex Action();

@@ -13,49 +13,109 @@ internal static class FindingsPage
 
     private static readonly Dictionary<Ailment, (string Severity, string When)> _rows = new()
     {
-        [Ailment.ClusterSplit] = (Critical, "Servers with the same cluster ID serve under different leaders, or have different lists of members. Or two claim to be the same member."),
-        [Ailment.MembersDiffer] = (Critical, "Members have different revisions after the same entry of the log, different users or compactions, or different hashes of their keys. "
-            + $"Without `--hash`, stores are hashed only up to {(long)Of("CrossExamination.HashBytesMax") / 1_000_000} MB."),
+        [Ailment.ClusterSplit] = (
+            Critical,
+            "Servers with the same cluster ID serve under different leaders, or have different lists of members. Or two claim to be the same member."
+        ),
+        [Ailment.MembersDiffer] = (
+            Critical,
+            "Members have different revisions after the same entry of the log, different users or compactions, or different hashes of their keys. "
+                + $"Without `--hash`, stores are hashed only up to {(long)Of("CrossExamination.HashBytesMax") / 1_000_000} MB."
+        ),
         [Ailment.NoLeader] = (Critical, "A member has no leader."),
-        [Ailment.QuorumAtRisk] = (Critical, "A voting member is down, and one more failure stops writes, or they have stopped."),
+        [Ailment.QuorumAtRisk] = (
+            Critical,
+            "A voting member is down, and one more failure stops writes, or they have stopped."
+        ),
         [Ailment.AlarmRaised] = (Critical, "The alarm NOSPACE or CORRUPT is raised."),
-        [Ailment.MemberStalled] = (Critical, "A part of a member has work and makes no progress, usually because its disk hangs."),
-        [Ailment.MemberCannotCatchUp] = (Critical, "A member is behind, and the leader knows a reason why it does not get nearer."),
-        [Ailment.Unreachable] = (Warning, "An endpoint fails or refuses the user, or a member's client URL fails from here and it is not known to be down. "
-            + "This is critical if no endpoint returns the list of members, except at a learner or a gRPC proxy."),
+        [Ailment.MemberStalled] = (
+            Critical,
+            "A part of a member has work and makes no progress, usually because its disk hangs."
+        ),
+        [Ailment.MemberCannotCatchUp] = (
+            Critical,
+            "A member is behind, and the leader knows a reason why it does not get nearer."
+        ),
+        [Ailment.Unreachable] = (
+            Warning,
+            "An endpoint fails or refuses the user, or a member's client URL fails from here and it is not known to be down. "
+                + "This is critical if no endpoint returns the list of members, except at a learner or a gRPC proxy."
+        ),
         [Ailment.ForeignMember] = (Critical, "An endpoint, or the URL of a member, leads to another cluster."),
-        [Ailment.MemberSick] = (Critical, "A member has a leader, but a linearizable read from it fails. Or a member without a vote has stopped serving."),
+        [Ailment.MemberSick] = (
+            Critical,
+            "A member has a leader, but a linearizable read from it fails. Or a member without a vote has stopped serving."
+        ),
         [Ailment.MemberDown] = (Warning, "A member does not answer, and the others do not hear from it."),
         [Ailment.MemberNotStarted] = (Warning, "A member was added, or is a founder, but has never joined the others."),
         [Ailment.MemberCatchingUp] = (Warning, "A member runs, and receives a snapshot or old entries of the log."),
-        [Ailment.MemberBehind] = (Warning, $"A member has yet to apply more than {Count(Of("HealthChecks.EntriesBehindMax"))} entries that were committed one `--interval` ago."),
+        [Ailment.MemberBehind] = (
+            Warning,
+            $"A member has yet to apply more than {Count(Of("HealthChecks.EntriesBehindMax"))} entries that were committed one `--interval` ago."
+        ),
         [Ailment.PeerUrlUnreachable] = (Warning, "A member connects to others, which cannot connect to its peer URL."),
         [Ailment.PeersDisconnected] = (Warning, "Two members have the same leader, but no connection to each other."),
-        [Ailment.DiskLow] = (Warning, $"Less than {Percent(Of("DiskChecks.FreeRatioMin"))} of a member's disk is free, and less than {(double)Of("DiskChecks.FreeBytesMin") / 1e9} GB. "
-            + $"Or it is full within {Time(Of("DiskChecks.Horizon"))}, if `--interval` is at least {Time(Of("DiskChecks.TrendMin"))}. "
-            + $"This is critical below {(double)Of("DiskChecks.FreeBytesLeast") / 1e6} MB."),
+        [Ailment.DiskLow] = (
+            Warning,
+            $"Less than {Percent(Of("DiskChecks.FreeRatioMin"))} of a member's disk is free, and less than {(double)Of("DiskChecks.FreeBytesMin") / 1e9} GB. "
+                + $"Or it is full within {Time(Of("DiskChecks.Horizon"))}, if `--interval` is at least {Time(Of("DiskChecks.TrendMin"))}. "
+                + $"This is critical below {(double)Of("DiskChecks.FreeBytesLeast") / 1e6} MB."
+        ),
         [Ailment.SpaceLow] = (Critical, $"More than {Percent(Of("SpaceChecks.FillMax"))} of the quota is used."),
-        [Ailment.KeyMemoryLow] = (Critical, $"The keys use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."),
-        [Ailment.SpaceRunsOut] = (Warning, $"At the present rate, the quota is full within {Time(Of("SpaceChecks.Horizon"))}."),
-        [Ailment.CertificateExpires] = (Warning, $"A certificate of a member, or your own `--cert` or `--cacert`, expires within {Time(Of("SecurityChecks.WarnBefore"))}. "
-            + "This is critical once it has expired."),
-        [Ailment.ArchiveBehind] = (Critical, $"The archive lags by more than {Time(Of("HealthChecks.ArchiveLagSecondsMax"))}. "
-            + $"A lag of {Time(Of("HealthChecks.ArchiveRetrySeconds"))} with a known cause is a warning."),
-        [Ailment.ArchiveHasGap] = (Warning, $"A member has left or found a gap in the archive since its start. This becomes a notice {Time(Of("HealthChecks.GapIsNews"))} after that start."),
+        [Ailment.KeyMemoryLow] = (
+            Critical,
+            $"The keys use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."
+        ),
+        [Ailment.SpaceRunsOut] = (
+            Warning,
+            $"At the present rate, the quota is full within {Time(Of("SpaceChecks.Horizon"))}."
+        ),
+        [Ailment.CertificateExpires] = (
+            Warning,
+            $"A certificate of a member, or your own `--cert` or `--cacert`, expires within {Time(Of("SecurityChecks.WarnBefore"))}. "
+                + "This is critical once it has expired."
+        ),
+        [Ailment.ArchiveBehind] = (
+            Critical,
+            $"The archive lags by more than {Time(Of("HealthChecks.ArchiveLagSecondsMax"))}. "
+                + $"A lag of {Time(Of("HealthChecks.ArchiveRetrySeconds"))} with a known cause is a warning."
+        ),
+        [Ailment.ArchiveHasGap] = (
+            Warning,
+            $"A member has left or found a gap in the archive since its start. This becomes a notice {Time(Of("HealthChecks.GapIsNews"))} after that start."
+        ),
         [Ailment.AuditTrailBehind] = (Critical, "The audit log cannot be written, or is too slow."),
-        [Ailment.ClientMemoryLow] = (Warning, $"Connections and calls use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."),
-        [Ailment.FileDescriptorsLow] = (Warning, $"More than {Percent(Of("HealthChecks.DescriptorsRatioMax"))} of the file descriptors or client connections are in use."),
-        [Ailment.LeaderChangesOften] = (Warning, $"Since a member's start, the leader has changed at least {Count(Of("SpeedChecks.LeaderChangesMax"))} times in every "
-            + $"{Time(Of("SpeedChecks.LeaderChangesTime"))}, on average."),
+        [Ailment.ClientMemoryLow] = (
+            Warning,
+            $"Connections and calls use more than {Percent(Of("HealthChecks.MemoryRatioMax"))} of their memory."
+        ),
+        [Ailment.FileDescriptorsLow] = (
+            Warning,
+            $"More than {Percent(Of("HealthChecks.DescriptorsRatioMax"))} of the file descriptors or client connections are in use."
+        ),
+        [Ailment.LeaderChangesOften] = (
+            Warning,
+            $"Since a member's start, the leader has changed at least {Count(Of("SpeedChecks.LeaderChangesMax"))} times in every "
+                + $"{Time(Of("SpeedChecks.LeaderChangesTime"))}, on average."
+        ),
         [Ailment.LogSyncSlow] = (Warning, $"Of the log's syncs, {Slow("LogSyncs")}."),
         [Ailment.StoreWriteSlow] = (Warning, $"Of the writes to the store, {Slow("StoreWrites")}."),
         [Ailment.PeersSlow] = (Warning, $"Of the round trips to a member, {Slow("Links")}."),
-        [Ailment.NoCompaction] = ("notice", $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "
-            + $"This is a warning after {Time(Of("SpaceChecks.CompactionPeriodMax"))} without a compaction, or with half of the quota used."),
+        [Ailment.NoCompaction] = (
+            "notice",
+            $"There are {Count(Of("SpaceChecks.OldVersionsMax"))} old versions, or half of the quota is used, and there was no compaction yet. "
+                + $"This is a warning after {Time(Of("SpaceChecks.CompactionPeriodMax"))} without a compaction, or with half of the quota used."
+        ),
         [Ailment.EvenVoters] = (Warning, "The number of voting members is even."),
-        [Ailment.ZoneHasMajority] = (Warning, "The voting members have several `--zone` names, and the others are no majority without one of them."),
+        [Ailment.ZoneHasMajority] = (
+            Warning,
+            "The voting members have several `--zone` names, and the others are no majority without one of them."
+        ),
         [Ailment.MixedReleases] = (Warning, "The members run different releases."),
-        [Ailment.TokensRefused] = (Warning, "A member refuses the token of another one. Doctor tries this if you give it a password."),
+        [Ailment.TokensRefused] = (
+            Warning,
+            "A member refuses the token of another one. Doctor tries this if you give it a password."
+        ),
         [Ailment.WatchersSlow] = ("notice", "Watchers are behind at the start and at the end of `--interval`."),
         [Ailment.NoTls] = (Warning, "Clients or peers connect without TLS." + AtLoopback),
         [Ailment.NoAuthentication] = (Warning, "Clients need neither a password nor a certificate." + AtLoopback),
@@ -66,11 +126,26 @@ internal static class FindingsPage
         _rows.Keys.Should().BeEquivalentTo(Ailment.All, "each finding needs a row in FindingsPage.cs");
         var page = new MarkdownPage();
         page.Heading("# Findings of kvctl doctor");
-        page.Line("[`kvctl doctor`](kvctl.md#doctor) reports these findings, the worst first. Where [an alert](alerts.md) exists, the finding has its name.");
-        page.Line("The exit code is 2 after a critical finding, 1 after a warning, and otherwise 0. `--ignore` takes the names of findings to leave out.");
-        page.Line("No write waits for a learner. So a learner that has no leader, is stalled or sick, cannot catch up, or lacks memory or disk gets only a warning.");
-        page.Table(["Finding", "Severity", "When"], Ailment.All.Select(static ailment =>
-            (string[])[MarkdownPage.Code(ailment.Name), _rows[ailment].Severity, $"{_rows[ailment].When} [What to do](../{ailment.Page})."]));
+        page.Line(
+            "[`kvctl doctor`](kvctl.md#doctor) reports these findings, the worst first. Where [an alert](alerts.md) exists, the finding has its name."
+        );
+        page.Line(
+            "The exit code is 2 after a critical finding, 1 after a warning, and otherwise 0. `--ignore` takes the names of findings to leave out."
+        );
+        page.Line(
+            "No write waits for a learner. So a learner that has no leader, is stalled or sick, cannot catch up, or lacks memory or disk gets only a warning."
+        );
+        page.Table(
+            ["Finding", "Severity", "When"],
+            Ailment.All.Select(static ailment =>
+                (string[])
+                    [
+                        MarkdownPage.Code(ailment.Name),
+                        _rows[ailment].Severity,
+                        $"{_rows[ailment].When} [What to do](../{ailment.Page}).",
+                    ]
+            )
+        );
         return page.MadeFrom("Ailment.cs, the checks beside it, and FindingsPage.cs");
     }
 
@@ -79,7 +154,13 @@ internal static class FindingsPage
     private static string Slow(string limits)
     {
         static object Part(object limit, string name) => limit.GetType().GetProperty(name)!.GetValue(limit)!;
-        return string.Join(", or ", ((IEnumerable)Of("SpeedChecks." + limits)).Cast<object>()
-            .Select(static limit => $"more than {Percent(Part(limit, "Share"))} take over {Time(Part(limit, "Seconds"))}"));
+        return string.Join(
+            ", or ",
+            ((IEnumerable)Of("SpeedChecks." + limits))
+                .Cast<object>()
+                .Select(static limit =>
+                    $"more than {Percent(Part(limit, "Share"))} take over {Time(Part(limit, "Seconds"))}"
+                )
+        );
     }
 }

@@ -11,10 +11,19 @@ internal static class KvctlPage
     {
         var page = new MarkdownPage();
         page.Heading("# Commands of kvctl");
-        page.Line("`kvctl` has the commands of `etcdctl` and `etcdutl`, and some of its own. `kvctl help COMMAND` prints the same texts as this page.");
-        page.Table(["Command", "What it does"], CommandTree.Root.Subcommands.Select(static command => (string[])[$"[{command.Name}](#{command.Name})", Prose(command.Description!)]));
+        page.Line(
+            "`kvctl` has the commands of `etcdctl` and `etcdutl`, and some of its own. `kvctl help COMMAND` prints the same texts as this page."
+        );
+        page.Table(
+            ["Command", "What it does"],
+            CommandTree.Root.Subcommands.Select(static command =>
+                (string[])[$"[{command.Name}](#{command.Name})", Prose(command.Description!)]
+            )
+        );
         page.Heading("## Global flags");
-        page.Line("Every command accepts these flags. Each is also an environment variable: `--dial-timeout` is `KVCTL_DIAL_TIMEOUT` or `ETCDCTL_DIAL_TIMEOUT`.");
+        page.Line(
+            "Every command accepts these flags. Each is also an environment variable: `--dial-timeout` is `KVCTL_DIAL_TIMEOUT` or `ETCDCTL_DIAL_TIMEOUT`."
+        );
         AppendFlags(page, GlobalFlags.All);
         foreach (var command in CommandTree.Root.Subcommands)
             AppendCommand(page, command, "##");
@@ -39,6 +48,17 @@ internal static class KvctlPage
     }
 
     private static void AppendFlags(MarkdownPage page, IEnumerable<Option> flags) =>
-        page.Table(["Flag", "Default", "Meaning"], flags.OrderBy(static flag => flag.Name, StringComparer.Ordinal).Select(static flag =>
-            (string[])[string.Join(", ", flag.Aliases.Append(flag.Name).Select(Code)), Code(flag.HelpName ?? ""), Prose(flag.Description!)]));
+        page.Table(
+            ["Flag", "Default", "Meaning"],
+            flags
+                .OrderBy(static flag => flag.Name, StringComparer.Ordinal)
+                .Select(static flag =>
+                    (string[])
+                        [
+                            string.Join(", ", flag.Aliases.Append(flag.Name).Select(Code)),
+                            Code(flag.HelpName ?? ""),
+                            Prose(flag.Description!),
+                        ]
+                )
+        );
 }

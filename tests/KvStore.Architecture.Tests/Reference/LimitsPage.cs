@@ -21,7 +21,9 @@ internal static class LimitsPage
     {
         var page = new MarkdownPage();
         page.Heading("# Numeric limits");
-        page.Line("These values hold with the default settings. A row names the [flag](flags.md) that changes its value, if there is one.");
+        page.Line(
+            "These values hold with the default settings. A row names the [flag](flags.md) that changes its value, if there is one."
+        );
         page.Line("A small [memory budget](#memory) lowers the limits on sizes and on the number of clients.");
         Section(page, "Requests", Requests());
         Section(page, "Leases and watches", LeasesAndWatches());
@@ -29,7 +31,14 @@ internal static class LimitsPage
         AppendMemory(page);
         Section(page, "Members", Members());
         Section(page, "Users and certificates", UsersAndCertificates());
-        Section(page, "Limits by prefix", [("Limits in a cluster", Count(LimitTable.LimitsMax)), ("Length of a prefix", Bytes(LimitTable.PrefixBytesMax))]);
+        Section(
+            page,
+            "Limits by prefix",
+            [
+                ("Limits in a cluster", Count(LimitTable.LimitsMax)),
+                ("Length of a prefix", Bytes(LimitTable.PrefixBytesMax)),
+            ]
+        );
         Section(page, "Archive", Archive());
         Section(page, "Audit log", Audit());
         Section(page, "kvctl top", Top());
@@ -49,143 +58,242 @@ internal static class LimitsPage
     private static T Defaults<T>() => Activator.CreateInstance<T>();
 
     private static (string, string)[] Requests() =>
-    [
-        ("Size of a request, and so of a key with its value (`--max-request-bytes`)", Bytes(ServerOptions.MaxRequestBytesFlag.Default)),
-        ("Highest setting of `--max-request-bytes`", Bytes(RequestSizes.RequestBytesMax)),
-        ("Size of a request that `kvctl` sends (its own `--max-request-bytes`)", Bytes(Constant("Ctl.GlobalFlags.SendBytesDefault"))),
-        ("Operations in a transaction (`--max-txn-ops`)", Count(ServerOptions.MaxTxnOpsFlag.Default)),
-        ("Depth of nested transactions", Count(RequestValidator.NestedTxnsMax)),
-        ("Size of all stored versions, the quota (`--quota-backend-bytes`)", Bytes(Constant("Server.ServerOptionsReader.DefaultQuotaBytes"))),
-        ("Time until a request times out, which includes two election timeouts", Time(_api.RequestTimeout)),
-        ("Committed entries that a member has yet to apply, before writes get `too many requests`", Count(_node.CommitApplyGapMax)),
-        ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),
-    ];
+        [
+            (
+                "Size of a request, and so of a key with its value (`--max-request-bytes`)",
+                Bytes(ServerOptions.MaxRequestBytesFlag.Default)
+            ),
+            ("Highest setting of `--max-request-bytes`", Bytes(RequestSizes.RequestBytesMax)),
+            (
+                "Size of a request that `kvctl` sends (its own `--max-request-bytes`)",
+                Bytes(Constant("Ctl.GlobalFlags.SendBytesDefault"))
+            ),
+            ("Operations in a transaction (`--max-txn-ops`)", Count(ServerOptions.MaxTxnOpsFlag.Default)),
+            ("Depth of nested transactions", Count(RequestValidator.NestedTxnsMax)),
+            (
+                "Size of all stored versions, the quota (`--quota-backend-bytes`)",
+                Bytes(Constant("Server.ServerOptionsReader.DefaultQuotaBytes"))
+            ),
+            ("Time until a request times out, which includes two election timeouts", Time(_api.RequestTimeout)),
+            (
+                "Committed entries that a member has yet to apply, before writes get `too many requests`",
+                Count(_node.CommitApplyGapMax)
+            ),
+            ("Snapshots that clients read from one member at once", Count(_node.StoreCopiesMax)),
+        ];
 
     private static (string, string)[] LeasesAndWatches() =>
-    [
-        ("Shortest TTL of a lease, which grows with `--election-timeout`", Time(LeaseRules.TtlSecondsMin(_node.ElectionTicks, _node.TickInterval))),
-        ("Longest TTL of a lease", $"{Count(LeaseRules.TtlSecondsMax)} seconds"),
-        ("Interval at which the remaining time of a long lease is saved", Time(Defaults<LessorOptions>().CheckpointInterval)),
-        ("Watchers on one member", Count(_node.Watch.WatchersMax)),
-        ("Time that a watch stream may stay unread while others wait for its memory", Time(_node.Watch.StallMax)),
-    ];
+        [
+            (
+                "Shortest TTL of a lease, which grows with `--election-timeout`",
+                Time(LeaseRules.TtlSecondsMin(_node.ElectionTicks, _node.TickInterval))
+            ),
+            ("Longest TTL of a lease", $"{Count(LeaseRules.TtlSecondsMax)} seconds"),
+            (
+                "Interval at which the remaining time of a long lease is saved",
+                Time(Defaults<LessorOptions>().CheckpointInterval)
+            ),
+            ("Watchers on one member", Count(_node.Watch.WatchersMax)),
+            ("Time that a watch stream may stay unread while others wait for its memory", Time(_node.Watch.StallMax)),
+        ];
 
     private static (string, string)[] Connections() =>
-    [
-        .. new[] { 1024, 65_536 }.Select(static files =>
-            ($"Client connections, with a limit of {Count(files)} open files", Count(DescriptorBudget.Share(files, Serilog.Core.Logger.None).Clients.Max))),
-        ("Connections to `--listen-metrics-urls`", Count(Constant("Server.DescriptorBudget.MetricsConnectionsMax"))),
-        ("Calls and streams on one connection (`--max-concurrent-streams` can lower it)", Count(_clients.StreamsPerConnectionMax)),
-        ("Time for a TLS handshake", Time(_clients.HandshakeTimeout)),
-        ("Time for the headers of a request", Time(_clients.HeadersTimeout)),
-        ("Size of the headers of a request", Bytes(_clients.RequestHeaderBytesMax)),
-        ("Number of the headers of a request", Count(_clients.RequestHeadersMax)),
-    ];
+        [
+            .. new[] { 1024, 65_536 }.Select(static files =>
+                (
+                    $"Client connections, with a limit of {Count(files)} open files",
+                    Count(DescriptorBudget.Share(files, Serilog.Core.Logger.None).Clients.Max)
+                )
+            ),
+            (
+                "Connections to `--listen-metrics-urls`",
+                Count(Constant("Server.DescriptorBudget.MetricsConnectionsMax"))
+            ),
+            (
+                "Calls and streams on one connection (`--max-concurrent-streams` can lower it)",
+                Count(_clients.StreamsPerConnectionMax)
+            ),
+            ("Time for a TLS handshake", Time(_clients.HandshakeTimeout)),
+            ("Time for the headers of a request", Time(_clients.HeadersTimeout)),
+            ("Size of the headers of a request", Bytes(_clients.RequestHeaderBytesMax)),
+            ("Number of the headers of a request", Count(_clients.RequestHeadersMax)),
+        ];
 
     private static void AppendMemory(MarkdownPage page)
     {
-        var budgets = new long[] { 64, 128, 256, 1024, 2048, 8192 }.Select(static size => MemoryBudget.Of(size * MemoryBudget.Mebi, containerBytes: null, long.MaxValue)).ToList();
-        string[] Row(string what, Func<MemoryBudget, long> bytes) => [what, .. budgets.Select(budget => Count(Mebibytes(bytes(budget))))];
+        var budgets = new long[] { 64, 128, 256, 1024, 2048, 8192 }
+            .Select(static size => MemoryBudget.Of(size * MemoryBudget.Mebi, containerBytes: null, long.MaxValue))
+            .ToList();
+        string[] Row(string what, Func<MemoryBudget, long> bytes) =>
+            [what, .. budgets.Select(budget => Count(Mebibytes(bytes(budget))))];
 
         page.Heading("## Memory");
-        page.Line($"A member divides its budget (`--memory-bytes`, at least {Bytes(MemoryBudget.BytesMin)}) as follows. The values are in MiB.");
-        page.Table(["Budget", .. budgets.Select(static budget => Bytes(budget.Bytes))],
-        [
-            Row("Cache of the store", static budget => budget.BlockCacheBytes),
-            Row("Each table of new writes", static budget => budget.WriteBufferBytes),
-            Row("Heap", static budget => budget.HeapBytes),
-            Row("Part of the heap for keys and leases", static budget => budget.KeyBytes),
-            Row("Largest request, whatever `--max-request-bytes` allows", static budget => Math.Min(budget.Requests(new LoadRefusals(TimeProvider.System, onRefused: null)).RequestBytesMax, RequestSizes.RequestBytesMax)),
-            Row("Largest response that is built in memory", static budget => budget.Limit(_node, new EntryLimits()).Applier.ResponseBytesMax),
-            Row("Events of one revision", static budget => budget.Limit(_node, new EntryLimits()).Watch.PassBytesMax),
-            Row("Changes on their way to the archive's queue on disk", static budget => budget.ArchiveQueueBytes()),
-        ]);
+        page.Line(
+            $"A member divides its budget (`--memory-bytes`, at least {Bytes(MemoryBudget.BytesMin)}) as follows. The values are in MiB."
+        );
+        page.Table(
+            ["Budget", .. budgets.Select(static budget => Bytes(budget.Bytes))],
+            [
+                Row("Cache of the store", static budget => budget.BlockCacheBytes),
+                Row("Each table of new writes", static budget => budget.WriteBufferBytes),
+                Row("Heap", static budget => budget.HeapBytes),
+                Row("Part of the heap for keys and leases", static budget => budget.KeyBytes),
+                Row("Largest request, whatever `--max-request-bytes` allows", static budget =>
+                    Math.Min(
+                        budget.Requests(new LoadRefusals(TimeProvider.System, onRefused: null)).RequestBytesMax,
+                        RequestSizes.RequestBytesMax
+                    )
+                ),
+                Row("Largest response that is built in memory", static budget =>
+                    budget.Limit(_node, new EntryLimits()).Applier.ResponseBytesMax
+                ),
+                Row("Events of one revision", static budget =>
+                    budget.Limit(_node, new EntryLimits()).Watch.PassBytesMax
+                ),
+                Row("Changes on their way to the archive's queue on disk", static budget => budget.ArchiveQueueBytes()),
+            ]
+        );
     }
 
-    private static double Mebibytes(double bytes) => Math.Round(bytes / MemoryBudget.Mebi, bytes < 10 * MemoryBudget.Mebi ? 1 : 0);
+    private static double Mebibytes(double bytes) =>
+        Math.Round(bytes / MemoryBudget.Mebi, bytes < 10 * MemoryBudget.Mebi ? 1 : 0);
 
     private static (string, string)[] Members() =>
-    [
-        ("Learners in a cluster (`--max-learners`)", Count(ServerOptions.MaxLearnersFlag.Default)),
-        ("Part of the leader's log that a learner needs for its promotion", $"{_node.PromotePercent} %"),
-        ("Entries that a learner may lack when `member replace` promotes it", Count(_node.AutoPromoteLagEntriesMax)),
-        ("Highest setting of `--election-timeout`", $"{Count(Constant("Server.ServerOptionsReader.ElectionMillisMax"))} ms"),
-        ("Time for an orderly stop, after which the process ends anyway", Time(Constant("Server.ProcessStop.StopTimeMax"))),
-        ("Size of the configuration file", Bytes(Constant("Server.ConfigFileText.BytesMax"))),
-    ];
+        [
+            ("Learners in a cluster (`--max-learners`)", Count(ServerOptions.MaxLearnersFlag.Default)),
+            ("Part of the leader's log that a learner needs for its promotion", $"{_node.PromotePercent} %"),
+            (
+                "Entries that a learner may lack when `member replace` promotes it",
+                Count(_node.AutoPromoteLagEntriesMax)
+            ),
+            (
+                "Highest setting of `--election-timeout`",
+                $"{Count(Constant("Server.ServerOptionsReader.ElectionMillisMax"))} ms"
+            ),
+            (
+                "Time for an orderly stop, after which the process ends anyway",
+                Time(Constant("Server.ProcessStop.StopTimeMax"))
+            ),
+            ("Size of the configuration file", Bytes(Constant("Server.ConfigFileText.BytesMax"))),
+        ];
 
     private static (string, string)[] UsersAndCertificates() =>
-    [
-        ("Length of a password", Bytes(Constant("Api.PasswordHasher.BytesMax"))),
-        ("Logins that wait for their password check, before further ones get `too many requests`", Count(Defaults<CallerSecurity>().PasswordsWaitingMax)),
-        ("Valid simple tokens", Count(SimpleTokens.CountMaxDefault)),
-        ("Life of a simple token after its last use (`--auth-token-ttl`)", Time(ServerOptions.AuthTokenTtlFlag.Default)),
-        ("Largest RSA key in a certificate", $"{Count(Constant("Grpc.CertificateCheck.RsaBitsMax"))} bits"),
-        ("Time before a certificate expires, from which a member warns", Time(Constant("Server.CertificateExpiry.WarnBefore"))),
-    ];
+        [
+            ("Length of a password", Bytes(Constant("Api.PasswordHasher.BytesMax"))),
+            (
+                "Logins that wait for their password check, before further ones get `too many requests`",
+                Count(Defaults<CallerSecurity>().PasswordsWaitingMax)
+            ),
+            ("Valid simple tokens", Count(SimpleTokens.CountMaxDefault)),
+            (
+                "Life of a simple token after its last use (`--auth-token-ttl`)",
+                Time(ServerOptions.AuthTokenTtlFlag.Default)
+            ),
+            ("Largest RSA key in a certificate", $"{Count(Constant("Grpc.CertificateCheck.RsaBitsMax"))} bits"),
+            (
+                "Time before a certificate expires, from which a member warns",
+                Time(Constant("Server.CertificateExpiry.WarnBefore"))
+            ),
+        ];
 
     private static (string, string)[] Archive()
     {
         var archive = Defaults<ArchiveOptions>();
         return
         [
-            ("Time between two uploads of changes, unless they fill an object (`--archive-interval`)", Time(archive.SegmentInterval)),
+            (
+                "Time between two uploads of changes, unless they fill an object (`--archive-interval`)",
+                Time(archive.SegmentInterval)
+            ),
             ("Interval at which a follower checks that its changes are archived", Time(archive.CheckInterval)),
             ("Interval at which small objects are merged and old ones removed", Time(archive.UpkeepInterval)),
             ("Longest time between two bases, if there are changes", Time(archive.BaseInterval)),
-            ("Changes that cause a new base (a copy of the whole store); a larger base needs its own size in changes", Bytes(archive.BaseAfterBytes)),
+            (
+                "Changes that cause a new base (a copy of the whole store); a larger base needs its own size in changes",
+                Bytes(archive.BaseAfterBytes)
+            ),
             ("Time that objects are kept beyond `--archive-retention`", Time(archive.RestoreGrace)),
-            ("Time that a member waits for an archive that has vanished, before it begins a new one", Time(archive.MountPatience)),
+            (
+                "Time that a member waits for an archive that has vanished, before it begins a new one",
+                Time(archive.MountPatience)
+            ),
         ];
     }
 
     private static (string, string)[] Audit() =>
-    [
-        ("Lines that wait for the file, before further ones are dropped", Bytes(Defaults<AuditOptions>().QueueBytesMax)),
-        ("Time of one write, after which the log counts as behind", Time(Defaults<AuditOptions>().StallTime)),
-        ("Prefixes in the policy file", Count(Constant("Server.AuditPolicyFile.PrefixesMax"))),
-        ("Length of a key or another text in a line", Bytes(Constant("Api.AuditLine.TextBytesMax"))),
-        ("A list in a line, such as the deleted keys", $"{Count(Constant("Api.AuditLine.ListItemsMax"))} items or {Bytes(Constant("Api.AuditLine.ListBytesMax"))}"),
-    ];
+        [
+            (
+                "Lines that wait for the file, before further ones are dropped",
+                Bytes(Defaults<AuditOptions>().QueueBytesMax)
+            ),
+            ("Time of one write, after which the log counts as behind", Time(Defaults<AuditOptions>().StallTime)),
+            ("Prefixes in the policy file", Count(Constant("Server.AuditPolicyFile.PrefixesMax"))),
+            ("Length of a key or another text in a line", Bytes(Constant("Api.AuditLine.TextBytesMax"))),
+            (
+                "A list in a line, such as the deleted keys",
+                $"{Count(Constant("Api.AuditLine.ListItemsMax"))} items or {Bytes(Constant("Api.AuditLine.ListBytesMax"))}"
+            ),
+        ];
 
     private static (string, string)[] Top() =>
-    [
-        ("Longest `--window`", Time(TopOptions.WindowSecondsMax)),
-        ("Highest `--depth`", Count(TopOptions.DepthMax)),
-        ("Recent calls that a member remembers (`--top-buffer-bytes`); more calls shorten the window", Bytes(Defaults<TopOptions>().BufferBytes)),
-        ("Prefixes, users or clients in a report; above it, small rows are missing", Count(Defaults<TopOptions>().RowsMax)),
-        ("Prefixes in each of the metrics of `--metrics-prefix-depth`", Count(Constant("Api.PrefixMetrics.SeriesMax"))),
-    ];
+        [
+            ("Longest `--window`", Time(TopOptions.WindowSecondsMax)),
+            ("Highest `--depth`", Count(TopOptions.DepthMax)),
+            (
+                "Recent calls that a member remembers (`--top-buffer-bytes`); more calls shorten the window",
+                Bytes(Defaults<TopOptions>().BufferBytes)
+            ),
+            (
+                "Prefixes, users or clients in a report; above it, small rows are missing",
+                Count(Defaults<TopOptions>().RowsMax)
+            ),
+            (
+                "Prefixes in each of the metrics of `--metrics-prefix-depth`",
+                Count(Constant("Api.PrefixMetrics.SeriesMax"))
+            ),
+        ];
 
     private static (string, string)[] Console() =>
-    [
-        ("Interval at which the console asks each member", Time(Constant("Ctl.ClusterMonitor.Interval"))),
-        ("Samples that the charts keep", Count(Constant("Ctl.ClusterMonitor.SamplesMax"))),
-        ("Requests of the browser at once", Count(Constant("Ctl.ConsoleServer.CallsMax"))),
-        ("Size of a request of the browser", Bytes(Constant("Ctl.ConsoleRequest.BytesMax"))),
-        ("Size of a member's answer", Bytes(Constant("Ctl.ConsoleApi.ReceiveBytesMax"))),
-        ("Time that the console waits for a defragmentation", Time(Constant("Ctl.MaintenanceActions.DefragmentTimeMax"))),
-        ("Rows in a page of the tree of keys", Count(Constant("Ctl.FolderScan.ChildrenMax"))),
-        ("Part of a key that forms folders", Bytes(Constant("Ctl.FolderScan.FolderBytesMax"))),
-        ("Rows in a page of leases, users or roles", Count(Constant("Ctl.PageJson.RowsMax"))),
-        ("Keys that are shown for a lease", Count(Constant("Ctl.LeaseLists.KeysMax"))),
-        ("Permissions that are shown for a role", Count(Constant("Ctl.AccessLists.PermissionsMax"))),
-        ("Keys that a search reads with one call", Count(Constant("Ctl.KeyWalk.BatchKeysMax"))),
-        ("Length of the text to search for", Bytes(Constant("Ctl.KeyScans.PartBytesMax"))),
-        ("Hits of a search at a time", Count(Constant("Ctl.KeyScans.HitsMax"))),
-        ("Versions of a key at a time", Count(Constant("Ctl.KeyHistory.VersionsMax"))),
-        ("Time for a search of deletions", Time(Constant("Ctl.DeletionSearch.SearchTimeMax"))),
-        ("Previous values that the Watch page reads in a second", Count(Constant("Ctl.WatchedValues.ReadsPerSecondMax"))),
-    ];
+        [
+            ("Interval at which the console asks each member", Time(Constant("Ctl.ClusterMonitor.Interval"))),
+            ("Samples that the charts keep", Count(Constant("Ctl.ClusterMonitor.SamplesMax"))),
+            ("Requests of the browser at once", Count(Constant("Ctl.ConsoleServer.CallsMax"))),
+            ("Size of a request of the browser", Bytes(Constant("Ctl.ConsoleRequest.BytesMax"))),
+            ("Size of a member's answer", Bytes(Constant("Ctl.ConsoleApi.ReceiveBytesMax"))),
+            (
+                "Time that the console waits for a defragmentation",
+                Time(Constant("Ctl.MaintenanceActions.DefragmentTimeMax"))
+            ),
+            ("Rows in a page of the tree of keys", Count(Constant("Ctl.FolderScan.ChildrenMax"))),
+            ("Part of a key that forms folders", Bytes(Constant("Ctl.FolderScan.FolderBytesMax"))),
+            ("Rows in a page of leases, users or roles", Count(Constant("Ctl.PageJson.RowsMax"))),
+            ("Keys that are shown for a lease", Count(Constant("Ctl.LeaseLists.KeysMax"))),
+            ("Permissions that are shown for a role", Count(Constant("Ctl.AccessLists.PermissionsMax"))),
+            ("Keys that a search reads with one call", Count(Constant("Ctl.KeyWalk.BatchKeysMax"))),
+            ("Length of the text to search for", Bytes(Constant("Ctl.KeyScans.PartBytesMax"))),
+            ("Hits of a search at a time", Count(Constant("Ctl.KeyScans.HitsMax"))),
+            ("Versions of a key at a time", Count(Constant("Ctl.KeyHistory.VersionsMax"))),
+            ("Time for a search of deletions", Time(Constant("Ctl.DeletionSearch.SearchTimeMax"))),
+            (
+                "Previous values that the Watch page reads in a second",
+                Count(Constant("Ctl.WatchedValues.ReadsPerSecondMax"))
+            ),
+        ];
 
     private static (string, string)[] Decoding() =>
-    [
-        ("Size of a value that is decoded", Bytes(Constant("Decoding.DecodingLimits.ValueBytesMax"))),
-        ("Levels of nesting", $"{Count(Constant("Decoding.DecodingLimits.DepthMax"))}; in CBOR {Count(Constant("Decoding.CborTree.DepthMax"))}"),
-        ("Fields and list items", Count(Constant("Decoding.DecodingLimits.PartsMax"))),
-        ("Indentation that the text could need", Bytes(Constant("Decoding.DecodingLimits.IndentationMax"))),
-        ("Differences between two values, above which the value is reported as changed as a whole", Count(Constant("Decoding.ValueChanges.ChangesMax"))),
-    ];
+        [
+            ("Size of a value that is decoded", Bytes(Constant("Decoding.DecodingLimits.ValueBytesMax"))),
+            (
+                "Levels of nesting",
+                $"{Count(Constant("Decoding.DecodingLimits.DepthMax"))}; in CBOR {Count(Constant("Decoding.CborTree.DepthMax"))}"
+            ),
+            ("Fields and list items", Count(Constant("Decoding.DecodingLimits.PartsMax"))),
+            ("Indentation that the text could need", Bytes(Constant("Decoding.DecodingLimits.IndentationMax"))),
+            (
+                "Differences between two values, above which the value is reported as changed as a whole",
+                Count(Constant("Decoding.ValueChanges.ChangesMax"))
+            ),
+        ];
 
     private static (string, string)[] Proxy()
     {
@@ -195,7 +303,10 @@ internal static class LimitsPage
             ("Watchers of all clients", $"{Count(proxy.WatchersMax)}, with {Bytes(proxy.WatchKeyBytesMax)} of keys"),
             ("Events that wait for one client, before its watchers pause", Bytes(proxy.WatchStreamBytesMax)),
             ("Events that wait for all clients, before watchers pause earlier", Bytes(proxy.WatchBytesMax)),
-            ("Cached answers to serializable reads", $"{Count(proxy.CacheEntriesMax)}, with {Bytes(proxy.CacheBytesMax)}"),
+            (
+                "Cached answers to serializable reads",
+                $"{Count(proxy.CacheEntriesMax)}, with {Bytes(proxy.CacheBytesMax)}"
+            ),
             ("Age of a cached answer", Time(proxy.CacheAgeMax)),
             ("Time to look for a member with a leader, for a watch that requires one", Time(proxy.LeaderSearchTime)),
             ("Time for a member to answer a keep-alive, before the next member is tried", Time(proxy.RenewalTimeMax)),

@@ -11,12 +11,14 @@ internal sealed partial class MarkdownPage
     public static string Code(string text) => text.Length == 0 ? "" : $"`{text}`";
 
     /// <summary>A program's plain text as Markdown: flags and URLs become code, and no sign begins a tag or an emphasis.</summary>
-    public static string Prose(string text) => Special().Replace(text, static found => found.Value switch
-    {
-        ['`', ..] => found.Value,
-        [var sign] => $"\\{sign}",
-        var word => Code(word),
-    });
+    public static string Prose(string text) =>
+        Special()
+            .Replace(text, static found => found.Value switch
+                {
+                    ['`', ..] => found.Value,
+                    [var sign] => $"\\{sign}",
+                    var word => Code(word),
+                });
 
     /// <summary>Fails unless the committed page has this text. With KVSTORE_REWRITE=1, writes it first.</summary>
     /// <param name="name">From the root of the checkout.</param>
@@ -54,7 +56,9 @@ internal sealed partial class MarkdownPage
     /// <summary>The whole page, with a note for those who would edit it.</summary>
     public string MadeFrom(string source)
     {
-        Paragraph($"<!-- Generated from {source}. Do not edit; run `KVSTORE_REWRITE=1 ./build.sh test architecture`. -->");
+        Paragraph(
+            $"<!-- Generated from {source}. Do not edit; run `KVSTORE_REWRITE=1 ./build.sh test architecture`. -->"
+        );
         return ToString();
     }
 

@@ -26,5 +26,6 @@ public sealed class ReferencePageTests
     [InlineData("Run `kvctl get --prefix <x>`.", "Run `kvctl get --prefix <x>`.")]
     [InlineData("Use s3://BUCKET/PREFIX.", "Use `s3://BUCKET/PREFIX`.")]
     [InlineData("<key> or * for all", "\\<key> or \\* for all")]
-    public void Prose_ShowsAsItWasWritten(string help, string markdown) => MarkdownPage.Prose(help).Should().Be(markdown);
+    public void Prose_ShowsAsItWasWritten(string help, string markdown) =>
+        MarkdownPage.Prose(help).Should().Be(markdown);
 }

@@ -10,8 +10,12 @@ public sealed partial class ArchiveManualTests : IDisposable
 {
     private readonly TestFolder _folder = new();
     private readonly Dictionary<string, string> _variables = [];
-    private readonly Dictionary<string, string> _blocks = Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operate/archive.md")))
-        .ToDictionary(static match => match.Groups[1].Value, static match => match.Groups[2].Value.Replace("/etc/kvstore/kvstore", "$MEMBER", StringComparison.Ordinal));
+    private readonly Dictionary<string, string> _blocks = Fence()
+        .Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/operate/archive.md")))
+        .ToDictionary(
+            static match => match.Groups[1].Value,
+            static match => match.Groups[2].Value.Replace("/etc/kvstore/kvstore", "$MEMBER", StringComparison.Ordinal)
+        );
 
     public void Dispose() => _folder.Dispose();
 
@@ -23,28 +27,49 @@ public sealed partial class ArchiveManualTests : IDisposable
             _variables["ETCD_" + pair[0][2..].ToUpperInvariant().Replace('-', '_')] = pair[1];
         var ports = FreePorts.Take(2);
         _variables["INITIAL_CLUSTER"] = $"{WriteSettings("m1", ports[0])},{WriteSettings("m2", ports[1])}";
-        _variables["PATH"] = string.Join(':', Path.GetDirectoryName(Checkout.Ctl), Path.GetDirectoryName(Checkout.Server), Environment.GetEnvironmentVariable("PATH"));
+        _variables["PATH"] = string.Join(
+            ':',
+            Path.GetDirectoryName(Checkout.Ctl),
+            Path.GetDirectoryName(Checkout.Server),
+            Environment.GetEnvironmentVariable("PATH")
+        );
         _variables["ARCHIVE"] = "file://" + _folder.Combine("archive");
-        (_variables["KVCTL_ENDPOINTS"], _variables["KVCTL_COMMAND_TIMEOUT"], _variables["KVCTL_DIAL_TIMEOUT"]) = (flags.Endpoint, "60s", "60s");
+        (_variables["KVCTL_ENDPOINTS"], _variables["KVCTL_COMMAND_TIMEOUT"], _variables["KVCTL_DIAL_TIMEOUT"]) = (
+            flags.Endpoint,
+            "60s",
+            "60s"
+        );
         using var server = Start("start");
-        await Until.TrueAsync("a base", () => Task.FromResult(server.Errors.Contains("wrote a base", StringComparison.Ordinal)));
+        await Until.TrueAsync("a base", () =>
+            Task.FromResult(server.Errors.Contains("wrote a base", StringComparison.Ordinal))
+        );
         using var client = new KvClient(ArchivingMember.OptionsFor(flags));
         await client.Kv.PutAsync("/app/config", "good");
         _variables["WHEN"] = ArchiveTimes.Text(DateTime.UtcNow);
         await client.Kv.DeleteAsync(KeyRange.All);
         await Until.ArchivedAsync(client);
 
-        (await RunAsync("check")).Should().Contain("archive lag 0s (writer)").And.Contain("(revision 3, index").And.Contain("is intact");
-        (await RunAsync("look-back")).Should().Match("* PUT \"/app/config\" (4 B)\n* DELETE \"/app/config\"\n/app/config\ngood\n");
+        (await RunAsync("check"))
+            .Should()
+            .Contain("archive lag 0s (writer)")
+            .And.Contain("(revision 3, index")
+            .And.Contain("is intact");
+        (await RunAsync("look-back"))
+            .Should()
+            .Match("* PUT \"/app/config\" (4 B)\n* DELETE \"/app/config\"\n/app/config\ngood\n");
         (await RunAsync("revert")).Should().Be("create \"/app/config\"\ncreate \"/app/config\"\n");
         (await client.Kv.CountAsync("/app/config")).Should().Be(1);
 
         await RunAsync("rotate");
-        await Until.TrueAsync("the new key", () => Task.FromResult(server.Errors.Contains("encrypted with a new key", StringComparison.Ordinal)));
+        await Until.TrueAsync("the new key", () =>
+            Task.FromResult(server.Errors.Contains("encrypted with a new key", StringComparison.Ordinal))
+        );
         await client.Kv.PutAsync("/app/new", "key");
         await Until.ArchivedAsync(client);
         await RunAsync("snapshot");
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "status", _folder.Combine("latest.db"), "-w", "json"])).Output.Should().MatchRegex("\"revision\":[0-9]{16},");
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "status", _folder.Combine("latest.db"), "-w", "json"]))
+            .Output.Should()
+            .MatchRegex("\"revision\":[0-9]{16},");
 
         _variables["MEMBER"] = "m1";
         var same = HistoryLine(await RunAsync("restore-first"));
@@ -62,13 +87,17 @@ public sealed partial class ArchiveManualTests : IDisposable
         _blocks.Should().BeEmpty("every block is run");
     }
 
-    private static string HistoryLine(string output) => output.Split('\n').Single(static line => line.StartsWith("--history ", StringComparison.Ordinal));
+    private static string HistoryLine(string output) =>
+        output.Split('\n').Single(static line => line.StartsWith("--history ", StringComparison.Ordinal));
 
     /// <summary>Writes the file that stands in for a machine's kvstore.env, and returns the member's entry in <c>--initial-cluster</c>.</summary>
     private string WriteSettings(string name, int peerPort)
     {
         var url = $"http://127.0.0.1:{peerPort}";
-        File.WriteAllText(_folder.Combine(name + ".env"), $"ETCD_NAME={name}\nETCD_DATA_DIR={_folder.Combine(name + ".etcd")}\nETCD_INITIAL_ADVERTISE_PEER_URLS={url}\n");
+        File.WriteAllText(
+            _folder.Combine(name + ".env"),
+            $"ETCD_NAME={name}\nETCD_DATA_DIR={_folder.Combine(name + ".etcd")}\nETCD_INITIAL_ADVERTISE_PEER_URLS={url}\n"
+        );
         return $"{name}={url}";
     }
 

@@ -24,7 +24,9 @@ public sealed class SavedArchiveTests : IAsyncDisposable
     {
         var url = Save(new ArchivedCluster(1).UntilArchived());
 
-        (await _ctl.CtlAsync("archive", "log", url, "--from", "2020-01-01 00:00Z")).Errors.Should().Contain("--from is before the archive begins");
+        (await _ctl.CtlAsync("archive", "log", url, "--from", "2020-01-01 00:00Z"))
+            .Errors.Should()
+            .Contain("--from is before the archive begins");
         (await _ctl.CtlAsync("archive", "log", url, "--from", "2026-03-02 00:00Z")).Errors.Should().BeEmpty();
     }
 
@@ -35,14 +37,22 @@ public sealed class SavedArchiveTests : IAsyncDisposable
         archive.Of(archive.Leader).ClockError = TimeSpan.FromDays(100_000);
         archive.Write(1);
 
-        (await _ctl.CtlAsync("archive", "get", Save(archive), "key1", "--at", "2027-01-01 00:00Z")).Errors.Should().Contain("has times in the future");
+        (await _ctl.CtlAsync("archive", "get", Save(archive), "key1", "--at", "2027-01-01 00:00Z"))
+            .Errors.Should()
+            .Contain("has times in the future");
     }
 
     /// <summary>Seed 9401045: a member died with that upload under way, and another deleted its parts as unfinished.</summary>
     [Fact]
     public void Base_ThatArrivesAfterItsPartsWereDeleted_IsPassedOver()
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { BaseInterval = TimeSpan.FromSeconds(3) }).UntilArchived();
+        var archive = new ArchivedCluster(
+            1,
+            ArchivedCluster.Hurried with
+            {
+                BaseInterval = TimeSpan.FromSeconds(3),
+            }
+        ).UntilArchived();
         var older = archive.Store.Names("/parts/");
         archive.Write(1);
         archive.Cluster.Until(() => archive.Store.Names("/bases/").Count == 2, "a second base");
@@ -57,14 +67,23 @@ public sealed class SavedArchiveTests : IAsyncDisposable
     [InlineData("/bases/")]
     public void DamagedNewestBase_IsNamedWithTheWayAroundIt(string folder)
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { BaseInterval = TimeSpan.FromSeconds(3) }).UntilArchived();
+        var archive = new ArchivedCluster(
+            1,
+            ArchivedCluster.Hurried with
+            {
+                BaseInterval = TimeSpan.FromSeconds(3),
+            }
+        ).UntilArchived();
         var older = archive.Store.Names(folder);
         archive.Write(1);
         archive.Cluster.Until(() => archive.Store.Names("/bases/").Count == 2, "a second base");
         archive.Store.Objects[archive.Store.Names(folder).Except(older).First()][150] ^= 1;
         var newest = archive.Store.Names("/bases/")[1];
 
-        Invoking(() => archive.Restore()).Should().Throw<ArchiveException>().WithMessage($"*; to start from an older base, move {newest} out of the archive");
+        Invoking(() => archive.Restore())
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage($"*; to start from an older base, move {newest} out of the archive");
 
         archive.Store.Delete(newest);
         archive.Restore().Should().Be(archive.State);

@@ -22,27 +22,32 @@ public sealed class SavedFileTests : IAsyncDisposable
 
     private static readonly Dictionary<string, Func<byte[], byte[]>> Packers = new()
     {
-        ["is compressed with gzip"] = static bytes => Written(to =>
-        {
-            using var gzip = new GZipStream(to, CompressionLevel.Fastest);
-            gzip.Write(bytes);
-        }),
+        ["is compressed with gzip"] = static bytes =>
+            Written(to =>
+            {
+                using var gzip = new GZipStream(to, CompressionLevel.Fastest);
+                gzip.Write(bytes);
+            }),
         ["is compressed with zstd"] = static bytes =>
         {
             using var zstd = new ZstdSharp.Compressor();
             return zstd.Wrap(bytes).ToArray();
         },
-        ["is compressed in a zip file"] = static bytes => Written(to =>
-        {
-            using var zip = new ZipArchive(to, ZipArchiveMode.Create);
-            using var entry = zip.CreateEntry("file").Open();
-            entry.Write(bytes);
-        }),
-        ["is a tar file"] = static bytes => Written(to =>
-        {
-            using var tar = new TarWriter(to, TarEntryFormat.Gnu);
-            tar.WriteEntry(new GnuTarEntry(TarEntryType.RegularFile, "file") { DataStream = new MemoryStream(bytes) });
-        }),
+        ["is compressed in a zip file"] = static bytes =>
+            Written(to =>
+            {
+                using var zip = new ZipArchive(to, ZipArchiveMode.Create);
+                using var entry = zip.CreateEntry("file").Open();
+                entry.Write(bytes);
+            }),
+        ["is a tar file"] = static bytes =>
+            Written(to =>
+            {
+                using var tar = new TarWriter(to, TarEntryFormat.Gnu);
+                tar.WriteEntry(
+                    new GnuTarEntry(TarEntryType.RegularFile, "file") { DataStream = new MemoryStream(bytes) }
+                );
+            }),
     };
 
     private readonly ArchivingMember _ctl = new();
@@ -65,9 +70,18 @@ public sealed class SavedFileTests : IAsyncDisposable
 
         Read(Encoding.Latin1.GetBytes(old)).CurrentId.Should().Be(oldId);
         foreach (var (cause, pack) in Packers)
-            Invoking(() => Read(pack(Encoding.UTF8.GetBytes(old)))).Should().Throw<FormatException>().WithMessage($"it {cause}; *");
-        Invoking(() => Read([.. Enumerable.Repeat((byte)0x99, 32)])).Should().Throw<FormatException>().WithMessage("*not as text; convert it*");
-        Invoking(() => Read([0xFF, .. Encoding.ASCII.GetBytes(next[1..])])).Should().Throw<FormatException>().WithMessage("line 1 is not a key*");
+            Invoking(() => Read(pack(Encoding.UTF8.GetBytes(old))))
+                .Should()
+                .Throw<FormatException>()
+                .WithMessage($"it {cause}; *");
+        Invoking(() => Read([.. Enumerable.Repeat((byte)0x99, 32)]))
+            .Should()
+            .Throw<FormatException>()
+            .WithMessage("*not as text; convert it*");
+        Invoking(() => Read([0xFF, .. Encoding.ASCII.GetBytes(next[1..])]))
+            .Should()
+            .Throw<FormatException>()
+            .WithMessage("line 1 is not a key*");
     }
 
     [Fact]
@@ -79,10 +93,16 @@ public sealed class SavedFileTests : IAsyncDisposable
 
         foreach (var (editor, save) in Editors)
             MemberFile.Read(Save(save(text))).ToText().Should().Be(text, editor);
-        var mailed = string.Join("\r\n", text.Replace("  ", "\u00A0 ", StringComparison.Ordinal).Chunk(76).Select(static line => new string(line)));
+        var mailed = string.Join(
+            "\r\n",
+            text.Replace("  ", "\u00A0 ", StringComparison.Ordinal).Chunk(76).Select(static line => new string(line))
+        );
         MemberFile.Read(Save(Encoding.UTF8.GetBytes(mailed))).ToText().Should().Be(text);
         foreach (var (cause, pack) in Packers)
-            Invoking(() => MemberFile.Read(Save(pack(Encoding.UTF8.GetBytes(text))))).Should().Throw<IOException>().WithMessage($"*saved {cause}; *");
+            Invoking(() => MemberFile.Read(Save(pack(Encoding.UTF8.GetBytes(text)))))
+                .Should()
+                .Throw<IOException>()
+                .WithMessage($"*saved {cause}; *");
 
         foreach (var file in Directory.GetFiles(folder))
             await File.WriteAllBytesAsync(file, Editors["UTF-16"](await File.ReadAllTextAsync(file)));
@@ -95,25 +115,43 @@ public sealed class SavedFileTests : IAsyncDisposable
         var archive = new ArchivedCluster(1);
         archive.Write(50);
         var original = _ctl.Folder.Combine("original.db");
-        await _ctl.SucceedAsync("archive", "restore", archive.UntilArchived().SaveTo(_ctl.Folder.Combine("archive")), "--to-snapshot", original);
+        await _ctl.SucceedAsync(
+            "archive",
+            "restore",
+            archive.UntilArchived().SaveTo(_ctl.Folder.Combine("archive")),
+            "--to-snapshot",
+            original
+        );
         var bytes = await File.ReadAllBytesAsync(original);
         var text = Encoding.Latin1.GetString(bytes);
         var forms = Packers.ToDictionary(static packer => packer.Key, packer => packer.Value(bytes));
         forms["begins with a byte-order mark"] = [.. Encoding.UTF8.Preamble, .. bytes];
         forms["was saved as text in UTF-16"] = Marked(Encoding.Unicode, text);
-        forms["is encoded in base64"] = Encoding.ASCII.GetBytes(Convert.ToBase64String(bytes, Base64FormattingOptions.InsertLineBreaks));
-        forms["has got the line ends CRLF"] = Encoding.Latin1.GetBytes(text.Replace("\n", "\r\n", StringComparison.Ordinal));
+        forms["is encoded in base64"] = Encoding.ASCII.GetBytes(
+            Convert.ToBase64String(bytes, Base64FormattingOptions.InsertLineBreaks)
+        );
+        forms["has got the line ends CRLF"] = Encoding.Latin1.GetBytes(
+            text.Replace("\n", "\r\n", StringComparison.Ordinal)
+        );
         forms["has a line break after its end"] = [.. bytes, (byte)'\n'];
 
         foreach (var (cause, form) in forms)
         {
             var (file, data) = (Save(form), _ctl.Folder.Combine("data"));
-            foreach (var command in new string[][] { ["snapshot", "status", file, "--verify"], ["snapshot", "restore", file, "--data-dir", data] })
+            foreach (
+                var command in new string[][]
+                {
+                    ["snapshot", "status", file, "--verify"],
+                    ["snapshot", "restore", file, "--data-dir", data],
+                }
+            )
                 (await _ctl.CtlAsync(command)).Errors.Should().StartWith($"Error: {file} {cause}");
         }
 
         bytes[^1] ^= 1;
-        (await _ctl.CtlAsync("snapshot", "status", Save(bytes), "--verify")).Errors.Should().Contain("is damaged: its SHA-256 does not match");
+        (await _ctl.CtlAsync("snapshot", "status", Save(bytes), "--verify"))
+            .Errors.Should()
+            .Contain("is damaged: its SHA-256 does not match");
     }
 
     private static byte[] Marked(Encoding encoding, string text) => [.. encoding.Preamble, .. encoding.GetBytes(text)];

@@ -48,13 +48,22 @@ public sealed class TypedTimeTests
     [InlineData("2026-03-01 05:01:30 America/New_York")]
     [InlineData("1772359290")]
     public void TimeThatAProgramHasPrinted_IsRead(string text) =>
-        TypedTime.Parse(text, Now, static () => Now.AddDays(-7)).Should().Be(new DateTime(2026, 3, 1, 10, 1, 30, DateTimeKind.Utc));
+        TypedTime
+            .Parse(text, Now, static () => Now.AddDays(-7))
+            .Should()
+            .Be(new DateTime(2026, 3, 1, 10, 1, 30, DateTimeKind.Utc));
 
     [Fact]
     public void TimeWithoutAYear_IsTheLastOne_UnlessTheArchiveHasTwo()
     {
-        TypedTime.Parse("Dec 31 23:00 UTC", Now, static () => Now.AddDays(-90)).Should().Be(new DateTime(2025, 12, 31, 23, 0, 0, DateTimeKind.Utc));
-        Invoking(() => TypedTime.Parse("Dec 31 23:00 UTC", Now, static () => Now.AddYears(-2))).Should().Throw<FormatException>().WithMessage("it is ambiguous without a year*");
+        TypedTime
+            .Parse("Dec 31 23:00 UTC", Now, static () => Now.AddDays(-90))
+            .Should()
+            .Be(new DateTime(2025, 12, 31, 23, 0, 0, DateTimeKind.Utc));
+        Invoking(() => TypedTime.Parse("Dec 31 23:00 UTC", Now, static () => Now.AddYears(-2)))
+            .Should()
+            .Throw<FormatException>()
+            .WithMessage("it is ambiguous without a year*");
     }
 
     [Theory]
@@ -89,5 +98,8 @@ public sealed class TypedTimeTests
     [InlineData("10m", "write it like*")]
     [InlineData("", "write it like*")]
     public void AmbiguousOrInvalidTime_IsRefused(string text, string message) =>
-        Invoking(() => TypedTime.Parse(text, Now, static () => Now.AddDays(-7))).Should().Throw<FormatException>().WithMessage(message);
+        Invoking(() => TypedTime.Parse(text, Now, static () => Now.AddDays(-7)))
+            .Should()
+            .Throw<FormatException>()
+            .WithMessage(message);
 }

@@ -15,8 +15,11 @@ public sealed class KubernetesDecodingTests
         (null, @"(?m)^ {8}""resourceVersion"": ""\d+"",\n", @"(?m)^  resourceVersion: ""\d+""\n", ""),
         // apiVersion and kind in spec.volumeClaimTemplates
         (
-            "StatefulSet", @" {16}""apiVersion"": ""v1"",\n {16}""kind"": ""PersistentVolumeClaim"",\n",
-            @"(?<=volumeClaimTemplates:\n  - )apiVersion: v1\n    kind: PersistentVolumeClaim\n    ", ""),
+            "StatefulSet",
+            @" {16}""apiVersion"": ""v1"",\n {16}""kind"": ""PersistentVolumeClaim"",\n",
+            @"(?<=volumeClaimTemplates:\n  - )apiVersion: v1\n    kind: PersistentVolumeClaim\n    ",
+            ""
+        ),
         // metadata.labels, whose default is those of the template
         ("Job", @"(?m)^ {8}""labels"": \{\n(?: {12}.*\n)+ {8}\},\n", @"(?m)^  labels:\n(?:    .*\n)+", ""),
         // status.phase, whose default is Pending
@@ -33,13 +36,27 @@ public sealed class KubernetesDecodingTests
         await member.InitializeAsync();
         using var kubernetes = await StartWithObjectsAsync(member);
         var stored = (await member.SucceedAsync("get", "/registry/", "--prefix", "--decode", "-w", "json"))
-            .Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(static line => JsonNode.Parse(line)!).ToList();
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(static line => JsonNode.Parse(line)!)
+            .ToList();
 
         // The API server serves a definition of custom resources in another version than it stores.
-        var compared = stored.Where(static pair => (string?)pair["format"] == "kubernetes" && pair["value"]!["metadata"]?["name"] is { } name
-            && (name.ToString().Contains("shop", StringComparison.Ordinal) || name.ToString() is "v1.apps" or "kubernetes")
-            && (string?)pair["value"]!["kind"] != "CustomResourceDefinition").ToList();
-        compared.Select(static pair => (string?)pair["value"]!["kind"]).Distinct().Should().HaveCountGreaterThanOrEqualTo(40);
+        var compared = stored
+            .Where(static pair =>
+                (string?)pair["format"] == "kubernetes"
+                && pair["value"]!["metadata"]?["name"] is { } name
+                && (
+                    name.ToString().Contains("shop", StringComparison.Ordinal)
+                    || name.ToString() is "v1.apps" or "kubernetes"
+                )
+                && (string?)pair["value"]!["kind"] != "CustomResourceDefinition"
+            )
+            .ToList();
+        compared
+            .Select(static pair => (string?)pair["value"]!["kind"])
+            .Distinct()
+            .Should()
+            .HaveCountGreaterThanOrEqualTo(40);
         using (new FluentAssertions.Execution.AssertionScope())
         {
             foreach (var pair in compared)
@@ -54,40 +71,87 @@ public sealed class KubernetesDecodingTests
         stored.Should().NotContain(static pair => (string?)pair["format"] == "bytes");
         Summary("/registry/endpointslices/shop/shop").Should().Be("discovery.k8s.io/v1 EndpointSlice");
         Summary("/registry/services/endpoints/shop/shop").Should().StartWith("encrypted by aescbc with key first, ");
-        Summary("/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.shop.example").Should().EndWith("/v1beta1 CustomResourceDefinition");
-        (await member.SucceedAsync("get", "/registry/shop.example/widgets/shop/shop", "--hex", "--print-value-only")).Should().StartWith(@"\xd9\xd9\xf7", "it is CBOR");
-        (await member.SucceedAsync("get", "/registry/secrets/", "--prefix", "--decode")).Should().Contain("<hidden: 13 bytes>").And.NotContainAny("correct", "Y29ycmVj");
+        Summary("/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.shop.example")
+            .Should()
+            .EndWith("/v1beta1 CustomResourceDefinition");
+        (await member.SucceedAsync("get", "/registry/shop.example/widgets/shop/shop", "--hex", "--print-value-only"))
+            .Should()
+            .StartWith(@"\xd9\xd9\xf7", "it is CBOR");
+        (await member.SucceedAsync("get", "/registry/secrets/", "--prefix", "--decode"))
+            .Should()
+            .Contain("<hidden: 13 bytes>")
+            .And.NotContainAny("correct", "Y29ycmVj");
     }
 
-    private static async Task CompareAsync(ArchivingMember member, LocalKubernetes kubernetes, JsonNode pair, bool isJson, params string[] flags)
+    private static async Task CompareAsync(
+        ArchivingMember member,
+        LocalKubernetes kubernetes,
+        JsonNode pair,
+        bool isJson,
+        params string[] flags
+    )
     {
         var (key, value) = ((string)pair["key"]!, pair["value"]!);
-        var resource = value["kind"] + (value["apiVersion"]!.ToString().Split('/') is [var group, var version] ? $".{version}.{group}" : "");
-        var theirs = await kubernetes.SucceedAsync(string.Join(
-            ' ', ["get", resource, $"{value["metadata"]!["name"]}", $"--namespace={value["metadata"]!["namespace"]}", isJson ? "-ojson" : "-oyaml", .. flags]));
-        var ours = await member.SucceedAsync(["get", key, "--decode", "--show-secrets", "--print-value-only", "-w", isJson ? "json" : "simple", .. flags]);
+        var resource =
+            value["kind"]
+            + (value["apiVersion"]!.ToString().Split('/') is [var group, var version] ? $".{version}.{group}" : "");
+        var theirs = await kubernetes.SucceedAsync(
+            string.Join(
+                ' ',
+                [
+                    "get",
+                    resource,
+                    $"{value["metadata"]!["name"]}",
+                    $"--namespace={value["metadata"]!["namespace"]}",
+                    isJson ? "-ojson" : "-oyaml",
+                    .. flags,
+                ]
+            )
+        );
+        var ours = await member.SucceedAsync([
+            "get",
+            key,
+            "--decode",
+            "--show-secrets",
+            "--print-value-only",
+            "-w",
+            isJson ? "json" : "simple",
+            .. flags,
+        ]);
         foreach (var added in AddedOnReading.Where(added => added.Kind is null || added.Kind == (string?)value["kind"]))
-            theirs = isJson ? Regex.Replace(theirs, added.Json, "") : Regex.Replace(theirs, added.Yaml, added.YamlWithout);
+            theirs = isJson
+                ? Regex.Replace(theirs, added.Json, "")
+                : Regex.Replace(theirs, added.Yaml, added.YamlWithout);
         ours.Should().Be(theirs, key);
     }
 
     private static async Task<LocalKubernetes> StartWithObjectsAsync(ArchivingMember member)
     {
-        await File.WriteAllTextAsync(member.Folder.Combine("encryption.yaml"), $$"""
+        await File.WriteAllTextAsync(
+            member.Folder.Combine("encryption.yaml"),
+            $$"""
             apiVersion: apiserver.config.k8s.io/v1
             kind: EncryptionConfiguration
-            resources: [{resources: [endpoints], providers: [{aescbc: {keys: [{name: first, secret: "{{Convert.ToBase64String(new byte[32])}}"}]} }]}]
-            """);
+            resources: [{resources: [endpoints], providers: [{aescbc: {keys: [{name: first, secret: "{{Convert.ToBase64String(
+                new byte[32]
+            )}}"}]} }]}]
+            """
+        );
         var kubernetes = new LocalKubernetes(member);
         try
         {
             // A DeviceClass is stored in a version that is not served by default.
             await kubernetes.StartAsync(
-                "--encryption-provider-config=encryption.yaml", "--feature-gates=CBORServingAndStorage=true", "--runtime-config=resource.k8s.io/v1beta2=true");
+                "--encryption-provider-config=encryption.yaml",
+                "--feature-gates=CBORServingAndStorage=true",
+                "--runtime-config=resource.k8s.io/v1beta2=true"
+            );
             await kubernetes.SucceedAsync($"apply --validate=false -f {Files}/objects.yaml");
             await kubernetes.SucceedAsync("wait --for=condition=Established --timeout=100s crd/widgets.shop.example");
             await kubernetes.SucceedAsync($"apply --validate=false -f {Files}/widget.yaml");
-            await kubernetes.SucceedAsync($"-n shop patch pod shop --subresource=status --patch-file={Files}/pod-status.yaml");
+            await kubernetes.SucceedAsync(
+                $"-n shop patch pod shop --subresource=status --patch-file={Files}/pod-status.yaml"
+            );
             return kubernetes;
         }
         catch

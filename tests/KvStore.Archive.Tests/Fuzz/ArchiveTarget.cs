@@ -45,33 +45,76 @@ public sealed class ArchiveTarget : FuzzTarget
         using var codec = new FrameCodec(1 << 20);
         var frames = scene.Store.Objects.Values.Select(FrameOf).OrderBy(static frame => frame.Header.Kind).ToList();
         byte[] Plain(ArchiveFrame frame, int how = 0) =>
-            [.. frame.Bytes.Span[..7], (byte)how, .. frame.Bytes.Span[8..NumbersEnd], .. frame.Header.Kind == FrameKind.Base ? [] : codec.Open(frame, ArchiveKeys.None).Span];
+            [
+                .. frame.Bytes.Span[..7],
+                (byte)how,
+                .. frame.Bytes.Span[8..NumbersEnd],
+                .. frame.Header.Kind == FrameKind.Base ? [] : codec.Open(frame, ArchiveKeys.None).Span,
+            ];
         yield return Parts.Join(frames.Select(frame => Plain(frame)));
-        yield return Parts.Join(frames.Select(frame => Plain(frame, frame.Header.Kind == FrameKind.History ? 0 : Encrypted | (frame.Header.Number == 2 ? Merges : 0))));
-        yield return Parts.Join(frames.Select(frame => frame.Header.Kind != FrameKind.Part ? Plain(frame)
-            : [.. frame.Bytes.Span[..7], AsStored, .. frame.Bytes.Span[8..NumbersEnd], .. frame.Bytes.Span[136..140], .. frame.Body]));
+        yield return Parts.Join(
+            frames.Select(frame =>
+                Plain(
+                    frame,
+                    frame.Header.Kind == FrameKind.History ? 0 : Encrypted | (frame.Header.Number == 2 ? Merges : 0)
+                )
+            )
+        );
+        yield return Parts.Join(
+            frames.Select(frame =>
+                frame.Header.Kind != FrameKind.Part
+                    ? Plain(frame)
+                    :
+                    [
+                        .. frame.Bytes.Span[..7],
+                        AsStored,
+                        .. frame.Bytes.Span[8..NumbersEnd],
+                        .. frame.Bytes.Span[136..140],
+                        .. frame.Body,
+                    ]
+            )
+        );
     }
 
     [Fact]
-    public void Base_WithAnImpossibleRevision_IsAFault() => Run(Parts.Join(Header(FrameKind.History), Header(FrameKind.Base, revision: long.MaxValue))).Should().BeFalse();
+    public void Base_WithAnImpossibleRevision_IsAFault() =>
+        Run(Parts.Join(Header(FrameKind.History), Header(FrameKind.Base, revision: long.MaxValue))).Should().BeFalse();
 
     /// <summary>A frame of Zstandard that claims 60 MB, and has one block of 2 KiB.</summary>
     [Fact]
     public void Body_ThatClaimsMoreThanItCanHold_CostsNoMemory() =>
-        Run([.. Header(FrameKind.History, how: AsStored), .. Convert.FromHexString("03C00000" + "28B52FFD" + "A0" + "0000C003" + "014000"), .. new byte[2048]]).Should().BeFalse();
+        Run([
+                .. Header(FrameKind.History, how: AsStored),
+                .. Convert.FromHexString("03C00000" + "28B52FFD" + "A0" + "0000C003" + "014000"),
+                .. new byte[2048],
+            ])
+            .Should()
+            .BeFalse();
 
     [Fact]
     public void Body_ThatIsAsLargeAsItClaims_IsOpened()
     {
         using var codec = new FrameCodec(0);
-        var bytes = codec.Seal("", new FrameHeader { Kind = FrameKind.Part, History = History }, new byte[20 << 20], ArchiveKeys.None, static () => 1).Bytes.ToArray();
+        var bytes = codec
+            .Seal(
+                "",
+                new FrameHeader { Kind = FrameKind.Part, History = History },
+                new byte[20 << 20],
+                ArchiveKeys.None,
+                static () => 1
+            )
+            .Bytes.ToArray();
         codec.Open(FrameOf(bytes), ArchiveKeys.None).Length.Should().Be(20 << 20);
     }
 
     protected override bool Read(byte[] input)
     {
         var parts = Parts.Split(input).FindAll(static part => part.Length >= NumbersEnd);
-        using var reader = new ArchiveReader(StoreOf(parts), History, parts.Exists(static part => (part[7] & Encrypted) != 0) ? _keys : ArchiveKeys.None);
+        using var reader = new ArchiveReader(
+            StoreOf(parts),
+            History,
+            parts.Exists(static part => (part[7] & Encrypted) != 0) ? _keys : ArchiveKeys.None
+        );
         var isSound = ArchiveVerification.Of(reader).Faults.Count == 0;
         try
         {
@@ -88,7 +131,11 @@ public sealed class ArchiveTarget : FuzzTarget
 
         try
         {
-            foreach (var version in reader.ReadChanges(DateTime.UnixEpoch, DateTime.MaxValue, static (_, _) => { }).SelectMany(static change => change.Versions))
+            foreach (
+                var version in reader
+                    .ReadChanges(DateTime.UnixEpoch, DateTime.MaxValue, static (_, _) => { })
+                    .SelectMany(static change => change.Versions)
+            )
                 Assert.Equal(version.ToKeyValue().Key.Span, version.Key);
             return isSound;
         }
@@ -102,14 +149,28 @@ public sealed class ArchiveTarget : FuzzTarget
     {
         var header = new byte[ArchiveFrame.HeaderBytes];
         var number = kind == FrameKind.History ? 0 : 1;
-        ArchiveFrame.WriteHeader(header, new FrameHeader { Kind = kind, History = History, Number = number, Span = number, End = new(default, 0, new Revision(revision)) }, 0, 0);
+        ArchiveFrame.WriteHeader(
+            header,
+            new FrameHeader
+            {
+                Kind = kind,
+                History = History,
+                Number = number,
+                Span = number,
+                End = new(default, 0, new Revision(revision)),
+            },
+            0,
+            0
+        );
         header[7] = how;
         return header[..NumbersEnd];
     }
 
-    private static ArchiveFrame FrameOf(byte[] bytes) => ArchiveFrame.Split("", bytes, (FrameKind)bytes[6], History, NumberAt(bytes, 16), NumberAt(bytes, 16))[0];
+    private static ArchiveFrame FrameOf(byte[] bytes) =>
+        ArchiveFrame.Split("", bytes, (FrameKind)bytes[6], History, NumberAt(bytes, 16), NumberAt(bytes, 16))[0];
 
-    private static long NumberAt(byte[] header, int offset) => BinaryPrimitives.ReadInt64BigEndian(header.AsSpan(offset));
+    private static long NumberAt(byte[] header, int offset) =>
+        BinaryPrimitives.ReadInt64BigEndian(header.AsSpan(offset));
 
     private static MemoryArchiveStore StoreOf(List<byte[]> parts)
     {
@@ -117,17 +178,33 @@ public sealed class ArchiveTarget : FuzzTarget
         foreach (var part in parts)
         {
             var (kind, number) = ((FrameKind)part[6], NumberAt(part, 16));
-            var previous = kind is FrameKind.Segment or FrameKind.Base ? store.Read(ArchiveNames.OfSegment(History, number - 1))?[^FrameHash.Bytes..] : null;
-            var frame = Seal(part[..NumbersEnd], previous, kind == FrameKind.Base ? [.. manifest.WrittenSpan, .. part[NumbersEnd..]] : part[NumbersEnd..]);
-            var end = new ArchivePosition(new LogIndex((ulong)NumberAt(part, 40)), new Revision(NumberAt(part, 56)), ArchiveTimes.FromMicros(NumberAt(part, 64)));
-            store.Objects[kind switch
-            {
-                FrameKind.History => ArchiveNames.OfHistory(History),
-                FrameKind.Part => ArchiveNames.OfPart(History, baseId, number),
-                FrameKind.Base => ArchiveNames.OfBase(History, number, NumberAt(part, 24), end, baseId++),
-                _ => ArchiveNames.OfSegment(History, number),
-            }] = frame;
-            if (kind == FrameKind.Segment && (part[7] & Merges) != 0 && store.Read(ArchiveNames.OfSegment(History, number - 1)) is { } before)
+            var previous = kind is FrameKind.Segment or FrameKind.Base
+                ? store.Read(ArchiveNames.OfSegment(History, number - 1))?[^FrameHash.Bytes..]
+                : null;
+            var frame = Seal(
+                part[..NumbersEnd],
+                previous,
+                kind == FrameKind.Base ? [.. manifest.WrittenSpan, .. part[NumbersEnd..]] : part[NumbersEnd..]
+            );
+            var end = new ArchivePosition(
+                new LogIndex((ulong)NumberAt(part, 40)),
+                new Revision(NumberAt(part, 56)),
+                ArchiveTimes.FromMicros(NumberAt(part, 64))
+            );
+            store.Objects[
+                kind switch
+                {
+                    FrameKind.History => ArchiveNames.OfHistory(History),
+                    FrameKind.Part => ArchiveNames.OfPart(History, baseId, number),
+                    FrameKind.Base => ArchiveNames.OfBase(History, number, NumberAt(part, 24), end, baseId++),
+                    _ => ArchiveNames.OfSegment(History, number),
+                }
+            ] = frame;
+            if (
+                kind == FrameKind.Segment
+                && (part[7] & Merges) != 0
+                && store.Read(ArchiveNames.OfSegment(History, number - 1)) is { } before
+            )
                 store.Objects[ArchiveNames.OfMerged(History, number - 1, number, end.Time)] = [.. before, .. frame];
             if (kind == FrameKind.Part)
                 manifest.WriteMessageField(1, frame.AsSpan(^FrameHash.Bytes));
@@ -146,14 +223,33 @@ public sealed class ArchiveTarget : FuzzTarget
         var packed = isCompressed ? body[sizeof(uint)..] : compressor.Wrap(body).ToArray();
         var isEncrypted = (numbers[7] & Encrypted) != 0;
         var tag = new byte[isEncrypted && !isCompressed ? 16 : 0];
-        byte[] frame = [.. numbers, .. previous ?? new byte[FrameHash.Bytes], .. new byte[ArchiveFrame.HeaderBytes - NumbersEnd - FrameHash.Bytes], .. packed, .. tag];
+        byte[] frame =
+        [
+            .. numbers,
+            .. previous ?? new byte[FrameHash.Bytes],
+            .. new byte[ArchiveFrame.HeaderBytes - NumbersEnd - FrameHash.Bytes],
+            .. packed,
+            .. tag,
+        ];
         BinaryPrimitives.WriteUInt64BigEndian(frame.AsSpan(104), isEncrypted ? _keys.CurrentId : 0);
-        BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(136), isCompressed ? BinaryPrimitives.ReadInt32BigEndian(body) : body.Length);
+        BinaryPrimitives.WriteInt32BigEndian(
+            frame.AsSpan(136),
+            isCompressed ? BinaryPrimitives.ReadInt32BigEndian(body) : body.Length
+        );
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(140), packed.Length + tag.Length);
         if (tag.Length > 0)
         {
-            using var cipher = new AesGcm(_keys.Derive("", _keys.CurrentId, new byte[ArchiveFrame.SaltBytes]), tag.Length);
-            cipher.Encrypt(new byte[12], packed, frame.AsSpan(ArchiveFrame.HeaderBytes, packed.Length), frame.AsSpan(^tag.Length), frame.AsSpan(0, ArchiveFrame.HeaderBytes));
+            using var cipher = new AesGcm(
+                _keys.Derive("", _keys.CurrentId, new byte[ArchiveFrame.SaltBytes]),
+                tag.Length
+            );
+            cipher.Encrypt(
+                new byte[12],
+                packed,
+                frame.AsSpan(ArchiveFrame.HeaderBytes, packed.Length),
+                frame.AsSpan(^tag.Length),
+                frame.AsSpan(0, ArchiveFrame.HeaderBytes)
+            );
         }
 
         return [.. frame, .. SHA256.HashData(frame)];

@@ -11,22 +11,37 @@ public sealed class ArchiveServerTests
     [Fact]
     public async Task StopAndForcedRestart_LoseNothing_AndTheNewHistoryNamesTheOld()
     {
-        await using var member = new ArchivingMember { Flags = ["--archive-retention", "8760h", "--memory-bytes", "134217728"] };
+        await using var member = new ArchivingMember
+        {
+            Flags = ["--archive-retention", "8760h", "--memory-bytes", "134217728"],
+        };
         await member.InitializeAsync();
-        member.Server.Process.Errors.Should().Contain("\"retention\":\"8760h", "it is longer than a timer can wait").And.Contain("\"queue-bytes\":4194304");
+        member
+            .Server.Process.Errors.Should()
+            .Contain("\"retention\":\"8760h", "it is longer than a timer can wait")
+            .And.Contain("\"queue-bytes\":4194304");
         var old = await Until.ArchivedAsync(member.Client);
         await member.SucceedAsync("put", "key", "first");
         await Until.ArchivedAsync(member.Client);
         await member.SucceedAsync("put", "key", "last");
         // A member that never starts, so that there is one to remove.
-        await member.SucceedAsync("member", "add", "other", "--learner", "--peer-urls", $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
+        await member.SucceedAsync(
+            "member",
+            "add",
+            "other",
+            "--learner",
+            "--peer-urls",
+            $"http://127.0.0.1:{FreePorts.Take(1)[0]}"
+        );
         await member.Server.TerminateAsync();
         (await member.SucceedAsync("archive", "get", member.Url, "key")).Should().Be("key\nlast\n");
 
         var (_, client) = await member.StartAsync(member.Server.With("--force-new-cluster"));
 
         (await Until.ArchivedAsync(client)).History.Should().NotBe(old.History);
-        (await member.SucceedAsync("archive", "list", member.Url)).Should().Contain($"continues history {old.History} from revision 3");
+        (await member.SucceedAsync("archive", "list", member.Url))
+            .Should()
+            .Contain($"continues history {old.History} from revision 3");
     }
 
     [Fact]
@@ -50,8 +65,12 @@ public sealed class ArchiveServerTests
         await client.Kv.PutAsync("key", "forced");
 
         var forced = await Until.ArchivedAsync(client);
-        (await member.SucceedAsync("archive", "get", member.Url, "key", "--history", old.History)).Should().Be("key\nlost\n");
-        (await member.SucceedAsync("archive", "get", member.Url, "key", "--history", forced.History)).Should().Be("key\nforced\n");
+        (await member.SucceedAsync("archive", "get", member.Url, "key", "--history", old.History))
+            .Should()
+            .Be("key\nlost\n");
+        (await member.SucceedAsync("archive", "get", member.Url, "key", "--history", forced.History))
+            .Should()
+            .Be("key\nforced\n");
         await server.TerminateAsync();
         server.Process.Errors.Should().Contain($"from {old.History} to {forced.History}");
     }
@@ -61,10 +80,15 @@ public sealed class ArchiveServerTests
     {
         await using var member = new ArchivingMember { Flags = ["--archive-interval", "20s"] };
         await member.InitializeAsync();
-        int Uploads() => Directory.GetFiles(member.Folder.Combine("archive"), "*", SearchOption.AllDirectories).Count(static path => path.Contains("/changes/", StringComparison.Ordinal));
+        int Uploads() =>
+            Directory
+                .GetFiles(member.Folder.Combine("archive"), "*", SearchOption.AllDirectories)
+                .Count(static path => path.Contains("/changes/", StringComparison.Ordinal));
         var before = Uploads();
         await member.Client.Kv.PutAsync("key", "value");
-        await Until.TrueAsync("a lag", async () => (await member.Client.Maintenance.StatusAsync()).Archive.LagMs > 1500);
+        await Until.TrueAsync("a lag", async () =>
+            (await member.Client.Maintenance.StatusAsync()).Archive.LagMs > 1500
+        );
         Uploads().Should().Be(before);
         await member.Server.TerminateAsync();
         Uploads().Should().Be(before + 1);
@@ -80,12 +104,16 @@ public sealed class ArchiveServerTests
         await using var owner = new ArchivingMember();
         var (url, key) = ("file://" + owner.Folder.Combine("data/archive"), owner.Folder.Combine("key"));
         await File.WriteAllTextAsync(key, new string('1', 64));
-        var (server, client) = await owner.StartAsync(owner.NewMember("data", "--archive-url", url, "--archive-key-file", key));
+        var (server, client) = await owner.StartAsync(
+            owner.NewMember("data", "--archive-url", url, "--archive-key-file", key)
+        );
         await Until.ArchivedAsync(client);
 
         await File.WriteAllTextAsync(key, new string('2', 64));
 
-        await Until.TrueAsync("the new key", () => Task.FromResult(server.Process.Errors.Contains("with a new key", StringComparison.Ordinal)));
+        await Until.TrueAsync("the new key", () =>
+            Task.FromResult(server.Process.Errors.Contains("with a new key", StringComparison.Ordinal))
+        );
         server.Process.Errors.Should().Contain("has lost the key in use").And.Contain("is inside the data directory");
     }
 
@@ -99,7 +127,9 @@ public sealed class ArchiveServerTests
         var variables = Minio.Variables;
         variables["AWS_SESSION_TOKEN"] = "test-session-token";
         variables["AWS_ENDPOINT_URL"] = $"http://{listener.LocalEndpoint}";
-        var (server, client) = await owner.StartAsync(owner.NewMember("data", "--archive-url", "s3://bucket/prefix", "--log-level", "debug").In(variables));
+        var (server, client) = await owner.StartAsync(
+            owner.NewMember("data", "--archive-url", "s3://bucket/prefix", "--log-level", "debug").In(variables)
+        );
         using (var connection = await listener.AcceptTcpClientAsync())
         {
             var request = new StringBuilder();
@@ -107,8 +137,15 @@ public sealed class ArchiveServerTests
             while (await reader.ReadLineAsync() is { Length: > 0 } line)
                 request.Append(line).Append(' ');
             request.ToString().Should().StartWith("GET /bucket").And.Contain(Minio.User);
-            var error = $"<Error><Code>AccessDenied</Code><Message>refused {WebUtility.HtmlEncode(request.ToString())} {Minio.Password}</Message></Error>";
-            await connection.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: {error.Length}\r\n\r\n{error}"));
+            var error =
+                $"<Error><Code>AccessDenied</Code><Message>refused {WebUtility.HtmlEncode(request.ToString())} {Minio.Password}</Message></Error>";
+            await connection
+                .GetStream()
+                .WriteAsync(
+                    Encoding.ASCII.GetBytes(
+                        $"HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: {error.Length}\r\n\r\n{error}"
+                    )
+                );
         }
 
         using var unanswered = await listener.AcceptTcpClientAsync();
@@ -119,21 +156,46 @@ public sealed class ArchiveServerTests
         status.Problem.Should().Contain("status 403, AccessDenied: refused GET /bucket");
         status.LagMs.Should().BePositive();
         server.Process.ExitCode.Should().Be(0);
-        server.Process.Errors.Should().Contain("cannot write the archive").And.Contain("stopped before the archive was known to have");
-        (server.Process.Errors + status.Problem).Should().NotContainAny(Minio.User, Minio.Password, "test-session-token");
+        server
+            .Process.Errors.Should()
+            .Contain("cannot write the archive")
+            .And.Contain("stopped before the archive was known to have");
+        (server.Process.Errors + status.Problem)
+            .Should()
+            .NotContainAny(Minio.User, Minio.Password, "test-session-token");
     }
 
     [Theory]
-    [InlineData("invalid --archive-url: credentials do not belong into the URL", "--archive-url", "s3://key:hush@bucket")]
-    [InlineData("invalid --archive-url: the URL has a directory bucket", "--archive-url", "s3://fast--euw1-az1--x-s3/p?endpoint=http://127.0.0.1:1")]
+    [InlineData(
+        "invalid --archive-url: credentials do not belong into the URL",
+        "--archive-url",
+        "s3://key:hush@bucket"
+    )]
+    [InlineData(
+        "invalid --archive-url: the URL has a directory bucket",
+        "--archive-url",
+        "s3://fast--euw1-az1--x-s3/p?endpoint=http://127.0.0.1:1"
+    )]
     [InlineData("--archive-key-file has no effect without --archive-url", "--archive-key-file", "/dev/null")]
     [InlineData("--archive-retention has no effect without --archive-url", "--archive-retention", "1h")]
     [InlineData("it has no key", "--archive-url", "file:///nonexistent", "--archive-key-file", "/dev/null")]
     [InlineData("expected a positive time", "--archive-url", "file:///nonexistent", "--archive-retention", "-1h")]
     [InlineData("expected a positive time", "--archive-url", "file:///nonexistent", "--archive-retention", "7")]
     [InlineData("--archive-interval has no effect without --archive-url", "--archive-interval", "2s")]
-    [InlineData("expected a time from 100ms to 20s", "--archive-url", "file:///nonexistent", "--archive-interval", "1m")]
-    [InlineData("expected a size of at least 16MiB", "--archive-url", "file:///nonexistent", "--archive-queue-bytes", "100")]
+    [InlineData(
+        "expected a time from 100ms to 20s",
+        "--archive-url",
+        "file:///nonexistent",
+        "--archive-interval",
+        "1m"
+    )]
+    [InlineData(
+        "expected a size of at least 16MiB",
+        "--archive-url",
+        "file:///nonexistent",
+        "--archive-queue-bytes",
+        "100"
+    )]
     public async Task InvalidFlags_AreRefused(string message, params string[] flags)
     {
         using var folder = new TestFolder();

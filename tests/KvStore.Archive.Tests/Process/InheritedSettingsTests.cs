@@ -9,7 +9,14 @@ namespace KvStore.Archive.Tests;
 public sealed class InheritedSettingsTests
 {
     private static readonly string[] Variables =
-        ["AWS_ENDPOINT_URL_S3", "AWS_EC2_METADATA_SERVICE_ENDPOINT", "http_proxy", "HTTPS_PROXY", "ALL_PROXY", "OTEL_EXPORTER_OTLP_ENDPOINT"];
+    [
+        "AWS_ENDPOINT_URL_S3",
+        "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+        "http_proxy",
+        "HTTPS_PROXY",
+        "ALL_PROXY",
+        "OTEL_EXPORTER_OTLP_ENDPOINT",
+    ];
 
     /// <summary>The first starts a member that takes its endpoint from a variable. The second uses the SDK in the test's own process.</summary>
     [Theory]
@@ -23,14 +30,21 @@ public sealed class InheritedSettingsTests
         var address = $"http://{otherHost.LocalEndpoint}";
         Directory.CreateDirectory(home.Combine(".aws"));
         // The SDK refuses FIPS with an endpoint of ours, so the tests also fail if they read this file and call nobody.
-        await File.WriteAllTextAsync(home.Combine(".aws/config"), $"""
+        await File.WriteAllTextAsync(
+            home.Combine(".aws/config"),
+            $"""
             [default]
             defaults_mode = auto
             ec2_metadata_service_endpoint = {address}
             use_fips_endpoint = true
-            """);
+            """
+        );
         var variables = Variables.ToDictionary(static name => name, _ => address);
-        (variables["HOME"], variables["AWS_EC2_METADATA_DISABLED"], variables["AWS_CONFIG_FILE"]) = (home.Path, "false", home.Combine(".aws/config"));
+        (variables["HOME"], variables["AWS_EC2_METADATA_DISABLED"], variables["AWS_CONFIG_FILE"]) = (
+            home.Path,
+            "false",
+            home.Combine(".aws/config")
+        );
 
         var program = Path.Combine(AppContext.BaseDirectory, typeof(InheritedSettingsTests).Assembly.GetName().Name!);
         using var run = ChildProcess.Start(program, ["-method", tests], variables);

@@ -25,10 +25,15 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
     private const int PutsPerSecond = 40;
     private const int Moments = 20;
 
-    private static readonly int Seconds = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_OUTAGE_SECONDS") ?? "6", CultureInfo.InvariantCulture);
+    private static readonly int Seconds = int.Parse(
+        Environment.GetEnvironmentVariable("KVSTORE_OUTAGE_SECONDS") ?? "6",
+        CultureInfo.InvariantCulture
+    );
 
     private readonly TestFolder _folder = new();
-    private readonly Random _chance = new(int.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture));
+    private readonly Random _chance = new(
+        int.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture)
+    );
 
     /// <summary>For each put: its revision, and a time after its answer and before the next put.</summary>
     private readonly List<(Revision Revision, DateTime Time)> _puts = [];
@@ -46,9 +51,16 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
     public async Task Outage_WithKills_LeavesNoGap_AndRevisionsAndTimesAreRestored()
     {
         Directory.CreateDirectory(_folder.Combine("share/archive"));
-        _members = ServerProcess.Cluster(Checkout.Server, _folder.Combine("members"), 3, "http", _ => ["--archive-url", Url, "--memory-bytes", "512MiB"]);
+        _members = ServerProcess.Cluster(Checkout.Server, _folder.Combine("members"), 3, "http", _ =>
+            ["--archive-url", Url, "--memory-bytes", "512MiB"]
+        );
         await StartAsync(_members);
-        using var client = new KvClient(ArchivingMember.OptionsFor(_members[0]) with { Endpoints = [.. _members.Select(static member => "http://" + member.Endpoint)] });
+        using var client = new KvClient(
+            ArchivingMember.OptionsFor(_members[0]) with
+            {
+                Endpoints = [.. _members.Select(static member => "http://" + member.Endpoint)],
+            }
+        );
         await UntilArchivedAsync();
 
         // A file in the place of the directory makes every use of the store fail.
@@ -72,13 +84,22 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
         var history = await UntilArchivedAsync();
         output.WriteLine($"{_puts.Count} puts were archived {back.Elapsed.TotalSeconds:F0} s after the store was back");
 
-        using var reader = new ArchiveReader(ArchiveUrl.Parse(Url).Open(), Convert.ToUInt64(history, 16), ArchiveKeys.None);
+        using var reader = new ArchiveReader(
+            ArchiveUrl.Parse(Url).Open(),
+            Convert.ToUInt64(history, 16),
+            ArchiveKeys.None
+        );
         ArchiveSpans.Of(reader).Should().ContainSingle();
         for (var i = 0; i < 2 * Moments; i++)
         {
             var last = _chance.Next(Keys, _puts.Count);
-            var moment = i % 2 == 0 ? new ArchiveMoment.AtRevision(_puts[last].Revision) : (ArchiveMoment)new ArchiveMoment.AtTime(_puts[last].Time);
-            NumbersAt(reader, moment).Should().BeEquivalentTo(Enumerable.Range(last - Keys + 1, Keys), moment.ToString());
+            var moment =
+                i % 2 == 0
+                    ? new ArchiveMoment.AtRevision(_puts[last].Revision)
+                    : (ArchiveMoment)new ArchiveMoment.AtTime(_puts[last].Time);
+            NumbersAt(reader, moment)
+                .Should()
+                .BeEquivalentTo(Enumerable.Range(last - Keys + 1, Keys), moment.ToString());
         }
     }
 
@@ -86,13 +107,16 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
     private static Dictionary<ByteString, int>.ValueCollection NumbersAt(ArchiveReader reader, ArchiveMoment moment)
     {
         var numbers = new Dictionary<ByteString, int>();
-        ArchiveReplay.To(reader, moment).Run(
-            version =>
-            {
-                var pair = KeyValue.Parser.ParseFrom(version.Pair.Span);
-                numbers[pair.Key] = BinaryPrimitives.ReadInt32BigEndian(pair.Value.Span);
-            },
-            static _ => { });
+        ArchiveReplay
+            .To(reader, moment)
+            .Run(
+                version =>
+                {
+                    var pair = KeyValue.Parser.ParseFrom(version.Pair.Span);
+                    numbers[pair.Key] = BinaryPrimitives.ReadInt32BigEndian(pair.Value.Span);
+                },
+                static _ => { }
+            );
         return numbers.Values;
     }
 
@@ -113,7 +137,13 @@ public sealed class OutageTests(ITestOutputHelper output) : IDisposable
             BinaryPrimitives.WriteInt32BigEndian(value, _puts.Count);
             try
             {
-                var answer = await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"/pods/{_puts.Count % Keys}"), Value = ByteString.CopyFrom(value) });
+                var answer = await client.Kv.PutAsync(
+                    new PutRequest
+                    {
+                        Key = ByteString.CopyFromUtf8($"/pods/{_puts.Count % Keys}"),
+                        Value = ByteString.CopyFrom(value),
+                    }
+                );
                 _puts.Add((new Revision(answer.Header.Revision), DateTime.UtcNow));
             }
             catch (GrpcException failed) when (failed.Code == StatusCode.Unavailable)

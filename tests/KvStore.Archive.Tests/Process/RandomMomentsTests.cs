@@ -18,9 +18,24 @@ public sealed class RandomMomentsTests
 
     private static readonly string[] Commands =
     [
-        "put {key} {number}", "put {key} {number}", "put {key} {number} --lease {lease}", "del {key}", "del --prefix key1", "txn", "txn", "grant",
-        "lease revoke {lease}", "user add {name} --no-password", "user delete {name}", "role add {name}", "role delete {name}",
-        "user grant-role {name} {name}", "role grant-permission {name} read {key}", "limit set {name}/ --keys {number}", "limit remove {name}/", "compact",
+        "put {key} {number}",
+        "put {key} {number}",
+        "put {key} {number} --lease {lease}",
+        "del {key}",
+        "del --prefix key1",
+        "txn",
+        "txn",
+        "grant",
+        "lease revoke {lease}",
+        "user add {name} --no-password",
+        "user delete {name}",
+        "role add {name}",
+        "role delete {name}",
+        "user grant-role {name} {name}",
+        "role grant-permission {name} read {key}",
+        "limit set {name}/ --keys {number}",
+        "limit remove {name}/",
+        "compact",
     ];
 
     [Fact]
@@ -30,7 +45,13 @@ public sealed class RandomMomentsTests
         await member.InitializeAsync();
         foreach (var command in new[] { "user add root:secret", "user grant-role root root", "auth enable" })
             await member.SucceedAsync(command.Split(' '));
-        using var root = new KvClient(ArchivingMember.OptionsFor(member.Server) with { User = "root", Password = "secret" });
+        using var root = new KvClient(
+            ArchivingMember.OptionsFor(member.Server) with
+            {
+                User = "root",
+                Password = "secret",
+            }
+        );
         var (prng, seen) = (new Prng(36), new List<(DateTime Time, string State)>());
         while (seen.Count < Moments)
         {
@@ -42,7 +63,11 @@ public sealed class RandomMomentsTests
         await root.Kv.PutAsync("last", "");
         var history = (await Until.ArchivedAsync(root)).History;
 
-        using var reader = new ArchiveReader(ArchiveUrl.Parse(member.Url).Open(), Convert.ToUInt64(history, 16), ArchiveKeys.None);
+        using var reader = new ArchiveReader(
+            ArchiveUrl.Parse(member.Url).Open(),
+            Convert.ToUInt64(history, 16),
+            ArchiveKeys.None
+        );
         foreach (var (time, state) in seen)
         {
             using var store = StateText.Restore(ArchiveReplay.To(reader, new ArchiveMoment.AtTime(time)));
@@ -50,7 +75,11 @@ public sealed class RandomMomentsTests
         }
 
         var log = await member.SucceedAsync("archive", "log", member.Url);
-        foreach (var action in "PUT DELETE LEASE-SET LEASE-DELETE USER-SET USER-DELETE ROLE-SET ROLE-DELETE LIMIT-SET LIMIT-DELETE COMPACT".Split(' '))
+        foreach (
+            var action in "PUT DELETE LEASE-SET LEASE-DELETE USER-SET USER-DELETE ROLE-SET ROLE-DELETE LIMIT-SET LIMIT-DELETE COMPACT".Split(
+                ' '
+            )
+        )
             log.Should().Contain($"user \"root\" {action} ");
         log.Should().Contain("user - AUTH-ENABLE\n").And.NotContain("$2");
     }
@@ -63,12 +92,25 @@ public sealed class RandomMomentsTests
         {
             case "txn":
                 var put = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8("txn") };
-                var delete = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8($"key{prng.Below(20)}x"), RangeEnd = ByteString.CopyFromUtf8("kez") };
-                var txn = new TxnRequest { Success = { new RequestOp { RequestPut = put }, new RequestOp { RequestDeleteRange = delete } } };
+                var delete = new DeleteRangeRequest
+                {
+                    Key = ByteString.CopyFromUtf8($"key{prng.Below(20)}x"),
+                    RangeEnd = ByteString.CopyFromUtf8("kez"),
+                };
+                var txn = new TxnRequest
+                {
+                    Success =
+                    {
+                        new RequestOp { RequestPut = put },
+                        new RequestOp { RequestDeleteRange = delete },
+                    },
+                };
                 await Record.ExceptionAsync(() => root.Kv.TxnAsync(txn));
                 break;
             case "grant":
-                await Record.ExceptionAsync(() => root.Lease.GrantAsync(new LeaseGrantRequest { ID = lease, TTL = 3600 + prng.Below(100) }));
+                await Record.ExceptionAsync(() =>
+                    root.Lease.GrantAsync(new LeaseGrantRequest { ID = lease, TTL = 3600 + prng.Below(100) })
+                );
                 break;
             case "compact":
                 var current = (await root.Maintenance.StatusAsync()).Header.Revision;
@@ -76,8 +118,11 @@ public sealed class RandomMomentsTests
                 break;
             default:
                 // Many are refused, and must then leave no trace.
-                var words = command.Replace("{key}", key, StringComparison.Ordinal).Replace("{lease}", $"{lease}", StringComparison.Ordinal)
-                    .Replace("{number}", $"{1 + prng.Below(1000)}", StringComparison.Ordinal).Replace("{name}", $"n{prng.Below(2)}", StringComparison.Ordinal);
+                var words = command
+                    .Replace("{key}", key, StringComparison.Ordinal)
+                    .Replace("{lease}", $"{lease}", StringComparison.Ordinal)
+                    .Replace("{number}", $"{1 + prng.Below(1000)}", StringComparison.Ordinal)
+                    .Replace("{name}", $"n{prng.Below(2)}", StringComparison.Ordinal);
                 await member.CtlAsync([.. words.Split(' '), "--user", "root:secret"]);
                 break;
         }
@@ -94,10 +139,18 @@ public sealed class RandomMomentsTests
         }
 
         foreach (var user in (await root.Auth.UserListAsync(new AuthUserListRequest())).Users)
-            state.Add($"user {user} {string.Join(',', (await root.Auth.UserGetAsync(new AuthUserGetRequest { Name = user })).Roles)}");
+            state.Add(
+                $"user {user} {string.Join(',', (await root.Auth.UserGetAsync(new AuthUserGetRequest { Name = user })).Roles)}"
+            );
         foreach (var role in (await root.Auth.RoleListAsync(new AuthRoleListRequest())).Roles)
-            state.Add($"role {role} {string.Join(',', (await root.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = role })).Perm)}");
-        state.AddRange((await root.Limits.ListAsync()).Limits.Select(use => $"limit {use.Limit.Prefix.ToStringUtf8()} {use.Limit.Keys}"));
+            state.Add(
+                $"role {role} {string.Join(',', (await root.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = role })).Perm)}"
+            );
+        state.AddRange(
+            (await root.Limits.ListAsync()).Limits.Select(use =>
+                $"limit {use.Limit.Prefix.ToStringUtf8()} {use.Limit.Keys}"
+            )
+        );
         state.Add($"auth {(await root.Auth.StatusAsync(new AuthStatusRequest())).AuthRevision}");
         return string.Join('\n', state.Order(StringComparer.Ordinal));
     }
@@ -110,7 +163,11 @@ public sealed class RandomMomentsTests
         using var view = keys.OpenView();
         var hash = view.BeginHash(Revision.Zero);
         hash.Next(int.MaxValue);
-        List<string> state = [$"revision {view.Current} compacted {hash.CompactRevision} hash {hash.Value}", $"auth {applier.Auth.Revision.Value}"];
+        List<string> state =
+        [
+            $"revision {view.Current} compacted {hash.CompactRevision} hash {hash.Value}",
+            $"auth {applier.Auth.Revision.Value}",
+        ];
         for (var lease = 1; lease <= 4; lease++)
         {
             if (!applier.Leases.TryGetTtl(new LeaseId(lease), out var ttl))
@@ -120,8 +177,12 @@ public sealed class RandomMomentsTests
             state.Add($"lease {lease} {ttl} {attached.Count}");
         }
 
-        state.AddRange(applier.Auth.UserNames.Select(user => $"user {user} {string.Join(',', applier.Auth.FindUser(user)!.Roles)}"));
-        state.AddRange(applier.Auth.RoleNames.Select(role => $"role {role} {string.Join(',', applier.Auth.PermissionsOf(role))}"));
+        state.AddRange(
+            applier.Auth.UserNames.Select(user => $"user {user} {string.Join(',', applier.Auth.FindUser(user)!.Roles)}")
+        );
+        state.AddRange(
+            applier.Auth.RoleNames.Select(role => $"role {role} {string.Join(',', applier.Auth.PermissionsOf(role))}")
+        );
         foreach (var prefix in new[] { "n0/", "n1/" })
         {
             if (applier.Limits.Find(System.Text.Encoding.UTF8.GetBytes(prefix)) is { } limit)

@@ -18,7 +18,11 @@ public sealed class ArchiveDamageTests
     {
         var keys = hasKey ? ArchivedCluster.KeysOf('1') : ArchiveKeys.None;
         var (archive, states) = Make(seed, keys, History);
-        MemoryArchiveStore[] others = [Make(seed + 10, keys, History).Archive.Store, Make(seed, keys, 0xB2).Archive.Store];
+        MemoryArchiveStore[] others =
+        [
+            Make(seed + 10, keys, History).Archive.Store,
+            Make(seed, keys, 0xB2).Archive.Store,
+        ];
         var (prng, refused) = (new Prng(seed), 0);
         for (var round = 0; round < 400; round++)
         {
@@ -28,22 +32,41 @@ public sealed class ArchiveDamageTests
             var (revision, _, state) = states[prng.Below(states.Count)];
             using var reader = new ArchiveReader(store, History, keys);
             // A merged segment of the same history may differ from its copy: a late upload does that (AR-5).
-            var isHarmless = !isMissing && (store.Objects[name].SequenceEqual(archive.Store.Objects[name])
-                || (others[0].Objects.ContainsValue(store.Objects[name]) && reader.Catalog.Covered.Exists(pair => pair.Covered.Name == name)));
+            var isHarmless =
+                !isMissing
+                && (
+                    store.Objects[name].SequenceEqual(archive.Store.Objects[name])
+                    || (
+                        others[0].Objects.ContainsValue(store.Objects[name])
+                        && reader.Catalog.Covered.Exists(pair => pair.Covered.Name == name)
+                    )
+                );
             if (!isMissing && !isHarmless)
-                ArchiveVerification.Of(reader).Faults.Should().Contain(fault => fault.Contains(name, StringComparison.Ordinal), $"round {round}");
+                ArchiveVerification
+                    .Of(reader)
+                    .Faults.Should()
+                    .Contain(fault => fault.Contains(name, StringComparison.Ordinal), $"round {round}");
             try
             {
-                StateText.Of(ArchiveReplay.To(reader, new ArchiveMoment.AtRevision(revision))).Should().Be(state, $"round {round}, {name}");
+                StateText
+                    .Of(ArchiveReplay.To(reader, new ArchiveMoment.AtRevision(revision)))
+                    .Should()
+                    .Be(state, $"round {round}, {name}");
             }
             catch (ArchiveException fault)
             {
                 refused++;
                 // Nothing knows the whole name of a missing object, and nothing at all of the first base or the last segment.
-                var isEdge = isMissing && (name == archive.Store.Names("/bases/")[0] || name == archive.Store.Names("/changes/")[^1]);
+                var isEdge =
+                    isMissing
+                    && (name == archive.Store.Names("/bases/")[0] || name == archive.Store.Names("/changes/")[^1]);
                 var merged = ArchiveNames.ReadChanges(History, new(name, 0));
-                IEnumerable<string> names = isEdge ? ["the archive has the moments"]
-                    : isMissing && merged is not null ? Enumerable.Range((int)merged.First, (int)(merged.Last - merged.First + 1)).Select(number => ArchiveNames.OfSegment(History, number))
+                IEnumerable<string> names =
+                    isEdge ? ["the archive has the moments"]
+                    : isMissing && merged is not null
+                        ? Enumerable
+                            .Range((int)merged.First, (int)(merged.Last - merged.First + 1))
+                            .Select(number => ArchiveNames.OfSegment(History, number))
                     : [name];
                 fault.Message.Should().ContainAny(names, $"round {round}, {name}");
             }
@@ -58,12 +81,24 @@ public sealed class ArchiveDamageTests
     {
         var archive = Make(3, ArchiveKeys.None, History).Archive;
         archive.Do(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 5, TTL = 100 });
-        archive.Do(CommandKind.UserAdd, new AuthUserAddRequest { Name = "user", Options = new() { NoPassword = true } });
+        archive.Do(
+            CommandKind.UserAdd,
+            new AuthUserAddRequest
+            {
+                Name = "user",
+                Options = new() { NoPassword = true },
+            }
+        );
         archive.Do(CommandKind.Compaction, new CompactionRequest { Revision = archive.Put().Value });
-        archive.Do(CommandKind.DeleteRange, new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") });
+        archive.Do(
+            CommandKind.DeleteRange,
+            new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") }
+        );
         var name = archive.UntilArchived().Store.Names("/changes/")[^1];
         var number = archive.Read(reader => reader.Catalog.LastNumber);
-        var frame = ArchiveFrame.Split(name, archive.Store.Objects[name], FrameKind.Segment, History, number, number)[0];
+        var frame = ArchiveFrame.Split(name, archive.Store.Objects[name], FrameKind.Segment, History, number, number)[
+            0
+        ];
         using var codec = new FrameCodec(1 << 20);
         var (body, prng, refused) = (codec.Open(frame, ArchiveKeys.None).ToArray(), new Prng(3), 0);
         for (var round = 0; round < 600; round++)
@@ -71,7 +106,9 @@ public sealed class ArchiveDamageTests
             var changed = body[..(prng.Chance(1, 10) ? 1 + prng.Below(body.Length) : body.Length)];
             for (var i = prng.Below(3); i >= 0; i--)
                 changed[prng.Below(changed.Length)] = (byte)prng.Below(prng.Chance(1, 2) ? 16 : 256);
-            archive.Store.Objects[name] = codec.Seal(name, frame.Header, changed, ArchiveKeys.None, prng.NextUInt64).Bytes.ToArray();
+            archive.Store.Objects[name] = codec
+                .Seal(name, frame.Header, changed, ArchiveKeys.None, prng.NextUInt64)
+                .Bytes.ToArray();
             if (Record.Exception(() => archive.Restore()) is not { } fault)
                 continue;
             refused++;
@@ -87,13 +124,23 @@ public sealed class ArchiveDamageTests
         var archive = new ArchivedCluster(1).UntilArchived();
         var name = archive.Store.Names("/bases/").Single();
         archive.Store.Objects[name][5] = 2;
-        System.Security.Cryptography.SHA256.HashData(archive.Store.Objects[name].AsSpan(..^32), archive.Store.Objects[name].AsSpan(^32));
+        System.Security.Cryptography.SHA256.HashData(
+            archive.Store.Objects[name].AsSpan(..^32),
+            archive.Store.Objects[name].AsSpan(^32)
+        );
 
-        Invoking(() => archive.Restore()).Should().Throw<ArchiveException>().WithMessage($"{name} has format version 2, and this release reads version 1*");
+        Invoking(() => archive.Restore())
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage($"{name} has format version 2, and this release reads version 1*");
     }
 
     /// <summary>Two bases with several parts, merged objects, and single segments.</summary>
-    private static (ArchivedCluster Archive, List<(Revision Revision, DateTime Time, string State)> States) Make(ulong seed, ArchiveKeys keys, ulong history)
+    private static (ArchivedCluster Archive, List<(Revision Revision, DateTime Time, string State)> States) Make(
+        ulong seed,
+        ArchiveKeys keys,
+        ulong history
+    )
     {
         var options = ArchivedCluster.Hurried with { BaseInterval = TimeSpan.FromSeconds(6) };
         var archive = new ArchivedCluster(1, options, keys, seed, history: history).UntilArchived();

@@ -24,8 +24,12 @@ public sealed class StoredFormatTests
 
         ArchiveVerification.Of(reader).Faults.Should().BeEmpty();
         StateText.Of(ArchiveReplay.To(reader, ArchiveMoment.Latest)).Should().StartWith(LastState);
-        Describe(reader, new ArchiveMoment.AtIndex(new LogIndex(14))).Should().Be("revision 6, leases 1, alice has [], roles [], keys of a: 5");
-        Describe(reader, ArchiveMoment.Latest).Should().Be("revision 9, leases 0, alice has [reader], roles [reader], keys of a: 5");
+        Describe(reader, new ArchiveMoment.AtIndex(new LogIndex(14)))
+            .Should()
+            .Be("revision 6, leases 1, alice has [], roles [], keys of a: 5");
+        Describe(reader, ArchiveMoment.Latest)
+            .Should()
+            .Be("revision 9, leases 0, alice has [reader], roles [reader], keys of a: 5");
     }
 
     private static string Describe(ArchiveReader reader, ArchiveMoment moment)

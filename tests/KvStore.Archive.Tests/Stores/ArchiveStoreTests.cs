@@ -33,7 +33,10 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
 
         store.Read("h/changes/1").Should().Equal(1, 2);
         store.ListFolders().Should().BeEquivalentTo("g", "h");
-        store.List("h/changes", "h/changes/1").Should().Equal(new ListedObject("h/changes/2", 2), new ListedObject("h/changes/3", 2));
+        store
+            .List("h/changes", "h/changes/1")
+            .Should()
+            .Equal(new ListedObject("h/changes/2", 2), new ListedObject("h/changes/3", 2));
         store.Delete("h/changes/2");
         store.Delete("h/changes/2");
         store.List("h/changes", "").Select(listed => listed.Name).Should().Equal("h/changes/1", "h/changes/3");
@@ -52,13 +55,22 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         {
             var name = $"h/changes/{round}";
             using var start = new Barrier(4);
-            var won = await Task.WhenAll(Enumerable.Range(0, 4).Select(rival => Task.Factory.StartNew(
-                () =>
-                {
-                    start.SignalAndWait();
-                    return store.TryCreate(name, new[] { (byte)rival });
-                },
-                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)));
+            var won = await Task.WhenAll(
+                Enumerable
+                    .Range(0, 4)
+                    .Select(rival =>
+                        Task.Factory.StartNew(
+                            () =>
+                            {
+                                start.SignalAndWait();
+                                return store.TryCreate(name, new[] { (byte)rival });
+                            },
+                            CancellationToken.None,
+                            TaskCreationOptions.LongRunning,
+                            TaskScheduler.Default
+                        )
+                    )
+            );
 
             won.Count(isWinner => isWinner).Should().Be(1);
             store.Read(name).Should().Equal((byte)Array.IndexOf(won, true));
@@ -70,10 +82,20 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
     public async Task S3_WithObjectLock_CreatesOnce_AndADeleteOnlyHidesTheObject()
     {
         using var administrator = minio.Administrator();
-        await administrator.PutBucketAsync(new PutBucketRequest { BucketName = "locked", ObjectLockEnabledForBucket = true });
-        var retention = new ObjectLockRule { DefaultRetention = new() { Mode = ObjectLockRetentionMode.Compliance, Days = 1 } };
+        await administrator.PutBucketAsync(
+            new PutBucketRequest { BucketName = "locked", ObjectLockEnabledForBucket = true }
+        );
+        var retention = new ObjectLockRule
+        {
+            DefaultRetention = new() { Mode = ObjectLockRetentionMode.Compliance, Days = 1 },
+        };
         await administrator.PutObjectLockConfigurationAsync(
-            new() { BucketName = "locked", ObjectLockConfiguration = new() { ObjectLockEnabled = ObjectLockEnabled.Enabled, Rule = retention } });
+            new()
+            {
+                BucketName = "locked",
+                ObjectLockConfiguration = new() { ObjectLockEnabled = ObjectLockEnabled.Enabled, Rule = retention },
+            }
+        );
         var rule = new LifecycleRule
         {
             Status = LifecycleRuleStatus.Enabled,
@@ -84,12 +106,18 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         await administrator.PutLifecycleConfigurationAsync("locked", new LifecycleConfiguration { Rules = [rule] });
         using var store = Minio.Open(minio.Url("p", bucket: "locked"));
 
-        (store.TryCreate("h/changes/1", new byte[3]), store.TryCreate("h/changes/1", new byte[1])).Should().Be((true, false));
+        (store.TryCreate("h/changes/1", new byte[3]), store.TryCreate("h/changes/1", new byte[1]))
+            .Should()
+            .Be((true, false));
         store.Delete("h/changes/1");
 
         store.Read("h/changes/1").Should().BeNull();
         store.List("h/changes", "").Should().BeEmpty();
-        (await administrator.ListVersionsAsync("locked")).Versions.Should().ContainSingle(version => version.IsDeleteMarker != true).Which.Size.Should().Be(3);
+        (await administrator.ListVersionsAsync("locked"))
+            .Versions.Should()
+            .ContainSingle(version => version.IsDeleteMarker != true)
+            .Which.Size.Should()
+            .Be(3);
     }
 
     [Fact]
@@ -109,8 +137,14 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         using var missing = Minio.Open(minio.Url("p", bucket: "missing"));
         using var denied = Minio.Open(minio.Url("p"), password: "wrong");
 
-        Invoking(() => missing.Read("h/history")).Should().Throw<StorageException>().WithMessage("cannot read s3://missing/p/h/history: status 404, NoSuchBucket: *does not exist*");
-        Invoking(() => denied.ListFolders()).Should().Throw<StorageException>().WithMessage("cannot list s3://bucket/p/: status 403, SignatureDoesNotMatch: *signature*");
+        Invoking(() => missing.Read("h/history"))
+            .Should()
+            .Throw<StorageException>()
+            .WithMessage("cannot read s3://missing/p/h/history: status 404, NoSuchBucket: *does not exist*");
+        Invoking(() => denied.ListFolders())
+            .Should()
+            .Throw<StorageException>()
+            .WithMessage("cannot list s3://bucket/p/: status 403, SignatureDoesNotMatch: *signature*");
     }
 
     [Fact]
@@ -123,7 +157,9 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         Open("files").TryCreate("h/changes/1", new byte[1]);
 
         Directory.GetFiles(_folder.Combine("a/h/unfinished")).Should().BeEmpty();
-        new FileInfo(_folder.Combine("a/h/changes/1")).UnixFileMode.Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        new FileInfo(_folder.Combine("a/h/changes/1"))
+            .UnixFileMode.Should()
+            .Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
     [Fact]
@@ -133,7 +169,11 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
         store.TryCreate("h/changes/1", new byte[1]);
         Directory.Delete(_folder.Combine("a"), recursive: true);
 
-        Invoking(() => store.TryCreate("h/changes/2", new byte[1])).Should().Throw<StorageException>().Which.Failure.Should().Be(StorageFailure.NotFound);
+        Invoking(() => store.TryCreate("h/changes/2", new byte[1]))
+            .Should()
+            .Throw<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NotFound);
 
         store.TryCreate("h/history", new byte[1]);
         store.TryCreate("h/changes/1", new byte[1]).Should().BeTrue();
@@ -159,13 +199,19 @@ public sealed class ArchiveStoreTests(Minio minio) : IClassFixture<Minio>, IDisp
     [InlineData("s3://bucket/p?password=secret", "the options are*")]
     [InlineData("s3://bucket/p?endpoint=host:9000", "the options are*")]
     public void InvalidUrl_IsRefusedWithoutRepeatingIt(string url, string message) =>
-        Invoking(() => ArchiveUrl.Parse(url)).Should().Throw<FormatException>().WithMessage(message).Which.Message.Should().NotContain("cret");
+        Invoking(() => ArchiveUrl.Parse(url))
+            .Should()
+            .Throw<FormatException>()
+            .WithMessage(message)
+            .Which.Message.Should()
+            .NotContain("cret");
 
-    private IArchiveStore Open(string kind, string prefix = "contract") => kind switch
-    {
-        "memory" => new MemoryArchiveStore(),
-        "files" => ArchiveUrl.Parse($"file://{_folder.Path}/a/").Open(),
-        "s3" => Minio.Open(minio.Url($"{prefix}/a b/")),
-        _ => Minio.Open(minio.Url("unconditional") + "&conditional-writes=false"),
-    };
+    private IArchiveStore Open(string kind, string prefix = "contract") =>
+        kind switch
+        {
+            "memory" => new MemoryArchiveStore(),
+            "files" => ArchiveUrl.Parse($"file://{_folder.Path}/a/").Open(),
+            "s3" => Minio.Open(minio.Url($"{prefix}/a b/")),
+            _ => Minio.Open(minio.Url("unconditional") + "&conditional-writes=false"),
+        };
 }

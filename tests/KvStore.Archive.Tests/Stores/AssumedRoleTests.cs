@@ -9,7 +9,8 @@ namespace KvStore.Archive.Tests;
 [Collection(nameof(ProcessVariables))]
 public sealed class AssumedRoleTests : IDisposable
 {
-    internal const string Sso = "sso_start_url = http://127.0.0.1:1\nsso_region = eu-west-1\nsso_account_id = 1\nsso_role_name = a";
+    internal const string Sso =
+        "sso_start_url = http://127.0.0.1:1\nsso_region = eu-west-1\nsso_account_id = 1\nsso_role_name = a";
 
     private const string Sts = "http://127.0.0.1:1/";
     private const string AllServices = "http://127.0.0.1:2/";
@@ -39,16 +40,26 @@ public sealed class AssumedRoleTests : IDisposable
     [InlineData(Sts, "eu-west-1")]
     [InlineData(AllServices, null)]
     [InlineData(AllServices, "eu-west-1")]
-    public async Task RoleOfAWebIdentity_IsAssumedAtTheConfiguredEndpoint_AndSignsForTheNextRole(string endpoint, string? region)
+    public async Task RoleOfAWebIdentity_IsAssumedAtTheConfiguredEndpoint_AndSignsForTheNextRole(
+        string endpoint,
+        string? region
+    )
     {
         Set("AWS_ENDPOINT_URL_STS", endpoint == Sts ? Sts : null);
-        var found = Found(new AssumeRoleAWSCredentials(WebIdentity("pod"), "archive", "session", new() { ExternalId = "external" }), region);
+        var found = Found(
+            new AssumeRoleAWSCredentials(WebIdentity("pod"), "archive", "session", new() { ExternalId = "external" }),
+            region
+        );
 
         await found.GetCredentialsAsync();
         var credentials = await found.GetCredentialsAsync();
 
         credentials.Should().Be(new ImmutableCredentials("key-of-archive", "role-secret", "role-session"));
-        _aws.Requests.Should().Equal(new AwsRequest(endpoint, null, "pod", "first-token"), new AwsRequest(endpoint, "key-of-pod", "archive", "external"));
+        _aws.Requests.Should()
+            .Equal(
+                new AwsRequest(endpoint, null, "pod", "first-token"),
+                new AwsRequest(endpoint, "key-of-pod", "archive", "external")
+            );
     }
 
     [Theory]
@@ -73,8 +84,11 @@ public sealed class AssumedRoleTests : IDisposable
         Set("AWS_ENDPOINT_URL_STS", null);
         Set("AWS_ENDPOINT_URL", null);
 
-        await Found(WebIdentity("pod"), store: store).Awaiting(found => found.GetCredentialsAsync())
-            .Should().ThrowAsync<AmazonClientException>().WithMessage("cannot assume the role pod: *set AWS_ENDPOINT_URL_STS");
+        await Found(WebIdentity("pod"), store: store)
+            .Awaiting(found => found.GetCredentialsAsync())
+            .Should()
+            .ThrowAsync<AmazonClientException>()
+            .WithMessage("cannot assume the role pod: *set AWS_ENDPOINT_URL_STS");
 
         _aws.Requests.Should().ContainSingle().Which.Address.Should().Be(Sts);
     }
@@ -92,13 +106,22 @@ public sealed class AssumedRoleTests : IDisposable
 
     [Theory]
     [InlineData(Sso, "*SSO or MFA are not supported*--profile default *")]
-    [InlineData("role_arn = a\nsource_profile = other\n[other]\n" + Sso, "*SSO or MFA are not supported*--profile other *")]
+    [InlineData(
+        "role_arn = a\nsource_profile = other\n[other]\n" + Sso,
+        "*SSO or MFA are not supported*--profile other *"
+    )]
     [InlineData("role_arn = a\nsource_profile = user\nmfa_serial = 1", "*SSO or MFA are not supported*")]
     [InlineData("role_arn = a\nsource_profile = nobody", "the source_profile of the profile default does not exist")]
-    [InlineData("role_arn = a\nweb_identity_token_file = token", "web_identity_token_file of the profile default must be an absolute path")]
+    [InlineData(
+        "role_arn = a\nweb_identity_token_file = token",
+        "web_identity_token_file of the profile default must be an absolute path"
+    )]
     public void ProfileThatCannotBeUsed_IsRefused_UnlessAnEarlierSourceIsSet(string profile, string message)
     {
-        File.WriteAllText(_folder.Combine("credentials"), $"[default]\n{profile}\n[user]\naws_access_key_id = a\naws_secret_access_key = b\n");
+        File.WriteAllText(
+            _folder.Combine("credentials"),
+            $"[default]\n{profile}\n[user]\naws_access_key_id = a\naws_secret_access_key = b\n"
+        );
         var check = () => CredentialSearch.CheckFirstSource(new SharedCredentialsFile(_folder.Combine("credentials")));
         Set("AWS_PROFILE", null);
         Set("AWS_ROLE_ARN", "pod");
@@ -106,7 +129,10 @@ public sealed class AssumedRoleTests : IDisposable
         check.Should().NotThrow("there are keys");
 
         Set("AWS_ACCESS_KEY_ID", "");
-        check.Should().Throw<AmazonClientException>().WithMessage("AWS_WEB_IDENTITY_TOKEN_FILE must be an absolute path");
+        check
+            .Should()
+            .Throw<AmazonClientException>()
+            .WithMessage("AWS_WEB_IDENTITY_TOKEN_FILE must be an absolute path");
         Set("AWS_WEB_IDENTITY_TOKEN_FILE", _folder.Combine("token"));
         check.Should().NotThrow();
         Set("AWS_WEB_IDENTITY_TOKEN_FILE", null);
@@ -130,10 +156,17 @@ public sealed class AssumedRoleTests : IDisposable
     }
 
     [Fact]
-    public async Task Refusal_NamesTheRoleAndTheHost_AndNotTheToken() => await Found(WebIdentity("forbidden")).Awaiting(found => found.GetCredentialsAsync())
-        .Should().ThrowAsync<AmazonClientException>().Where(failed => failed.Message == "cannot assume the role forbidden at 127.0.0.1:1: status 403, AccessDenied: ***");
+    public async Task Refusal_NamesTheRoleAndTheHost_AndNotTheToken() =>
+        await Found(WebIdentity("forbidden"))
+            .Awaiting(found => found.GetCredentialsAsync())
+            .Should()
+            .ThrowAsync<AmazonClientException>()
+            .Where(failed =>
+                failed.Message == "cannot assume the role forbidden at 127.0.0.1:1: status 403, AccessDenied: ***"
+            );
 
-    private AssumeRoleWithWebIdentityCredentials WebIdentity(string role) => new(_folder.Combine("token"), role, "session");
+    private AssumeRoleWithWebIdentityCredentials WebIdentity(string role) =>
+        new(_folder.Combine("token"), role, "session");
 
     private FoundCredentials Found(AWSCredentials credentials, string? region = null, string? store = null) =>
         new(() => Task.FromResult(credentials), new TokenService(region, store, _aws), new Secrets());

@@ -27,15 +27,29 @@ public sealed class BucketTests : IDisposable
 
         var (headers, body) = bucket.Requests.Single();
         // The MD5 of "abc" is in RFC 1321.
-        (body, headers.GetValueOrDefault("Content-MD5")).Should().Be(("abc", Convert.ToBase64String(Convert.FromHexString("900150983cd24fb0d6963f7d28e17f72"))));
+        (body, headers.GetValueOrDefault("Content-MD5"))
+            .Should()
+            .Be(("abc", Convert.ToBase64String(Convert.FromHexString("900150983cd24fb0d6963f7d28e17f72"))));
         headers.Keys.Should().NotContain(static name => name.Contains("checksum", StringComparison.OrdinalIgnoreCase));
     }
 
     [Theory]
-    [InlineData("application/xml", "<Error><Code>AccessDenied</Code><Message>An explicit deny\nin a policy.</Message></Error>", "AccessDenied: An explicit deny in a policy.")]
-    [InlineData("application/xml; charset=UTF-8", "<Error><Code>AccessDenied</Code><Message>It is locked.</Message></Error>", "*It is locked.*")]
+    [InlineData(
+        "application/xml",
+        "<Error><Code>AccessDenied</Code><Message>An explicit deny\nin a policy.</Message></Error>",
+        "AccessDenied: An explicit deny in a policy."
+    )]
+    [InlineData(
+        "application/xml; charset=UTF-8",
+        "<Error><Code>AccessDenied</Code><Message>It is locked.</Message></Error>",
+        "*It is locked.*"
+    )]
     [InlineData("application/xml", "<Error><Code>AccessDenied</Code></Error>", "AccessDenied")]
-    [InlineData("application/xml", "<Error><Code>PathStyleDomainForbidden</Code><Message>No.</Message></Error>", "* (add path-style=false to the URL): No.")]
+    [InlineData(
+        "application/xml",
+        "<Error><Code>PathStyleDomainForbidden</Code><Message>No.</Message></Error>",
+        "* (add path-style=false to the URL): No."
+    )]
     [InlineData("application/xml", "No DELETE is allowed.", "Forbidden: No DELETE is allowed.")]
     [InlineData("text/plain", "", "Forbidden")]
     public void RefusedDelete_IsToldApart_WithTheStoresExplanation(string type, string answer, string expected)
@@ -43,8 +57,12 @@ public sealed class BucketTests : IDisposable
         using var bucket = new FakeBucket(_ => new BucketAnswer(403, answer, type));
         using var store = Minio.Open(bucket.Url);
 
-        Invoking(() => store.Delete("h/a")).Should().Throw<StorageException>().WithMessage("cannot delete s3://bucket/p/h/a: status 403, " + expected)
-            .Which.Failure.Should().Be(StorageFailure.PermissionDenied);
+        Invoking(() => store.Delete("h/a"))
+            .Should()
+            .Throw<StorageException>()
+            .WithMessage("cannot delete s3://bucket/p/h/a: status 403, " + expected)
+            .Which.Failure.Should()
+            .Be(StorageFailure.PermissionDenied);
     }
 
     [Theory]
@@ -57,13 +75,18 @@ public sealed class BucketTests : IDisposable
         using var bucket = new FakeBucket(_ => BucketAnswer.Error(status, code, "No."));
         using var store = Minio.Open(bucket.Url);
 
-        Invoking(() => store.TryCreate("h/parts/a", new byte[1])).Should().Throw<StorageException>().Which.Failure.Should().Be(failure);
+        Invoking(() => store.TryCreate("h/parts/a", new byte[1]))
+            .Should()
+            .Throw<StorageException>()
+            .Which.Failure.Should()
+            .Be(failure);
     }
 
     [Fact]
     public void UploadWithoutAnAnswer_EndsSoon_AndItsRepetitionMayTakeLonger()
     {
-        using ManualResetEventSlim ended = new(), never = new();
+        using ManualResetEventSlim ended = new(),
+            never = new();
         using var bucket = new FakeBucket(_ =>
         {
             (ended.IsSet ? never : ended).Wait(TimeSpan.FromSeconds(ended.IsSet ? 3 : 10));
@@ -71,7 +94,10 @@ public sealed class BucketTests : IDisposable
         });
         using var store = new S3ArchiveStore(Parse(bucket.Url), new BasicAWSCredentials("key", "secret"));
 
-        Invoking(() => store.TryCreate("h/changes/1", new byte[1])).Should().Throw<StorageException>().WithMessage("*no answer in time");
+        Invoking(() => store.TryCreate("h/changes/1", new byte[1]))
+            .Should()
+            .Throw<StorageException>()
+            .WithMessage("*no answer in time");
         ended.Set();
         store.TryCreate("h/changes/1", new byte[1]).Should().BeTrue();
     }
@@ -88,12 +114,26 @@ public sealed class BucketTests : IDisposable
     [Fact]
     public void Explanation_IsShort_AndHasNoCredentials_WhereverTheyComeFrom()
     {
-        using var bucket = new FakeBucket(static request => BucketAnswer.Error(
-            403, "AccessDenied", $"not {request.Headers["Authorization"]} {request.Headers["x-amz-security-token"]} hush%2Ftoken hush-secret {new string('x', 9000)}"));
-        using var store = new S3ArchiveStore(Parse(bucket.Url), new SessionAWSCredentials("hush-key", "hush-secret", "hush/token"));
+        using var bucket = new FakeBucket(static request =>
+            BucketAnswer.Error(
+                403,
+                "AccessDenied",
+                $"not {request.Headers["Authorization"]} {request.Headers["x-amz-security-token"]} hush%2Ftoken hush-secret {new string('x', 9000)}"
+            )
+        );
+        using var store = new S3ArchiveStore(
+            Parse(bucket.Url),
+            new SessionAWSCredentials("hush-key", "hush-secret", "hush/token")
+        );
 
-        Invoking(() => store.ListFolders()).Should().Throw<StorageException>().Which.Message.Should()
-            .Contain("AccessDenied: not AWS4-HMAC-SHA256 Credential=***/").And.Contain("Signature=*** *** *** *** xxx").And.NotContain("hush").And.MatchRegex("^.{1,800}$");
+        Invoking(() => store.ListFolders())
+            .Should()
+            .Throw<StorageException>()
+            .Which.Message.Should()
+            .Contain("AccessDenied: not AWS4-HMAC-SHA256 Credential=***/")
+            .And.Contain("Signature=*** *** *** *** xxx")
+            .And.NotContain("hush")
+            .And.MatchRegex("^.{1,800}$");
     }
 
     [Theory]
@@ -116,15 +156,32 @@ public sealed class BucketTests : IDisposable
     [InlineData("", "", "eu-west-2", "region = garage", "eu-west-2")]
     [InlineData("", "eu-west-1", "eu-west-2", "region = garage", "eu-west-1")]
     [InlineData("&region=auto", "eu-west-1", "eu-west-2", "region = garage", "auto")]
-    public async Task Signature_HasTheRegionOfTheUrl_OrOfAVariable_OrOfTheProfile(string option, string variable, string fallback, string profile, string expected)
+    public async Task Signature_HasTheRegionOfTheUrl_OrOfAVariable_OrOfTheProfile(
+        string option,
+        string variable,
+        string fallback,
+        string profile,
+        string expected
+    )
     {
         using var bucket = new FakeBucket(static _ => BucketAnswer.EmptyList);
-        await File.WriteAllTextAsync(_folder.Combine("config"), $"[profile store]\n{profile}\naws_access_key_id = a\naws_secret_access_key = b\n");
+        await File.WriteAllTextAsync(
+            _folder.Combine("config"),
+            $"[profile store]\n{profile}\naws_access_key_id = a\naws_secret_access_key = b\n"
+        );
 
         await ListAsync(
-            bucket.Url + option, ("AWS_REGION", variable), ("AWS_DEFAULT_REGION", fallback), ("AWS_PROFILE", "store"), ("AWS_CONFIG_FILE", _folder.Combine("config")));
+            bucket.Url + option,
+            ("AWS_REGION", variable),
+            ("AWS_DEFAULT_REGION", fallback),
+            ("AWS_PROFILE", "store"),
+            ("AWS_CONFIG_FILE", _folder.Combine("config"))
+        );
 
-        bucket.Requests.Should().NotBeEmpty().And.AllSatisfy(request => request.Headers["Authorization"].Should().Contain($"/{expected}/s3/"));
+        bucket
+            .Requests.Should()
+            .NotBeEmpty()
+            .And.AllSatisfy(request => request.Headers["Authorization"].Should().Contain($"/{expected}/s3/"));
     }
 
     /// <summary>The manual names the first variable, and the chart sets the second.</summary>
@@ -133,11 +190,18 @@ public sealed class BucketTests : IDisposable
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using var serverKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var (root, request, names) = (Request("CN=private", key), Request("CN=store", serverKey), new SubjectAlternativeNameBuilder());
+        var (root, request, names) = (
+            Request("CN=private", key),
+            Request("CN=store", serverKey),
+            new SubjectAlternativeNameBuilder()
+        );
         root.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
         names.AddIpAddress(IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
-        using var authority = root.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(2));
+        using var authority = root.CreateSelfSigned(
+            DateTimeOffset.UtcNow.AddDays(-1),
+            DateTimeOffset.UtcNow.AddDays(2)
+        );
         using var signed = request.Create(authority, authority.NotBefore, authority.NotAfter, [1]);
         using var certificate = signed.CopyWithPrivateKey(serverKey);
         var file = Path.Combine(Directory.CreateDirectory(_folder.Combine("ca")).FullName, "ca.crt");

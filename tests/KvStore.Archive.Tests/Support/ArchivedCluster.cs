@@ -11,7 +11,12 @@ internal sealed class ArchivedCluster
 {
     public const ulong DefaultHistory = 0xA1;
 
-    public static readonly ArchiveOptions Usual = new() { QueueBytes = 64 << 10, LogSegmentBytes = 4 << 10, Retention = TimeSpan.Zero };
+    public static readonly ArchiveOptions Usual = new()
+    {
+        QueueBytes = 64 << 10,
+        LogSegmentBytes = 4 << 10,
+        Retention = TimeSpan.Zero,
+    };
 
     /// <summary>Upkeep in seconds instead of minutes.</summary>
     public static readonly ArchiveOptions Hurried = Usual with
@@ -26,7 +31,13 @@ internal sealed class ArchivedCluster
     private int _puts;
 
     public ArchivedCluster(
-        int members, ArchiveOptions? options = null, ArchiveKeys? keys = null, ulong seed = 1, MemoryArchiveStore? store = null, ulong history = DefaultHistory)
+        int members,
+        ArchiveOptions? options = null,
+        ArchiveKeys? keys = null,
+        ulong seed = 1,
+        MemoryArchiveStore? store = null,
+        ulong history = DefaultHistory
+    )
     {
         (Keys, Store, Options) = (keys ?? ArchiveKeys.None, store ?? new(), options ?? Usual);
         Cluster = TestCluster.Founded(members, seed);
@@ -36,7 +47,20 @@ internal sealed class ArchivedCluster
             member.BeforeStart = (platform, node) =>
             {
                 var gaps = new GapJudge(Cluster.World, Options, member.Disk);
-                return (platform with { Changes = _archivers[member] = new SimulatedArchiver(member.Process, Options, QueueDirectory.Of(member.Disk, node), gaps, history) }, node);
+                return (
+                    platform with
+                    {
+                        Changes = _archivers[member] =
+                            new SimulatedArchiver(
+                                member.Process,
+                                Options,
+                                QueueDirectory.Of(member.Disk, node),
+                                gaps,
+                                history
+                            ),
+                    },
+                    node
+                );
             };
             Start(member);
         }
@@ -71,9 +95,11 @@ internal sealed class ArchivedCluster
         set => _ways.Values.ToList().ForEach(way => way.IsDown = value);
     }
 
-    public static ArchiveKeys KeysOf(params char[] digits) => ArchiveKeys.Parse(string.Join('\n', digits.Select(static digit => new string(digit, 64))));
+    public static ArchiveKeys KeysOf(params char[] digits) =>
+        ArchiveKeys.Parse(string.Join('\n', digits.Select(static digit => new string(digit, 64))));
 
-    public static string QueueOf(TestMember member) => QueueDirectory.Of(member.Disk, new Node.NodeOptions { DataDirectory = "data" }).Path;
+    public static string QueueOf(TestMember member) =>
+        QueueDirectory.Of(member.Disk, new Node.NodeOptions { DataDirectory = "data" }).Path;
 
     public SimulatedArchiver Of(TestMember member) => _archivers[member];
 
@@ -105,9 +131,11 @@ internal sealed class ArchivedCluster
 
     public void Run(double seconds) => Cluster.Run(TimeSpan.FromSeconds(seconds));
 
-    public Reply Do(CommandKind kind, IMessage request) => Cluster.AwaitOk(Leader, Leader.Propose(kind, request.ToByteArray()));
+    public Reply Do(CommandKind kind, IMessage request) =>
+        Cluster.AwaitOk(Leader, Leader.Propose(kind, request.ToByteArray()));
 
-    public Revision Put(string? key = null, string value = "value") => Cluster.AwaitOk(Leader, Leader.Put(key ?? $"key{++_puts % 7}", value)).Revision;
+    public Revision Put(string? key = null, string value = "value") =>
+        Cluster.AwaitOk(Leader, Leader.Put(key ?? $"key{++_puts % 7}", value)).Revision;
 
     /// <summary>Puts four keys a second. Returns the state after each.</summary>
     public List<(Revision Revision, DateTime Time, string State)> Write(double seconds, int valueBytes = 10)
@@ -135,7 +163,13 @@ internal sealed class ArchivedCluster
 
     public ArchivedCluster UntilArchived()
     {
-        Cluster.Until(() => Cluster.Alive.Any(member => Health(member) is { IsWriter: true, Problem: null } && !Of(member).Archiver!.HasUnarchivedChanges), "an archive");
+        Cluster.Until(
+            () =>
+                Cluster.Alive.Any(member =>
+                    Health(member) is { IsWriter: true, Problem: null } && !Of(member).Archiver!.HasUnarchivedChanges
+                ),
+            "an archive"
+        );
         return this;
     }
 

@@ -22,7 +22,12 @@ public sealed class ArchivingMember : IAsyncLifetime
     public string[] Flags { get; init; } = ["--max-txn-ops", "20"];
 
     public static KvClientOptions OptionsFor(ServerProcess member) =>
-        new() { Endpoints = ["http://" + member.Endpoint], CallTimeout = TimeSpan.FromSeconds(60), ConnectTimeout = TimeSpan.FromSeconds(60) };
+        new()
+        {
+            Endpoints = ["http://" + member.Endpoint],
+            CallTimeout = TimeSpan.FromSeconds(60),
+            ConnectTimeout = TimeSpan.FromSeconds(60),
+        };
 
     public async ValueTask InitializeAsync()
     {
@@ -30,7 +35,8 @@ public sealed class ArchivingMember : IAsyncLifetime
         await Until.ArchivedAsync(Client);
     }
 
-    public ServerProcess NewMember(string directory, params string[] flags) => ServerProcess.OneMember(Checkout.Server, Folder.Combine(directory), flags);
+    public ServerProcess NewMember(string directory, params string[] flags) =>
+        ServerProcess.OneMember(Checkout.Server, Folder.Combine(directory), flags);
 
     public async Task<(ServerProcess Server, KvClient Client)> StartAsync(ServerProcess member)
     {
@@ -43,17 +49,22 @@ public sealed class ArchivingMember : IAsyncLifetime
 
     /// <summary>The flags with which a restore makes the directory of a member.</summary>
     public static string[] RestoreFlags(ServerProcess member) =>
-    [
-        .. new[] { "--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls" }
-            .SelectMany(flag => new[] { flag, member.Arguments[member.Arguments.ToList().IndexOf(flag) + 1] }),
-    ];
+        [
+            .. new[] { "--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls" }.SelectMany(flag =>
+                new[] { flag, member.Arguments[member.Arguments.ToList().IndexOf(flag) + 1] }
+            ),
+        ];
 
     public Task<ProcessResult> CtlAsync(params string[] words) => CtlAsync(new StringWriter(), words);
 
     public async Task<ProcessResult> CtlAsync(StringWriter output, params string[] words)
     {
         using var errors = new StringWriter();
-        var variables = new Dictionary<string, string> { ["KVCTL_COMMAND_TIMEOUT"] = "60s", ["KVCTL_DIAL_TIMEOUT"] = "60s" };
+        var variables = new Dictionary<string, string>
+        {
+            ["KVCTL_COMMAND_TIMEOUT"] = "60s",
+            ["KVCTL_DIAL_TIMEOUT"] = "60s",
+        };
         if (Server is not null && !words.Contains("--endpoints"))
             variables["KVCTL_ENDPOINTS"] = Server.Endpoint;
         var environment = new CtlEnvironment
@@ -81,7 +92,11 @@ public sealed class ArchivingMember : IAsyncLifetime
     public string CopyArchive(string name)
     {
         var (from, to) = (Folder.Combine("archive"), Folder.Combine(name));
-        foreach (var file in Directory.GetFiles(from, "*", SearchOption.AllDirectories).Where(static file => !file.Contains("/unfinished/", StringComparison.Ordinal)))
+        foreach (
+            var file in Directory
+                .GetFiles(from, "*", SearchOption.AllDirectories)
+                .Where(static file => !file.Contains("/unfinished/", StringComparison.Ordinal))
+        )
         {
             var copy = Path.Combine(to, Path.GetRelativePath(from, file));
             Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
@@ -98,5 +113,6 @@ public sealed class ArchivingMember : IAsyncLifetime
         return ValueTask.CompletedTask;
     }
 
-    private static string Shown(StringWriter written) => Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(written.ToString()));
+    private static string Shown(StringWriter written) =>
+        Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(written.ToString()));
 }

@@ -22,21 +22,38 @@ internal sealed class FakeAws : HttpClientFactory
     {
         var form = HttpUtility.ParseQueryString(body);
         var signer = authorization.Split("Credential=") is [_, var scope] ? scope.Split('/')[0] : null;
-        Requests.Enqueue(new AwsRequest(address.ToString(), signer, form["RoleArn"], form["WebIdentityToken"] ?? form["ExternalId"]));
+        Requests.Enqueue(
+            new AwsRequest(address.ToString(), signer, form["RoleArn"], form["WebIdentityToken"] ?? form["ExternalId"])
+        );
         if (form["Action"] is not { } action || form["RoleArn"] == "forbidden")
-            return (HttpStatusCode.Forbidden, $"<ErrorResponse><Error><Code>AccessDenied</Code><Message>{form["WebIdentityToken"]}</Message></Error></ErrorResponse>");
+            return (
+                HttpStatusCode.Forbidden,
+                $"<ErrorResponse><Error><Code>AccessDenied</Code><Message>{form["WebIdentityToken"]}</Message></Error></ErrorResponse>"
+            );
         var end = (DateTime.UtcNow + Lifetime).ToString("s", CultureInfo.InvariantCulture);
-        return (HttpStatusCode.OK, $"<{action}Response><{action}Result><Credentials><AccessKeyId>key-of-{form["RoleArn"]}</AccessKeyId>"
-            + $"<SecretAccessKey>role-secret</SecretAccessKey><SessionToken>role-session</SessionToken><Expiration>{end}Z</Expiration>"
-            + $"</Credentials></{action}Result></{action}Response>");
+        return (
+            HttpStatusCode.OK,
+            $"<{action}Response><{action}Result><Credentials><AccessKeyId>key-of-{form["RoleArn"]}</AccessKeyId>"
+                + $"<SecretAccessKey>role-secret</SecretAccessKey><SessionToken>role-session</SessionToken><Expiration>{end}Z</Expiration>"
+                + $"</Credentials></{action}Result></{action}Response>"
+        );
     }
 
     private sealed class Handler(FakeAws aws) : HttpMessageHandler
     {
-        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        protected override async Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
-            var authorization = request.Headers.NonValidated.TryGetValues("Authorization", out var values) ? values.ToString() : "";
-            var (status, body) = aws.Answer(request.RequestUri!, authorization, request.Content is null ? "" : await request.Content.ReadAsStringAsync(cancellationToken));
+            var authorization = request.Headers.NonValidated.TryGetValues("Authorization", out var values)
+                ? values.ToString()
+                : "";
+            var (status, body) = aws.Answer(
+                request.RequestUri!,
+                authorization,
+                request.Content is null ? "" : await request.Content.ReadAsStringAsync(cancellationToken)
+            );
             return new HttpResponseMessage(status) { Content = new StringContent(body) };
         }
     }

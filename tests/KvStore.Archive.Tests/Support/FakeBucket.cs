@@ -55,7 +55,12 @@ internal sealed class FakeBucket : IDisposable
 
     private async Task ServeAsync(Stream stream)
     {
-        using var reader = new StreamReader(stream, Encoding.Latin1, detectEncodingFromByteOrderMarks: false, leaveOpen: true);
+        using var reader = new StreamReader(
+            stream,
+            Encoding.Latin1,
+            detectEncodingFromByteOrderMarks: false,
+            leaveOpen: true
+        );
         var headers = new Dictionary<string, string>(StringComparer.OrdinalIgnoreCase);
         if (await reader.ReadLineAsync() is null)
             return;
@@ -69,8 +74,14 @@ internal sealed class FakeBucket : IDisposable
         var request = new BucketRequest(headers, new string(body));
         Requests.Enqueue(request);
         var (status, text, type) = _answer(request);
-        await stream.WriteAsync(Encoding.Latin1.GetBytes(string.Create(
-            CultureInfo.InvariantCulture, $"HTTP/1.1 {status} Answer\r\nConnection: close\r\nContent-Type: {type}\r\nContent-Length: {text.Length}\r\n\r\n{text}")));
+        await stream.WriteAsync(
+            Encoding.Latin1.GetBytes(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"HTTP/1.1 {status} Answer\r\nConnection: close\r\nContent-Type: {type}\r\nContent-Length: {text.Length}\r\n\r\n{text}"
+                )
+            )
+        );
     }
 }
 
@@ -78,7 +89,8 @@ internal sealed record BucketRequest(Dictionary<string, string> Headers, string 
 
 internal sealed record BucketAnswer(int Status, string Body, string Type = "application/xml")
 {
-    public static BucketAnswer EmptyList { get; } = new(200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+    public static BucketAnswer EmptyList { get; } =
+        new(200, "<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
 
     public static BucketAnswer Error(int status, string code, string message) =>
         new(status, $"<Error><Code>{code}</Code><Message>{WebUtility.HtmlEncode(message)}</Message></Error>");

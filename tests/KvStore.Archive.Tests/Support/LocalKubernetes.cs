@@ -10,7 +10,10 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
     private ChildProcess? _api;
 
     public static void SkipUnlessAskedFor() =>
-        Assert.SkipUnless(Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES") == "1", "a longer test: set KVSTORE_KUBERNETES=1");
+        Assert.SkipUnless(
+            Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES") == "1",
+            "a longer test: set KVSTORE_KUBERNETES=1"
+        );
 
     public async Task StartAsync(params string[] flags)
     {
@@ -18,10 +21,21 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
         _api = Start(
             "kube-apiserver",
             [
-                "--etcd-servers=http://" + member.Server.Endpoint, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", $"--secure-port={port}",
-                "--endpoint-reconciler-type=none", "--tls-cert-file=api.crt", "--tls-private-key-file=api.key", "--client-ca-file=ca.crt", "--anonymous-auth=false",
-                "--service-account-key-file=api.key", "--service-account-signing-key-file=api.key", "--service-account-issuer=https://localhost", .. flags,
-            ]);
+                "--etcd-servers=http://" + member.Server.Endpoint,
+                "--bind-address=127.0.0.1",
+                "--advertise-address=127.0.0.1",
+                $"--secure-port={port}",
+                "--endpoint-reconciler-type=none",
+                "--tls-cert-file=api.crt",
+                "--tls-private-key-file=api.key",
+                "--client-ca-file=ca.crt",
+                "--anonymous-auth=false",
+                "--service-account-key-file=api.key",
+                "--service-account-signing-key-file=api.key",
+                "--service-account-issuer=https://localhost",
+                .. flags,
+            ]
+        );
         await Until.TrueAsync("the API server is ready", async () =>
         {
             _api.HasExited.Should().BeFalse(_api.Errors);
@@ -29,12 +43,15 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
         });
     }
 
-    public ChildProcess Start(string program, params string[] words) => ChildProcess.Start(Path.Combine(Programs, program), words, folder: member.Folder.Path);
+    public ChildProcess Start(string program, params string[] words) =>
+        ChildProcess.Start(Path.Combine(Programs, program), words, folder: member.Folder.Path);
 
-    public ChildProcess Kubectl(string words) => Start("kubectl", ["--kubeconfig=kubeconfig", "--cache-dir=cache", .. words.Split(' ')]);
+    public ChildProcess Kubectl(string words) =>
+        Start("kubectl", ["--kubeconfig=kubeconfig", "--cache-dir=cache", .. words.Split(' ')]);
 
     /// <summary>The output of kubectl, or null if it fails.</summary>
-    public async Task<string?> AttemptAsync(string words) => await RunAsync(words) is { ExitCode: 0 } result ? result.Output : null;
+    public async Task<string?> AttemptAsync(string words) =>
+        await RunAsync(words) is { ExitCode: 0 } result ? result.Output : null;
 
     public async Task<string> SucceedAsync(string words)
     {
@@ -57,14 +74,17 @@ internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
         await TestCertificates.MakeAsync(folder.Path, "ca");
         await TestCertificates.MakeAsync(folder.Path, "member", "api", "127.0.0.1");
         var port = FreePorts.Take(1)[0];
-        await File.WriteAllTextAsync(folder.Combine("kubeconfig"), $$"""
+        await File.WriteAllTextAsync(
+            folder.Combine("kubeconfig"),
+            $$"""
             apiVersion: v1
             kind: Config
             clusters: [{name: test, cluster: {server: "https://127.0.0.1:{{port}}", certificate-authority: ca.crt} }]
             users: [{name: test, user: {client-certificate: api.crt, client-key: api.key} }]
             contexts: [{name: test, context: {cluster: test, user: test} }]
             current-context: test
-            """);
+            """
+        );
         return port;
     }
 }

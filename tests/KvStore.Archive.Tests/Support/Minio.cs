@@ -18,25 +18,35 @@ public sealed class Minio : IAsyncLifetime
     private ChildProcess? _server;
 
     /// <summary>For programs that use the SDK.</summary>
-    public static Dictionary<string, string> Variables => new()
-    {
-        ["AWS_ACCESS_KEY_ID"] = User,
-        ["AWS_SECRET_ACCESS_KEY"] = Password,
-        ["AWS_REGION"] = "us-east-1",
-    };
+    public static Dictionary<string, string> Variables =>
+        new()
+        {
+            ["AWS_ACCESS_KEY_ID"] = User,
+            ["AWS_SECRET_ACCESS_KEY"] = Password,
+            ["AWS_REGION"] = "us-east-1",
+        };
 
     public string Url(string prefix, string bucket = "bucket")
     {
-        Assert.SkipWhen(_server is null, $"{Checkout.Minio} is missing: './build.sh test-e2e' brings it if micromamba is installed");
+        Assert.SkipWhen(
+            _server is null,
+            $"{Checkout.Minio} is missing: './build.sh test-e2e' brings it if micromamba is installed"
+        );
         return $"s3://{bucket}/{prefix}?endpoint=http://{_address}&region=us-east-1";
     }
 
     /// <summary>Unlike a member, a test does not repeat an upload. So its first attempt gets all the time.</summary>
     internal static S3ArchiveStore Open(string url, string password = Password) =>
-        new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password)) { Patience = { ShortMin = TimeSpan.MaxValue } };
+        new((ArchiveUrl.OfBucket)ArchiveUrl.Parse(url), new BasicAWSCredentials(User, password))
+        {
+            Patience = { ShortMin = TimeSpan.MaxValue },
+        };
 
     internal AmazonS3Client Administrator() =>
-        new(new BasicAWSCredentials(User, Password), S3ArchiveStore.Configure((ArchiveUrl.OfBucket)ArchiveUrl.Parse(Url(""))));
+        new(
+            new BasicAWSCredentials(User, Password),
+            S3ArchiveStore.Configure((ArchiveUrl.OfBucket)ArchiveUrl.Parse(Url("")))
+        );
 
     public async ValueTask InitializeAsync()
     {
@@ -46,7 +56,15 @@ public sealed class Minio : IAsyncLifetime
         Directory.CreateDirectory(_folder.Combine("data/bucket"));
         _server = ChildProcess.Start(
             Checkout.Minio,
-            ["server", _folder.Combine("data"), "--address", _address, "--certs-dir", _folder.Combine("certs"), "--quiet"],
+            [
+                "server",
+                _folder.Combine("data"),
+                "--address",
+                _address,
+                "--certs-dir",
+                _folder.Combine("certs"),
+                "--quiet",
+            ],
             new Dictionary<string, string>
             {
                 ["MINIO_ROOT_USER"] = User,
@@ -55,14 +73,16 @@ public sealed class Minio : IAsyncLifetime
                 // Otherwise it asks its makers for a newer release.
                 ["MINIO_UPDATE"] = "off",
                 ["HOME"] = _folder.Path,
-            });
+            }
+        );
         using var http = new HttpClient();
         await Until.TrueAsync("MinIO is ready", async () =>
         {
             _server.HasExited.Should().BeFalse(_server.Output + _server.Errors);
             try
             {
-                return (await http.GetAsync(new Uri($"http://{_address}/minio/health/cluster"))).StatusCode == HttpStatusCode.OK;
+                return (await http.GetAsync(new Uri($"http://{_address}/minio/health/cluster"))).StatusCode
+                    == HttpStatusCode.OK;
             }
             catch (HttpRequestException)
             {

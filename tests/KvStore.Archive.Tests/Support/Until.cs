@@ -21,7 +21,8 @@ internal static class Until
         await TrueAsync("everything is archived", async () =>
         {
             var status = await client.Maintenance.StatusAsync();
-            return (archive = status.Archive) is { IsWriter: true, Problem: "", LagMs: 0 } && archive.Revision == status.Header.Revision;
+            return (archive = status.Archive) is { IsWriter: true, Problem: "", LagMs: 0 }
+                && archive.Revision == status.Header.Revision;
         });
         return archive!;
     }

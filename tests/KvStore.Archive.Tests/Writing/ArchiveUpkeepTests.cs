@@ -4,7 +4,10 @@ namespace KvStore.Archive.Tests;
 
 public sealed class ArchiveUpkeepTests
 {
-    private static readonly ArchiveOptions TenSeconds = ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(10) };
+    private static readonly ArchiveOptions TenSeconds = ArchivedCluster.Hurried with
+    {
+        Retention = TimeSpan.FromSeconds(10),
+    };
 
     [Fact]
     public void Merging_LeavesFewObjects_AndEveryMomentWithItsTime()
@@ -25,7 +28,11 @@ public sealed class ArchiveUpkeepTests
     {
         var archive = new ArchivedCluster(1, ArchivedCluster.Hurried).UntilArchived();
         archive.Write(1);
-        using var reader = new ArchiveReader(archive.UntilArchived().Store, ArchivedCluster.DefaultHistory, ArchiveKeys.None);
+        using var reader = new ArchiveReader(
+            archive.UntilArchived().Store,
+            ArchivedCluster.DefaultHistory,
+            ArchiveKeys.None
+        );
         var replay = ArchiveReplay.To(reader, ArchiveMoment.Latest);
 
         archive.Run(15);
@@ -46,9 +53,16 @@ public sealed class ArchiveUpkeepTests
         archive.Store.Names("/bases/").Should().HaveCountLessThanOrEqualTo(3);
         archive.Store.Names("/parts/").Should().HaveCountLessThanOrEqualTo(8);
         archive.Store.Names("/merged/").Should().HaveCountLessThan(16);
-        foreach (var (_, time, state) in states.Where(moment => moment.Time >= archive.Time - TenSeconds.Retention - TenSeconds.RestoreGrace))
+        foreach (
+            var (_, time, state) in states.Where(moment =>
+                moment.Time >= archive.Time - TenSeconds.Retention - TenSeconds.RestoreGrace
+            )
+        )
             archive.Restore(new ArchiveMoment.AtTime(time)).Should().Be(state);
-        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(states[0].Time))).Should().Throw<ArchiveException>().WithMessage("*is before the archive begins*");
+        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(states[0].Time)))
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage("*is before the archive begins*");
 
         archive.Run(120);
         archive.ShouldBeWholeAndCurrent();
@@ -65,7 +79,10 @@ public sealed class ArchiveUpkeepTests
             archive.Write(0.25);
         archive.Store.Objects[archive.Store.Names("/parts/").Except(parts).First()][150] ^= 1;
 
-        archive.Cluster.Until(() => archive.Of(archive.Leader).Events.Exists(seen => seen.Kind == ArchiveEvent.FoundDamage), "the damage");
+        archive.Cluster.Until(
+            () => archive.Of(archive.Leader).Events.Exists(seen => seen.Kind == ArchiveEvent.FoundDamage),
+            "the damage"
+        );
         archive.Run(1);
         archive.Store.Objects.Should().ContainKey(oldest);
 
@@ -108,7 +125,13 @@ public sealed class ArchiveUpkeepTests
     [InlineData("/bases/")]
     public void ObjectIsLost_ANewBaseMakesTheLatestStateRestorable(string folder)
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { UpkeepInterval = TimeSpan.FromSeconds(10) });
+        var archive = new ArchivedCluster(
+            1,
+            ArchivedCluster.Hurried with
+            {
+                UpkeepInterval = TimeSpan.FromSeconds(10),
+            }
+        );
         archive.Put();
         archive.UntilArchived().Write(3);
         archive.Store.Delete(archive.Store.Names(folder)[folder == "/changes/" ? ^3 : ^1]);
@@ -144,7 +167,12 @@ public sealed class ArchiveUpkeepTests
     [Fact]
     public void ClockThatIsAMonthAheadForAMoment_DeletesNoBase_AndIsShownAfterwards()
     {
-        var options = TenSeconds with { Retention = TimeSpan.FromDays(7), BaseInterval = TimeSpan.FromSeconds(3), DeletionGrace = TimeSpan.FromMinutes(4) };
+        var options = TenSeconds with
+        {
+            Retention = TimeSpan.FromDays(7),
+            BaseInterval = TimeSpan.FromSeconds(3),
+            DeletionGrace = TimeSpan.FromMinutes(4),
+        };
         var archive = new ArchivedCluster(1, options).UntilArchived();
         archive.Write(10);
         var bases = archive.Store.Names("/bases/");
@@ -163,7 +191,14 @@ public sealed class ArchiveUpkeepTests
     [InlineData(true)]
     public void ClockThatStaysAMonthAhead_DeletesNoBase(bool restarts)
     {
-        var archive = new ArchivedCluster(1, TenSeconds with { Retention = TimeSpan.FromDays(7), BaseInterval = TimeSpan.FromSeconds(3) });
+        var archive = new ArchivedCluster(
+            1,
+            TenSeconds with
+            {
+                Retention = TimeSpan.FromDays(7),
+                BaseInterval = TimeSpan.FromSeconds(3),
+            }
+        );
         archive.UntilArchived().Write(10);
         var bases = archive.Store.Names("/bases/");
         if (restarts)
@@ -178,7 +213,14 @@ public sealed class ArchiveUpkeepTests
     [Fact]
     public void Retention_RemovesOldBases_AlsoIfNoMemberRunsThatLong()
     {
-        var archive = new ArchivedCluster(1, TenSeconds with { Retention = TimeSpan.FromSeconds(30), BaseInterval = TimeSpan.FromSeconds(5) });
+        var archive = new ArchivedCluster(
+            1,
+            TenSeconds with
+            {
+                Retention = TimeSpan.FromSeconds(30),
+                BaseInterval = TimeSpan.FromSeconds(5),
+            }
+        );
         var first = archive.UntilArchived().Store.Names("/bases/");
 
         for (var run = 0; run < 5; run++)
@@ -207,7 +249,10 @@ public sealed class ArchiveUpkeepTests
     public void FilesOfOthers_AreNeverDeleted()
     {
         var archive = new ArchivedCluster(1, TenSeconds).UntilArchived();
-        var names = "changes/1 changes/notes parts/0-0 merged/1-2-3 bases/old".Split(' ').Select(name => $"{ArchiveNames.Folder(ArchivedCluster.DefaultHistory)}/{name}").ToList();
+        var names = "changes/1 changes/notes parts/0-0 merged/1-2-3 bases/old"
+            .Split(' ')
+            .Select(name => $"{ArchiveNames.Folder(ArchivedCluster.DefaultHistory)}/{name}")
+            .ToList();
         names.ForEach(name => archive.Store.Objects[name] = [1]);
 
         archive.Write(30);

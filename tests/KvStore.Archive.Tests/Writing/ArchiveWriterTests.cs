@@ -43,7 +43,9 @@ public sealed class ArchiveWriterTests
         archive.Run(120);
         archive.Store.Writes.Should().Be(writes);
 
-        member.Traced.Should().Contain(traced => traced.Kind == TraceKind.StoreFlushed && traced.A == member.Status.AppliedIndex.Value);
+        member
+            .Traced.Should()
+            .Contain(traced => traced.Kind == TraceKind.StoreFlushed && traced.A == member.Status.AppliedIndex.Value);
         member.Kill();
         archive.Start(member);
         archive.Run(30);
@@ -64,8 +66,16 @@ public sealed class ArchiveWriterTests
         archive.Write(1);
 
         archive.UntilArchived().ShouldBeWholeAndCurrent();
-        var changes = archive.Read(reader => reader.ReadChanges(DateTime.MinValue, DateTime.MaxValue, static (_, _) => { }).Select(change => change.At).ToList());
-        changes.Select(change => change.Revision.Value).Should().Equal(Enumerable.Range(2, 9).Select(revision => (long)revision));
+        var changes = archive.Read(reader =>
+            reader
+                .ReadChanges(DateTime.MinValue, DateTime.MaxValue, static (_, _) => { })
+                .Select(change => change.At)
+                .ToList()
+        );
+        changes
+            .Select(change => change.Revision.Value)
+            .Should()
+            .Equal(Enumerable.Range(2, 9).Select(revision => (long)revision));
         changes.Select(change => change.Time).Should().BeInAscendingOrder();
     }
 
@@ -95,7 +105,10 @@ public sealed class ArchiveWriterTests
         var archive = new ArchivedCluster(3, ArchivedCluster.Hurried).UntilArchived();
         archive.Write(1);
         archive.UntilArchived().Of(archive.Leader).HangsUntil = archive.Cluster.World.Now + TimeSpan.FromSeconds(25);
-        var next = ArchiveNames.OfSegment(ArchivedCluster.DefaultHistory, archive.Read(reader => reader.Catalog.LastNumber) + 1);
+        var next = ArchiveNames.OfSegment(
+            ArchivedCluster.DefaultHistory,
+            archive.Read(reader => reader.Catalog.LastNumber) + 1
+        );
         archive.Write(24);
         archive.Store.Objects.Should().NotContainKey(next);
 
@@ -112,34 +125,65 @@ public sealed class ArchiveWriterTests
         archive.Write(20);
 
         archive.Health(archive.Leader).Lag.TotalSeconds.Should().BeInRange(20, 21);
-        archive.Cluster.Members.Select(archive.Health).Should().OnlyContain(health => health.Lag.TotalSeconds > 14 && health.Problem == "the store does not answer");
+        archive
+            .Cluster.Members.Select(archive.Health)
+            .Should()
+            .OnlyContain(health => health.Lag.TotalSeconds > 14 && health.Problem == "the store does not answer");
 
         archive.IsStoreDown = false;
         archive.Run(6);
         archive.ShouldBeWholeAndCurrent();
-        archive.Cluster.Members.Select(archive.Health).Should().OnlyContain(health => health.Lag == TimeSpan.Zero && health.Problem == null && health.Gaps == 0);
+        archive
+            .Cluster.Members.Select(archive.Health)
+            .Should()
+            .OnlyContain(health => health.Lag == TimeSpan.Zero && health.Problem == null && health.Gaps == 0);
     }
 
     [Fact]
     public void OutageLongerThanTheQueue_KeepsTheOldestChanges_ThenLeavesAGapAndWritesABase()
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Usual with { QueueBytes = 16 << 10, QueueFileBytesMax = 52 << 10 }).UntilArchived();
+        var archive = new ArchivedCluster(
+            1,
+            ArchivedCluster.Usual with
+            {
+                QueueBytes = 16 << 10,
+                QueueFileBytesMax = 52 << 10,
+            }
+        ).UntilArchived();
         archive.IsStoreDown = true;
         var states = archive.Write(25, valueBytes: 1000);
-        archive.Health(archive.Leader).Should().Match<ArchiveHealth>(static health => health.WaitingBytes <= 52 << 10 && health.TimeLeft == TimeSpan.Zero);
+        archive
+            .Health(archive.Leader)
+            .Should()
+            .Match<ArchiveHealth>(static health => health.WaitingBytes <= 52 << 10 && health.TimeLeft == TimeSpan.Zero);
         archive.IsStoreDown = false;
         archive.Run(3);
 
-        archive.Health(archive.Leader).Should().BeEquivalentTo(new { Gaps = 1, Lag = TimeSpan.Zero, Problem = default(string) });
+        archive
+            .Health(archive.Leader)
+            .Should()
+            .BeEquivalentTo(
+                new
+                {
+                    Gaps = 1,
+                    Lag = TimeSpan.Zero,
+                    Problem = default(string),
+                }
+            );
         archive.Spans().Should().HaveCount(2);
         archive.Restore().Should().Be(archive.State);
         archive.Restore(new ArchiveMoment.AtRevision(states[50].Revision)).Should().Be(states[50].State);
-        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(states[90].Time))).Should().Throw<ArchiveException>()
+        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(states[90].Time)))
+            .Should()
+            .Throw<ArchiveException>()
             .WithMessage($"* is in a gap; the archive has the moments {archive.Spans()[0]}, and {archive.Spans()[1]}");
         archive.Read(ArchiveVerification.Of).Faults.Should().BeEmpty();
 
         archive.Store.Delete(archive.Store.Names("/bases/")[1]);
-        Invoking(() => archive.Restore()).Should().Throw<ArchiveException>().WithMessage("the latest change is after a gap, and a base for it is missing in */bases;*");
+        Invoking(() => archive.Restore())
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage("the latest change is after a gap, and a base for it is missing in */bases;*");
     }
 
     [Fact]
@@ -199,8 +243,19 @@ public sealed class ArchiveWriterTests
         archive.Write(4, valueBytes: 200);
         member.StoreOptions.LosesAllAtRisk = true;
         member.LosePower();
-        member.BeforeStart = (platform, options) => withArchive(
-            platform, isForced ? options with { ForcesNewCluster = true } : options with { Wal = options.Wal with { LoadedBytesMax = 1000 } });
+        member.BeforeStart = (platform, options) =>
+            withArchive(
+                platform,
+                isForced
+                    ? options with
+                    {
+                        ForcesNewCluster = true,
+                    }
+                    : options with
+                    {
+                        Wal = options.Wal with { LoadedBytesMax = 1000 },
+                    }
+            );
 
         archive.Start(member);
 
@@ -226,7 +281,17 @@ public sealed class ArchiveWriterTests
 
         archive.Run(60);
 
-        archive.Health(follower).Should().BeEquivalentTo(new { Gaps = 0, Lag = TimeSpan.Zero, IsWriter = false });
+        archive
+            .Health(follower)
+            .Should()
+            .BeEquivalentTo(
+                new
+                {
+                    Gaps = 0,
+                    Lag = TimeSpan.Zero,
+                    IsWriter = false,
+                }
+            );
         archive.ShouldBeWholeAndCurrent();
     }
 
@@ -266,7 +331,12 @@ public sealed class ArchiveWriterTests
         member.Kill();
         var (objects, names) = (archive.Store.Objects, archive.Store.Names("/changes/"));
         objects[names[^1]][5] ^= 2;
-        objects[names[^1]] = damage switch { "empty" => [], "foreign" => objects[names[0]], _ => objects[names[^1]] };
+        objects[names[^1]] = damage switch
+        {
+            "empty" => [],
+            "foreign" => objects[names[0]],
+            _ => objects[names[^1]],
+        };
         archive.Start(member);
         archive.Write(2);
 
@@ -292,7 +362,10 @@ public sealed class ArchiveWriterTests
     {
         const string Secret = "PrefixOfTheToken";
         var archive = new ArchivedCluster(1).UntilArchived();
-        archive.Do(CommandKind.UserAdd, new AuthUserAddRequest { Name = "root", HashedPassword = Convert.ToBase64String("hash"u8) });
+        archive.Do(
+            CommandKind.UserAdd,
+            new AuthUserAddRequest { Name = "root", HashedPassword = Convert.ToBase64String("hash"u8) }
+        );
         archive.Do(CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         archive.Do(CommandKind.AuthEnable, new AuthEnableRequest());
         var writes = archive.UntilArchived().Store.Writes;
@@ -301,13 +374,21 @@ public sealed class ArchiveWriterTests
         archive.Run(2);
 
         archive.Store.Writes.Should().Be(writes);
-        archive.Store.Objects.Values.Should().NotContain(content => Encoding.Latin1.GetString(content).Contains(Secret, StringComparison.Ordinal));
+        archive
+            .Store.Objects.Values.Should()
+            .NotContain(content => Encoding.Latin1.GetString(content).Contains(Secret, StringComparison.Ordinal));
     }
 
     [Fact]
     public void ForcedCluster_NamesItsParent()
     {
-        new ArchiveLineage(7, 3, new Revision(10)).ContinuedAs(7, new Revision(50)).Should().Be(new ArchiveLineage(7, 3, new Revision(10)));
-        new ArchiveLineage(7, 3, new Revision(10)).ContinuedAs(8, new Revision(50)).Should().Be(new ArchiveLineage(8, 7, new Revision(50)));
+        new ArchiveLineage(7, 3, new Revision(10))
+            .ContinuedAs(7, new Revision(50))
+            .Should()
+            .Be(new ArchiveLineage(7, 3, new Revision(10)));
+        new ArchiveLineage(7, 3, new Revision(10))
+            .ContinuedAs(8, new Revision(50))
+            .Should()
+            .Be(new ArchiveLineage(8, 7, new Revision(50)));
     }
 }

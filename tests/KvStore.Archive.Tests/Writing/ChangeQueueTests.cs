@@ -47,12 +47,17 @@ public sealed class ChangeQueueTests
         var archive = new ArchivedCluster(3).UntilArchived();
         for (var i = 0; i < 300; i++)
             archive.Put($"{i:d1000}");
-        archive.Do(CommandKind.DeleteRange, new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("0"), RangeEnd = ByteString.CopyFromUtf8("1") });
+        archive.Do(
+            CommandKind.DeleteRange,
+            new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("0"), RangeEnd = ByteString.CopyFromUtf8("1") }
+        );
         archive.Put();
 
         archive.UntilArchived().ShouldBeWholeAndCurrent();
         archive.Run(12);
-        archive.Cluster.Members.Should().OnlyContain(member => QueuedBytes(member) <= ArchivedCluster.Usual.QueueBytes, "archived changes go");
+        archive
+            .Cluster.Members.Should()
+            .OnlyContain(member => QueuedBytes(member) <= ArchivedCluster.Usual.QueueBytes, "archived changes go");
     }
 
     [Fact]
@@ -96,7 +101,10 @@ public sealed class ChangeQueueTests
         {
             member.Disk.Faults = (call, path) =>
             {
-                syncs += call == Simulation.DiskCall.Sync && path.Contains("archive-queue", StringComparison.Ordinal) ? 1 : 0;
+                syncs +=
+                    call == Simulation.DiskCall.Sync && path.Contains("archive-queue", StringComparison.Ordinal)
+                        ? 1
+                        : 0;
                 return Simulation.DiskFault.None;
             };
         }
@@ -117,7 +125,11 @@ public sealed class ChangeQueueTests
         var member = archive.Leader;
         archive.IsStoreDown = true;
         archive.Write(20, valueBytes: 1000);
-        member.Disk.FlipBit($"{ArchivedCluster.QueueOf(member)}/{member.Disk.List(ArchivedCluster.QueueOf(member))[2]}", offset, 1);
+        member.Disk.FlipBit(
+            $"{ArchivedCluster.QueueOf(member)}/{member.Disk.List(ArchivedCluster.QueueOf(member))[2]}",
+            offset,
+            1
+        );
         archive.IsStoreDown = false;
         archive.Run(5);
 
@@ -131,7 +143,9 @@ public sealed class ChangeQueueTests
         var archive = new ArchivedCluster(1).UntilArchived();
         var member = archive.Leader;
         member.Disk.Faults = static (call, path) =>
-            call == Simulation.DiskCall.Read && path.Contains("archive-queue", StringComparison.Ordinal) ? Simulation.DiskFault.FailIo : Simulation.DiskFault.None;
+            call == Simulation.DiskCall.Read && path.Contains("archive-queue", StringComparison.Ordinal)
+                ? Simulation.DiskFault.FailIo
+                : Simulation.DiskFault.None;
         archive.Write(2);
         member.Disk.Faults = static (_, _) => Simulation.DiskFault.None;
         archive.UntilArchived().ShouldBeWholeAndCurrent();
@@ -149,7 +163,9 @@ public sealed class ChangeQueueTests
         archive.IsStoreDown = true;
         archive.Write(20, valueBytes: 1000);
         foreach (var member in archive.Cluster.Members)
-            member.Disk.Delete($"{ArchivedCluster.QueueOf(member)}/{member.Disk.List(ArchivedCluster.QueueOf(member))[member == leader ? 1 : 4]}");
+            member.Disk.Delete(
+                $"{ArchivedCluster.QueueOf(member)}/{member.Disk.List(ArchivedCluster.QueueOf(member))[member == leader ? 1 : 4]}"
+            );
         archive.IsStoreDown = false;
         archive.Write(30);
 
@@ -168,11 +184,16 @@ public sealed class ChangeQueueTests
         archive.Put();
         archive.UntilArchived();
 
-        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(time))).Should().Throw<ArchiveException>().WithMessage("the archive does not know the state at *");
+        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(time)))
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage("the archive does not know the state at *");
         archive.Restore(new ArchiveMoment.AtRevision(revision)).Should().Be(state);
         archive.Restore(new ArchiveMoment.AtTime(undated.Time)).Should().Be(undated.State);
     }
 
     private static long QueuedBytes(TestMember member) =>
-        member.Disk.List(ArchivedCluster.QueueOf(member)).Sum(name => member.Disk.ReadAll($"{ArchivedCluster.QueueOf(member)}/{name}").Length);
+        member
+            .Disk.List(ArchivedCluster.QueueOf(member))
+            .Sum(name => member.Disk.ReadAll($"{ArchivedCluster.QueueOf(member)}/{name}").Length);
 }

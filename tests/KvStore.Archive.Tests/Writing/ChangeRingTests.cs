@@ -15,7 +15,16 @@ public sealed class ChangeRingTests
         {
             for (var i = 1UL; i <= Changes; i++)
             {
-                var (change, results) = (new QueuedChange(default, new ChangePoint(new LogIndex(i), 1, default), 0, (int)(i % 200), ChangeTraits.None), ResultsOf(i));
+                var (change, results) = (
+                    new QueuedChange(
+                        default,
+                        new ChangePoint(new LogIndex(i), 1, default),
+                        0,
+                        (int)(i % 200),
+                        ChangeTraits.None
+                    ),
+                    ResultsOf(i)
+                );
                 SpinWait.SpinUntil(() => ring.TryAdd(change, results));
             }
         });
@@ -26,7 +35,12 @@ public sealed class ChangeRingTests
             var change = ring.HeadAt(ring.Start);
             var (first, second) = ring.Between(ring.Start + QueuedChange.HeadBytes, ring.Start + change.Bytes);
             byte[] results = [.. first.Span, .. second.Span];
-            if (change.Point.Index.Value != i || !change.IsIntact || change.ResultSum != Crc32C.Of(results) || !results.SequenceEqual(ResultsOf(i)))
+            if (
+                change.Point.Index.Value != i
+                || !change.IsIntact
+                || change.ResultSum != Crc32C.Of(results)
+                || !results.SequenceEqual(ResultsOf(i))
+            )
                 Assert.Fail($"change {i} is not whole");
             ring.Release(ring.Start + change.Bytes);
         }

@@ -74,7 +74,17 @@ public sealed class CopiedClusterTests
         original.RestartIdle(follower);
         original.Run(10);
 
-        original.Health(follower).Should().BeEquivalentTo(new { History = branch, Problem = default(string), Lag = TimeSpan.Zero });
+        original
+            .Health(follower)
+            .Should()
+            .BeEquivalentTo(
+                new
+                {
+                    History = branch,
+                    Problem = default(string),
+                    Lag = TimeSpan.Zero,
+                }
+            );
         for (var leader = original.Leader; leader != follower; leader = original.Leader)
         {
             leader.Kill();
@@ -154,11 +164,15 @@ public sealed class CopiedClusterTests
     {
         public long NowMicros => archive.NowMicros;
 
-        public void OnStore(IOrderedStore store, LogIndex applied, Revision current) => archive.OnStore(store, applied, current);
+        public void OnStore(IOrderedStore store, LogIndex applied, Revision current) =>
+            archive.OnStore(store, applied, current);
 
         public void OnApplied(in LogEntry entry, StoreBatch.Reader rows, Revision revision)
         {
-            if (!CommandFields.TryRead(entry.Data.Span, out var command) || command.Kind != CommandKind.MemberAttributes)
+            if (
+                !CommandFields.TryRead(entry.Data.Span, out var command)
+                || command.Kind != CommandKind.MemberAttributes
+            )
                 archive.OnApplied(entry, rows, revision);
         }
 

@@ -13,11 +13,20 @@ public sealed class EncryptionTests
     [InlineData(false)]
     public void KeysAndValues_AreReadableInTheObjects_OnlyWithoutAKey(bool hasKey)
     {
-        var archive = new ArchivedCluster(1, Hurried with { BaseInterval = TimeSpan.FromSeconds(1) }, hasKey ? KeysOf('1') : null).UntilArchived();
+        var archive = new ArchivedCluster(
+            1,
+            Hurried with
+            {
+                BaseInterval = TimeSpan.FromSeconds(1),
+            },
+            hasKey ? KeysOf('1') : null
+        ).UntilArchived();
         archive.Put(Secret, Secret);
         archive.Run(5);
 
-        var readable = archive.Store.Objects.Where(pair => Encoding.Latin1.GetString(pair.Value).Contains(Secret, StringComparison.Ordinal));
+        var readable = archive.Store.Objects.Where(pair =>
+            Encoding.Latin1.GetString(pair.Value).Contains(Secret, StringComparison.Ordinal)
+        );
         readable.Select(pair => pair.Key.Split('/')[1]).Distinct().Should().Equal(hasKey ? [] : ["changes", "parts"]);
         archive.ShouldBeWholeAndCurrent();
     }
@@ -28,9 +37,14 @@ public sealed class EncryptionTests
         var archive = new ArchivedCluster(1, keys: KeysOf('1')).UntilArchived();
         var name = archive.Store.Names("/bases/").Single();
 
-        Invoking(() => archive.Restore(keys: KeysOf('2'))).Should().Throw<ArchiveException>()
+        Invoking(() => archive.Restore(keys: KeysOf('2')))
+            .Should()
+            .Throw<ArchiveException>()
             .WithMessage($"{name} is encrypted with key {KeysOf('1').CurrentId:x16}, which is not in the key file");
-        Invoking(() => archive.Restore(keys: ArchiveKeys.None)).Should().Throw<ArchiveException>().WithMessage($"{name} is encrypted, and no key file was given");
+        Invoking(() => archive.Restore(keys: ArchiveKeys.None))
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage($"{name} is encrypted, and no key file was given");
     }
 
     [Fact]
@@ -43,7 +57,10 @@ public sealed class EncryptionTests
         content[71] ^= 1;
         SHA256.HashData(content.AsSpan(..^32), content.AsSpan(^32));
 
-        Invoking(() => archive.Restore()).Should().Throw<ArchiveException>().WithMessage($"{name} is damaged: it was changed after it was encrypted");
+        Invoking(() => archive.Restore())
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage($"{name} is damaged: it was changed after it was encrypted");
     }
 
     [Fact]
@@ -80,7 +97,12 @@ public sealed class EncryptionTests
         var (member, lag) = (archive.Leader, TimeSpan.Zero);
         archive.Keys = KeysOf('2', '1');
 
-        archive.Cluster.Until(() => (lag = archive.Health(member).Lag) > TimeSpan.FromSeconds(1) || archive.Store.Names("/bases/").Count == 2, "a base");
+        archive.Cluster.Until(
+            () =>
+                (lag = archive.Health(member).Lag) > TimeSpan.FromSeconds(1)
+                || archive.Store.Names("/bases/").Count == 2,
+            "a base"
+        );
 
         lag.Should().BeLessThan(TimeSpan.FromSeconds(1));
     }
@@ -106,7 +128,10 @@ public sealed class EncryptionTests
         archive.RestartIdle(archive.Leader);
         archive.Write(1);
         archive.UntilArchived().ShouldBeWholeAndCurrent();
-        archive.Read(reader => reader.ReadChanges(DateTime.MinValue, DateTime.MaxValue, static (_, _) => { }).Count()).Should().BePositive();
+        archive
+            .Read(reader => reader.ReadChanges(DateTime.MinValue, DateTime.MaxValue, static (_, _) => { }).Count())
+            .Should()
+            .BePositive();
     }
 
     [Theory]
@@ -137,7 +162,10 @@ public sealed class EncryptionTests
         archive.Health(archive.Leader).Gaps.Should().Be(0);
         archive.Read(ArchiveVerification.Of).Faults.Should().BeEmpty();
         archive.Restore(new ArchiveMoment.AtTime(old.Time.AddSeconds(-0.1)), ArchiveKeys.None).Should().NotBeEmpty();
-        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(old.Time.AddSeconds(-0.1)))).Should().Throw<ArchiveException>().WithMessage("*is not encrypted*");
+        Invoking(() => archive.Restore(new ArchiveMoment.AtTime(old.Time.AddSeconds(-0.1))))
+            .Should()
+            .Throw<ArchiveException>()
+            .WithMessage("*is not encrypted*");
     }
 
     [Theory]
@@ -151,5 +179,8 @@ public sealed class EncryptionTests
 
     [Fact]
     public void Key_MayBeBase64() =>
-        ArchiveKeys.Parse($"# new\r\n{Convert.ToBase64String(Enumerable.Repeat((byte)0x11, 32).ToArray())}\r\n").CurrentId.Should().Be(KeysOf('1').CurrentId);
+        ArchiveKeys
+            .Parse($"# new\r\n{Convert.ToBase64String(Enumerable.Repeat((byte)0x11, 32).ToArray())}\r\n")
+            .CurrentId.Should()
+            .Be(KeysOf('1').CurrentId);
 }

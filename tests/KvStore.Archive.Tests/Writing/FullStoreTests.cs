@@ -21,7 +21,12 @@ public sealed class FullStoreTests
         archive.ShouldBeWholeAndCurrent();
         archive.Store.Names("/parts/").Should().Equal(parts);
         archive.Run(2400);
-        archive.Health(archive.Leader).Should().Match<ArchiveHealth>(static health => health.Failures < 10 && health.Problem!.StartsWith("the store has no room for a new base"));
+        archive
+            .Health(archive.Leader)
+            .Should()
+            .Match<ArchiveHealth>(static health =>
+                health.Failures < 10 && health.Problem!.StartsWith("the store has no room for a new base")
+            );
 
         archive.Store.CapacityBytes = long.MaxValue;
         archive.Run(2700);
@@ -50,7 +55,11 @@ public sealed class FullStoreTests
     [Fact]
     public void OldObjects_AreRemoved_WhileNoBaseFits()
     {
-        var options = ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(60), BaseInterval = TimeSpan.FromSeconds(10) };
+        var options = ArchivedCluster.Hurried with
+        {
+            Retention = TimeSpan.FromSeconds(60),
+            BaseInterval = TimeSpan.FromSeconds(10),
+        };
         var archive = new ArchivedCluster(1, options).UntilArchived();
         archive.Fill(40);
         archive.Write(25);
@@ -68,16 +77,27 @@ public sealed class FullStoreTests
     [Fact]
     public void RefusedDeletions_AreNoFailure_AndAreMadeUpFor()
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(5) }).UntilArchived();
+        var archive = new ArchivedCluster(
+            1,
+            ArchivedCluster.Hurried with
+            {
+                Retention = TimeSpan.FromSeconds(5),
+            }
+        ).UntilArchived();
         archive.Store.RefusesDeletions = true;
         archive.Write(30);
 
         archive.UntilArchived().Health(archive.Leader).Failures.Should().Be(0);
-        archive.Of(archive.Leader).Events.Should().Contain(static happened => happened.Kind == ArchiveEvent.DeletionRefused);
+        archive
+            .Of(archive.Leader)
+            .Events.Should()
+            .Contain(static happened => happened.Kind == ArchiveEvent.DeletionRefused);
         archive.ShouldBeWholeAndCurrent();
         var listed = archive.Store.ListedSegments;
         archive.Run(2.5);
-        (archive.Store.ListedSegments - listed).Should().BeLessThan(archive.Store.Names("/changes/").Count, "a round has two listings");
+        (archive.Store.ListedSegments - listed)
+            .Should()
+            .BeLessThan(archive.Store.Names("/changes/").Count, "a round has two listings");
 
         archive.Store.RefusesDeletions = false;
         archive.Write(1);
@@ -109,7 +129,8 @@ public sealed class FullStoreTests
     /// <summary>A call returns only when all of its group have begun.</summary>
     private sealed class MeetingStore(Barrier all) : IArchiveStore
     {
-        public byte[]? Read(string name) => all.SignalAndWait(TimeSpan.FromMinutes(1)) ? new byte[name.Length] : throw new TimeoutException();
+        public byte[]? Read(string name) =>
+            all.SignalAndWait(TimeSpan.FromMinutes(1)) ? new byte[name.Length] : throw new TimeoutException();
 
         public void Delete(string name) => throw new StorageException($"{Read(name)} is locked");
 

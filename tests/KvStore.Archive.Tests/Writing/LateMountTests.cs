@@ -59,7 +59,13 @@ public sealed class LateMountTests
 
         static bool IsSegment(string name) => name.Contains("/changes/", StringComparison.Ordinal);
         var end = _real.Names("").Last(IsSegment);
-        _archive.Store.Names("").Where(IsSegment).Except(_real.Names("")).Should().NotBeEmpty().And.OnlyContain(name => string.CompareOrdinal(name, end) > 0);
+        _archive
+            .Store.Names("")
+            .Where(IsSegment)
+            .Except(_real.Names(""))
+            .Should()
+            .NotBeEmpty()
+            .And.OnlyContain(name => string.CompareOrdinal(name, end) > 0);
         _archive.UntilArchived().Restore().Should().Be(_archive.State);
     }
 
@@ -144,7 +150,16 @@ public sealed class LateMountTests
         Health.Problem.Should().Contain("is it mounted?");
         Mount();
         _archive.Run(10);
-        Health.Should().BeEquivalentTo(new { Gaps = 0, Problem = default(string), Lag = TimeSpan.Zero });
+        Health
+            .Should()
+            .BeEquivalentTo(
+                new
+                {
+                    Gaps = 0,
+                    Problem = default(string),
+                    Lag = TimeSpan.Zero,
+                }
+            );
         _archive.Store.Names("").Should().Equal(_real.Names(""));
     }
 

@@ -14,7 +14,11 @@ public sealed class LateRequestTests
         archive.Fill(40);
         archive.UntilArchived().Store.CapacityBytes = wasDamaged ? long.MaxValue : archive.Store.UsedBytes + 20_000;
         archive.Run(310);
-        var deleted = archive.Of(archive.Leader).Events.Where(static happened => happened.Kind == ArchiveEvent.Merged).Select(static happened => happened.Detail).ToList();
+        var deleted = archive
+            .Of(archive.Leader)
+            .Events.Where(static happened => happened.Kind == ArchiveEvent.Merged)
+            .Select(static happened => happened.Detail)
+            .ToList();
         if (wasDamaged)
         {
             deleted = [deleted[^1]];
@@ -68,7 +72,10 @@ public sealed class LateRequestTests
         archive.Run(310);
         var (merged, segments) = (archive.Store.Names("/merged/").Single(), archive.Store.Names("/changes/"));
         var last = archive.Read(reader => reader.ReadSegments(reader.Catalog.Changes[^2])[^2].Header);
-        archive.Store.Objects[ArchiveNames.OfMerged(archive.History, 1, last.Number, last.Time)] = [.. segments[..(int)last.Number].SelectMany(name => archive.Store.Objects[name])];
+        archive.Store.Objects[ArchiveNames.OfMerged(archive.History, 1, last.Number, last.Time)] =
+        [
+            .. segments[..(int)last.Number].SelectMany(name => archive.Store.Objects[name]),
+        ];
         archive.Store.Delete(merged);
 
         archive.Run(300);
@@ -175,8 +182,16 @@ public sealed class LateRequestTests
     [Fact]
     public void Withdrawals_OfMergedObjectsExpire_AndExpiredBasesLeaveNone()
     {
-        var archive = new ArchivedCluster(1, ArchivedCluster.Hurried with { Retention = TimeSpan.FromSeconds(10) }).UntilArchived();
-        archive.Store.Objects[ArchiveNames.OfWithdrawal(archive.History, ArchiveNames.OfMerged(archive.History, 1, 2, archive.Time))] = [];
+        var archive = new ArchivedCluster(
+            1,
+            ArchivedCluster.Hurried with
+            {
+                Retention = TimeSpan.FromSeconds(10),
+            }
+        ).UntilArchived();
+        archive.Store.Objects[
+            ArchiveNames.OfWithdrawal(archive.History, ArchiveNames.OfMerged(archive.History, 1, 2, archive.Time))
+        ] = [];
 
         archive.Write(60);
 

@@ -20,29 +20,78 @@ internal static class MadeArchive
         var (store, keys, prng) = (ArchiveUrl.Parse(url).Open(), ArchiveKeys.Parse(keyFile), new Prng(1));
         using var codec = new FrameCodec(int.MaxValue);
         var (body, results, scratch, rows) = (new ByteWriter(), new ByteWriter(), new ByteWriter(), new StoreBatch());
-        var (manifest, objects, last) = (new BaseManifest([], Revision.Zero, Revision.Zero), bytes / ValueBytes / PutsPerObject / 2, 1L);
+        var (manifest, objects, last) = (
+            new BaseManifest([], Revision.Zero, Revision.Zero),
+            bytes / ValueBytes / PutsPerObject / 2,
+            1L
+        );
         var value = new byte[ValueBytes];
         for (var part = 0; part < objects; part++)
         {
             for (var i = 0; i < PutsPerObject; i++)
-                ArchivedVersion.Write(body, BaseManifest.VersionField, new ItemRevision(new Revision(last + 1), 0), NextPair());
-            manifest.Parts.Add(Create(ArchiveNames.OfPart(History, 1, part), new FrameHeader { Kind = FrameKind.Part, History = History, Number = part }));
+                ArchivedVersion.Write(
+                    body,
+                    BaseManifest.VersionField,
+                    new ItemRevision(new Revision(last + 1), 0),
+                    NextPair()
+                );
+            manifest.Parts.Add(
+                Create(
+                    ArchiveNames.OfPart(History, 1, part),
+                    new FrameHeader
+                    {
+                        Kind = FrameKind.Part,
+                        History = History,
+                        Number = part,
+                    }
+                )
+            );
         }
 
-        var header = new FrameHeader { Kind = FrameKind.Segment, History = History, Number = 1, Span = 1, After = End().Index, End = End() };
+        var header = new FrameHeader
+        {
+            Kind = FrameKind.Segment,
+            History = History,
+            Number = 1,
+            Span = 1,
+            After = End().Index,
+            End = End(),
+        };
         header = header with { Previous = Create(ArchiveNames.OfSegment(History, 1), header) };
         manifest.Write(body);
-        Create(ArchiveNames.OfBase(History, 2, 1, header.Position, 1), header with { Kind = FrameKind.Base, Number = 2, After = default });
+        Create(
+            ArchiveNames.OfBase(History, 2, 1, header.Position, 1),
+            header with
+            {
+                Kind = FrameKind.Base,
+                Number = 2,
+                After = default,
+            }
+        );
         for (var segment = 0; segment < objects; segment++)
         {
             for (var i = 0; i < PutsPerObject; i++)
             {
                 rows.Clear();
                 results.Clear();
-                StoredRevisions.TryPut(rows, new ItemRevision(new Revision(last + 1), 0), isTombstone: false, NextPair(), scratch, out _);
+                StoredRevisions.TryPut(
+                    rows,
+                    new ItemRevision(new Revision(last + 1), 0),
+                    isTombstone: false,
+                    NextPair(),
+                    scratch,
+                    out _
+                );
                 var written = rows.Read();
                 ArchivedChange.WriteResults(results, ref written, int.MaxValue);
-                results.WrittenSpan.CopyTo(ArchivedChange.Begin(body, new ArchivePosition(End().Index, End().Revision, header.Time), isDatedLate: false, results.WrittenCount));
+                results.WrittenSpan.CopyTo(
+                    ArchivedChange.Begin(
+                        body,
+                        new ArchivePosition(End().Index, End().Revision, header.Time),
+                        isDatedLate: false,
+                        results.WrittenCount
+                    )
+                );
             }
 
             header = header with { Number = header.Number + 1, After = header.End.Index, End = End() };
@@ -56,7 +105,14 @@ internal static class MadeArchive
             last++;
             Random.Shared.NextBytes(value);
             var key = ByteString.CopyFromUtf8(FormattableString.Invariant($"/key/{prng.NextUInt64():x16}"));
-            return new KeyValue { Key = key, CreateRevision = last, ModRevision = last, Version = 1, Value = UnsafeByteOperations.UnsafeWrap(value) }.ToByteArray();
+            return new KeyValue
+            {
+                Key = key,
+                CreateRevision = last,
+                ModRevision = last,
+                Version = 1,
+                Value = UnsafeByteOperations.UnsafeWrap(value),
+            }.ToByteArray();
         }
 
         FrameHash Create(string name, FrameHeader of)

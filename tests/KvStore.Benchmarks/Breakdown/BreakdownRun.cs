@@ -14,7 +14,10 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
     private static readonly (string What, string Seconds)[] Stages =
     [
         ("sync of the log (`etcd_disk_wal_fsync_duration_seconds`)", "etcd_disk_wal_fsync_duration_seconds"),
-        ("write of the store (`etcd_disk_backend_commit_duration_seconds`)", "etcd_disk_backend_commit_duration_seconds"),
+        (
+            "write of the store (`etcd_disk_backend_commit_duration_seconds`)",
+            "etcd_disk_backend_commit_duration_seconds"
+        ),
     ];
 
     /// <summary>Below this share of the whole a line tells nothing.</summary>
@@ -22,13 +25,15 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
 
     public async Task<int> RunAsync()
     {
-        foreach (var (name, workload, clients, connections) in new (string, IWorkload, int, int)[]
-        {
-            ("put 256 B, 1 client", Put(), 1, 1),
-            ("put 256 B, 1,000 clients on 100 connections", Put(), 1000, 100),
-            ("range of one key, linearizable, 1 client", Range(), 1, 1),
-            ("range of one key, linearizable, 1,000 clients on 100 connections", Range(), 1000, 100),
-        })
+        foreach (
+            var (name, workload, clients, connections) in new (string, IWorkload, int, int)[]
+            {
+                ("put 256 B, 1 client", Put(), 1, 1),
+                ("put 256 B, 1,000 clients on 100 connections", Put(), 1000, 100),
+                ("range of one key, linearizable, 1 client", Range(), 1, 1),
+                ("range of one key, linearizable, 1,000 clients on 100 connections", Range(), 1000, 100),
+            }
+        )
         {
             using var cluster = await MeasuredCluster.StartAsync(options.ServerPath, members: 1);
             await cluster.FillAsync(Keys);
@@ -46,11 +51,16 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
     {
         using var channels = new Channels(cluster, connections, members: 1);
         var process = cluster.Processes[0];
-        SortedDictionary<string, ThreadUse> before = [], after = [];
-        Dictionary<string, double> metricsBefore = [], metricsAfter = [];
+        SortedDictionary<string, ThreadUse> before = [],
+            after = [];
+        Dictionary<string, double> metricsBefore = [],
+            metricsAfter = [];
         var plan = new LoadPlan
         {
-            Channels = channels.All, Clients = clients, WarmUp = options.WarmUp, Duration = options.Duration,
+            Channels = channels.All,
+            Clients = clients,
+            WarmUp = options.WarmUp,
+            Duration = options.Duration,
             OnMeasuring = begins =>
             {
                 // The load goes on meanwhile: what is read quickly is read next to the measured time.
@@ -61,21 +71,32 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
             },
         };
         var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
-        WriteThreads(name, result, after.ToDictionary(use => use.Key, use => use.Value - before.GetValueOrDefault(use.Key)));
+        WriteThreads(
+            name,
+            result,
+            after.ToDictionary(use => use.Key, use => use.Value - before.GetValueOrDefault(use.Key))
+        );
         foreach (var (what, metric) in Stages)
             WriteStage(what, result.Done, Difference(metric + "_sum"), Difference(metric + "_count"));
         Console.WriteLine();
 
-        double Difference(string metric) => metricsAfter.GetValueOrDefault(metric) - metricsBefore.GetValueOrDefault(metric);
+        double Difference(string metric) =>
+            metricsAfter.GetValueOrDefault(metric) - metricsBefore.GetValueOrDefault(metric);
     }
 
     private static void WriteThreads(string name, LoadResult result, Dictionary<string, ThreadUse> uses)
     {
         var calls = Math.Max(result.Done, 1);
         var all = uses.Values.Aggregate(default(ThreadUse), static (sum, use) => sum + use);
-        Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
-            $"## {name}\n\n{result.PerSecond:N0} calls a second; latency: median {result.Latency.Micros(50):N0} µs, p99 {result.Latency.Micros(99):N0} µs. Of the server, for one call:\n"));
-        Console.WriteLine("| Threads | on a processor, µs | ready for one, µs | voluntary switches | involuntary |\n|---|--:|--:|--:|--:|");
+        Console.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"## {name}\n\n{result.PerSecond:N0} calls a second; latency: median {result.Latency.Micros(50):N0} µs, p99 {result.Latency.Micros(99):N0} µs. Of the server, for one call:\n"
+            )
+        );
+        Console.WriteLine(
+            "| Threads | on a processor, µs | ready for one, µs | voluntary switches | involuntary |\n|---|--:|--:|--:|--:|"
+        );
         foreach (var (thread, use) in uses.OrderByDescending(static use => use.Value.OnProcessor))
         {
             if (use.OnProcessor > LeastShare * all.OnProcessor)
@@ -86,13 +107,23 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
         Console.WriteLine();
     }
 
-    private static void WriteLine(string thread, ThreadUse use, long calls) => Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
-        $"| {thread} | {use.OnProcessor.TotalMicroseconds / calls:0.00} | {use.Ready.TotalMicroseconds / calls:0.00} | {(double)use.Voluntary / calls:0.00} | {(double)use.Involuntary / calls:0.00} |"));
+    private static void WriteLine(string thread, ThreadUse use, long calls) =>
+        Console.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"| {thread} | {use.OnProcessor.TotalMicroseconds / calls:0.00} | {use.Ready.TotalMicroseconds / calls:0.00} | {(double)use.Voluntary / calls:0.00} | {(double)use.Involuntary / calls:0.00} |"
+            )
+        );
 
     private static void WriteStage(string what, long calls, double seconds, double count)
     {
         if (count > 0)
-            Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"- {what}: {seconds / count * 1e6:N0} µs each, {count:N0} of them, {calls / count:0.00} calls to one"));
+            Console.WriteLine(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"- {what}: {seconds / count * 1e6:N0} µs each, {count:N0} of them, {calls / count:0.00} calls to one"
+                )
+            );
     }
 
     /// <summary>Sums of the page's lines by their names, whatever their labels.</summary>
@@ -108,7 +139,8 @@ internal sealed class BreakdownRun(BenchmarkOptions options)
             if (line.StartsWith('#') || line.LastIndexOf(' ') is not (> 0 and var blank))
                 continue;
             var name = line[..line.AsSpan().IndexOfAny('{', ' ')];
-            sums[name] = sums.GetValueOrDefault(name) + double.Parse(line.AsSpan(blank + 1), CultureInfo.InvariantCulture);
+            sums[name] =
+                sums.GetValueOrDefault(name) + double.Parse(line.AsSpan(blank + 1), CultureInfo.InvariantCulture);
         }
 
         return sums;

@@ -10,20 +10,36 @@ namespace KvStore.Benchmarks;
 internal readonly record struct ThreadUse(TimeSpan OnProcessor, TimeSpan Ready, long Voluntary, long Involuntary)
 {
     public static ThreadUse operator +(ThreadUse left, ThreadUse right) =>
-        new(left.OnProcessor + right.OnProcessor, left.Ready + right.Ready, left.Voluntary + right.Voluntary, left.Involuntary + right.Involuntary);
+        new(
+            left.OnProcessor + right.OnProcessor,
+            left.Ready + right.Ready,
+            left.Voluntary + right.Voluntary,
+            left.Involuntary + right.Involuntary
+        );
 
     public static ThreadUse operator -(ThreadUse left, ThreadUse right) =>
-        new(left.OnProcessor - right.OnProcessor, left.Ready - right.Ready, left.Voluntary - right.Voluntary, left.Involuntary - right.Involuntary);
+        new(
+            left.OnProcessor - right.OnProcessor,
+            left.Ready - right.Ready,
+            left.Voluntary - right.Voluntary,
+            left.Involuntary - right.Involuntary
+        );
 
     /// <summary>By the threads' names, numbers at their ends left out: the pool's workers are one line.</summary>
     public static SortedDictionary<string, ThreadUse> Of(int process)
     {
         var uses = new SortedDictionary<string, ThreadUse>(StringComparer.Ordinal);
-        foreach (var task in Directory.EnumerateDirectories(string.Create(CultureInfo.InvariantCulture, $"/proc/{process}/task")))
+        foreach (
+            var task in Directory.EnumerateDirectories(
+                string.Create(CultureInfo.InvariantCulture, $"/proc/{process}/task")
+            )
+        )
         {
             try
             {
-                var name = File.ReadAllText(Path.Combine(task, "comm")).TrimEnd('\n').TrimEnd("0123456789".ToCharArray());
+                var name = File.ReadAllText(Path.Combine(task, "comm"))
+                    .TrimEnd('\n')
+                    .TrimEnd("0123456789".ToCharArray());
                 uses[name] = uses.GetValueOrDefault(name) + Read(task);
             }
             catch (IOException)
@@ -40,11 +56,20 @@ internal readonly record struct ThreadUse(TimeSpan OnProcessor, TimeSpan Ready, 
         // Nanoseconds on a processor, nanoseconds ready, turns.
         var times = File.ReadAllText(Path.Combine(task, "schedstat")).Split(' ');
         var status = File.ReadAllLines(Path.Combine(task, "status"));
-        return new ThreadUse(Nanoseconds(times[0]), Nanoseconds(times[1]), Count(status, "voluntary_ctxt_switches:"), Count(status, "nonvoluntary_ctxt_switches:"));
+        return new ThreadUse(
+            Nanoseconds(times[0]),
+            Nanoseconds(times[1]),
+            Count(status, "voluntary_ctxt_switches:"),
+            Count(status, "nonvoluntary_ctxt_switches:")
+        );
     }
 
-    private static TimeSpan Nanoseconds(string text) => new(long.Parse(text, CultureInfo.InvariantCulture) / TimeSpan.NanosecondsPerTick);
+    private static TimeSpan Nanoseconds(string text) =>
+        new(long.Parse(text, CultureInfo.InvariantCulture) / TimeSpan.NanosecondsPerTick);
 
     private static long Count(string[] status, string name) =>
-        long.Parse(status.First(line => line.StartsWith(name, StringComparison.Ordinal))[name.Length..], CultureInfo.InvariantCulture);
+        long.Parse(
+            status.First(line => line.StartsWith(name, StringComparison.Ordinal))[name.Length..],
+            CultureInfo.InvariantCulture
+        );
 }

@@ -39,7 +39,9 @@ internal static class ClientRun
         IContender[] contenders = [own, bare, unlimited, other];
         await own.PutAsync("key", Value);
 
-        Console.WriteLine($"\n| Load | Figure | {string.Join(" | ", contenders.Select(static each => each.Name))} | {own.Name} ÷ {bare.Name} |\n|---|---|--:|--:|--:|--:|--:|");
+        Console.WriteLine(
+            $"\n| Load | Figure | {string.Join(" | ", contenders.Select(static each => each.Name))} | {own.Name} ÷ {bare.Name} |\n|---|---|--:|--:|--:|--:|--:|"
+        );
         await CompareAsync("get, 100 callers", contenders, each => CallAsync(100, () => each.GetAsync("key")));
         await CompareAsync("get, 1 caller", contenders, each => CallAsync(1, () => each.GetAsync("key")));
         await CompareAsync("put, 100 callers", contenders, each => CallAsync(100, () => each.PutAsync("key", Value)));
@@ -60,7 +62,9 @@ internal static class ClientRun
             millis.Add(Stopwatch.GetElapsedTime(started).TotalMilliseconds);
         }
 
-        Console.WriteLine($"\nKvStore.TestServer, start and first put: first {millis[0]:F0} ms, then median {Median(millis[1..]):F0} ms, maximum {millis[1..].Max():F0} ms");
+        Console.WriteLine(
+            $"\nKvStore.TestServer, start and first put: first {millis[0]:F0} ms, then median {Median(millis[1..]):F0} ms, maximum {millis[1..].Max():F0} ms"
+        );
     }
 
     /// <summary>The same writer changes a key one put at a time, so nearly every event is a message of its own: the worst case for a client.</summary>
@@ -93,13 +97,17 @@ internal static class ClientRun
     private static async Task<long> CallAsync(int callers, Func<Task> call)
     {
         var started = Stopwatch.GetTimestamp();
-        var counts = await Task.WhenAll(Enumerable.Range(0, callers).Select(async _ =>
-        {
-            long calls = 0;
-            for (; calls == 0 || Stopwatch.GetElapsedTime(started) < Turn; calls++)
-                await call();
-            return calls;
-        }));
+        var counts = await Task.WhenAll(
+            Enumerable
+                .Range(0, callers)
+                .Select(async _ =>
+                {
+                    long calls = 0;
+                    for (; calls == 0 || Stopwatch.GetElapsedTime(started) < Turn; calls++)
+                        await call();
+                    return calls;
+                })
+        );
         return counts.Sum();
     }
 
@@ -129,12 +137,17 @@ internal static class ClientRun
 
     private static async Task<Sample> MeasureAsync(Func<Task<long>> run)
     {
-        var (bytes, processor, started) = (GC.GetTotalAllocatedBytes(precise: true), Environment.CpuUsage.TotalTime, Stopwatch.GetTimestamp());
+        var (bytes, processor, started) = (
+            GC.GetTotalAllocatedBytes(precise: true),
+            Environment.CpuUsage.TotalTime,
+            Stopwatch.GetTimestamp()
+        );
         double count = await run();
         return new Sample(
             count / Stopwatch.GetElapsedTime(started).TotalSeconds,
             (Environment.CpuUsage.TotalTime - processor).TotalMicroseconds / count,
-            (GC.GetTotalAllocatedBytes(precise: true) - bytes) / count);
+            (GC.GetTotalAllocatedBytes(precise: true) - bytes) / count
+        );
     }
 
     private static double Median(IEnumerable<double> values)

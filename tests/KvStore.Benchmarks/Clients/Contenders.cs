@@ -37,10 +37,17 @@ internal sealed class OwnContender(string url) : IContender
         _ = Task.Run(
             async () =>
             {
-                await foreach (var batch in _client.Watch.WatchAsync(key, new WatchOptions { From = read.Revision.Next }, cancellationToken))
+                await foreach (
+                    var batch in _client.Watch.WatchAsync(
+                        key,
+                        new WatchOptions { From = read.Revision.Next },
+                        cancellationToken
+                    )
+                )
                     onEvents(batch.Events.Count);
             },
-            cancellationToken);
+            cancellationToken
+        );
     }
 
     public void Dispose() => _client.Dispose();
@@ -55,22 +62,39 @@ internal sealed class BareContender : IContender
 
     public BareContender(string url, TimeSpan? limit)
     {
-        _channel = GrpcChannel.ForAddress(url, new GrpcChannelOptions { HttpHandler = new SocketsHttpHandler { UseProxy = false }, DisposeHttpClient = true });
+        _channel = GrpcChannel.ForAddress(
+            url,
+            new GrpcChannelOptions
+            {
+                HttpHandler = new SocketsHttpHandler { UseProxy = false },
+                DisposeHttpClient = true,
+            }
+        );
         _kv = new KV.KVClient(_channel);
         _limit = limit;
     }
 
     public string Name => _limit is null ? "Grpc.Net.Client, no deadline" : "Grpc.Net.Client";
 
-    public Task GetAsync(string key) => _kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }, deadline: DateTime.UtcNow + _limit).ResponseAsync;
+    public Task GetAsync(string key) =>
+        _kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8(key) },
+            deadline: DateTime.UtcNow + _limit
+        ).ResponseAsync;
 
     public Task PutAsync(string key, string value) =>
-        _kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) }, deadline: DateTime.UtcNow + _limit).ResponseAsync;
+        _kv.PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
+            deadline: DateTime.UtcNow + _limit
+        ).ResponseAsync;
 
     public async Task WatchAsync(string key, Action<int> onEvents, CancellationToken cancellationToken)
     {
         var call = new Watch.WatchClient(_channel).Watch(cancellationToken: cancellationToken);
-        await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } }, cancellationToken);
+        await call.RequestStream.WriteAsync(
+            new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } },
+            cancellationToken
+        );
         await call.ResponseStream.MoveNext(cancellationToken);
         _ = Task.Run(
             async () =>
@@ -78,7 +102,8 @@ internal sealed class BareContender : IContender
                 await foreach (var answer in call.ResponseStream.ReadAllAsync(cancellationToken))
                     onEvents(answer.Events.Count);
             },
-            cancellationToken);
+            cancellationToken
+        );
     }
 
     public void Dispose() => _channel.Dispose();
@@ -87,7 +112,9 @@ internal sealed class BareContender : IContender
 /// <summary>dotnet-etcd with its defaults: no time limit, and all watches on one stream.</summary>
 internal sealed class DotnetEtcdContender(string url) : IContender
 {
-    private readonly EtcdClient _client = new(url, configureChannelOptions: static options => options.Credentials = ChannelCredentials.Insecure);
+    private readonly EtcdClient _client = new(url, configureChannelOptions: static options =>
+        options.Credentials = ChannelCredentials.Insecure
+    );
 
     public string Name => "dotnet-etcd";
 
@@ -104,7 +131,11 @@ internal sealed class DotnetEtcdContender(string url) : IContender
             onEvents(answer.Events.Count);
         }
 
-        await _client.WatchAsync(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } }, OnAnswer, cancellationToken: cancellationToken);
+        await _client.WatchAsync(
+            new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } },
+            OnAnswer,
+            cancellationToken: cancellationToken
+        );
         await confirmed.Task.WaitAsync(cancellationToken);
     }
 

@@ -14,7 +14,7 @@ internal sealed class DiscardingStore(List<(byte[] Key, byte[] Value)> keyRows) 
     {
         if (!Keep)
             return;
-        for (var reader = batch.Read(); reader.MoveNext();)
+        for (var reader = batch.Read(); reader.MoveNext(); )
         {
             if (reader.Key[0] == (byte)'k')
                 keyRows.Add((reader.Key.ToArray(), reader.Value.ToArray()));
@@ -26,15 +26,11 @@ internal sealed class DiscardingStore(List<(byte[] Key, byte[] Value)> keyRows) 
     public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         new RowScan(fromInclusive is [(byte)'k'] ? keyRows : []);
 
-    public void Flush()
-    {
-    }
+    public void Flush() { }
 
     public void Checkpoint(string directory) => throw new NotSupportedException();
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 
     private sealed class RowScan(List<(byte[] Key, byte[] Value)> rows) : IStoreScan
     {
@@ -46,8 +42,6 @@ internal sealed class DiscardingStore(List<(byte[] Key, byte[] Value)> keyRows) 
 
         public bool MoveNext() => ++_at < rows.Count;
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

@@ -18,7 +18,14 @@ namespace KvStore.Benchmarks;
 /// </summary>
 internal static class InnerRun
 {
-    private static readonly Type[] Suites = [typeof(LogEncoding), typeof(KeyIndex), typeof(RequestDecoding), typeof(Checksums), typeof(FrameWalking)];
+    private static readonly Type[] Suites =
+    [
+        typeof(LogEncoding),
+        typeof(KeyIndex),
+        typeof(RequestDecoding),
+        typeof(Checksums),
+        typeof(FrameWalking),
+    ];
 
     /// <summary>0 when nothing is worse than what was kept.</summary>
     public static int Run(IReadOnlyList<string> arguments)
@@ -36,23 +43,43 @@ internal static class InnerRun
 
         if (!arguments.Contains("--write"))
             return isWorse ? 1 : 0;
-        Baseline.Write(kept.Values.ExceptBy(found.Select(piece => piece.Name), piece => piece.Name).Concat(found).OrderBy(piece => piece.Name, StringComparer.Ordinal));
+        Baseline.Write(
+            kept.Values.ExceptBy(found.Select(piece => piece.Name), piece => piece.Name)
+                .Concat(found)
+                .OrderBy(piece => piece.Name, StringComparer.Ordinal)
+        );
         return 0;
     }
 
-    private static IEnumerable<Piece> Pieces(Summary summary) => summary.Reports.Select(report => new Piece(
-        $"{report.BenchmarkCase.Descriptor.Type.Name}.{report.BenchmarkCase.Descriptor.WorkloadMethod.Name}",
-        report.ResultStatistics?.Median ?? throw new InvalidOperationException($"{report.BenchmarkCase.DisplayInfo} has no result"),
-        report.GcStats.GetBytesAllocatedPerOperation(report.BenchmarkCase) ?? 0));
+    private static IEnumerable<Piece> Pieces(Summary summary) =>
+        summary.Reports.Select(report => new Piece(
+            $"{report.BenchmarkCase.Descriptor.Type.Name}.{report.BenchmarkCase.Descriptor.WorkloadMethod.Name}",
+            report.ResultStatistics?.Median
+                ?? throw new InvalidOperationException($"{report.BenchmarkCase.DisplayInfo} has no result"),
+            report.GcStats.GetBytesAllocatedPerOperation(report.BenchmarkCase) ?? 0
+        ));
 
     // In this process: the usual way writes a project and builds it, which needs the network. Ten iterations of 200 ms are a minute for all.
-    private static ManualConfig Config(string only) => ManualConfig.CreateEmpty()
-        .AddJob(Job.Default.WithRuntime(CoreRuntime.Core10_0).WithToolchain(InProcessEmitToolchain.Instance)
-            .WithWarmupCount(3).WithIterationCount(10).WithIterationTime(TimeInterval.FromMilliseconds(200)))
-        .AddLogger(NullLogger.Instance)
-        .AddDiagnoser(MemoryDiagnoser.Default)
-        .AddColumnProvider(DefaultColumnProviders.Instance)
-        .AddFilter(new BenchmarkDotNet.Filters.SimpleFilter(benchmark =>
-            $"{benchmark.Descriptor.Type.Name}.{benchmark.Descriptor.WorkloadMethod.Name}".Contains(only, StringComparison.Ordinal)))
-        .WithArtifactsPath(Path.Combine(Checkout.Root, ".cache/inner-benchmarks"));
+    private static ManualConfig Config(string only) =>
+        ManualConfig
+            .CreateEmpty()
+            .AddJob(
+                Job.Default.WithRuntime(CoreRuntime.Core10_0)
+                    .WithToolchain(InProcessEmitToolchain.Instance)
+                    .WithWarmupCount(3)
+                    .WithIterationCount(10)
+                    .WithIterationTime(TimeInterval.FromMilliseconds(200))
+            )
+            .AddLogger(NullLogger.Instance)
+            .AddDiagnoser(MemoryDiagnoser.Default)
+            .AddColumnProvider(DefaultColumnProviders.Instance)
+            .AddFilter(
+                new BenchmarkDotNet.Filters.SimpleFilter(benchmark =>
+                    $"{benchmark.Descriptor.Type.Name}.{benchmark.Descriptor.WorkloadMethod.Name}".Contains(
+                        only,
+                        StringComparison.Ordinal
+                    )
+                )
+            )
+            .WithArtifactsPath(Path.Combine(Checkout.Root, ".cache/inner-benchmarks"));
 }

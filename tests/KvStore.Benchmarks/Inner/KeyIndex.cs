@@ -15,7 +15,10 @@ public class KeyIndex : IDisposable
     private const int PageKeys = 500;
     private const int HashedRevisions = 1_000;
 
-    private readonly byte[][] _keys = [.. Enumerable.Range(0, KeyCount).Select(number => Encoding.ASCII.GetBytes($"/registry/pods/{number:d16}"))];
+    private readonly byte[][] _keys =
+    [
+        .. Enumerable.Range(0, KeyCount).Select(number => Encoding.ASCII.GetBytes($"/registry/pods/{number:d16}")),
+    ];
     private readonly byte[] _value = new byte[256];
     private readonly ByteWriter _answer = new(1 << 20);
     private readonly Prng _random = new(1);

@@ -17,7 +17,12 @@ public class LogEncoding : IDisposable
     private static readonly byte[] Command = new byte[EntryBytes];
 
     private readonly WriteAheadLog _log = WriteAheadLog.Open(
-        new NullFileSystem(), "/wal", new WalOptions { Identity = new WalIdentity(new ClusterId(1), new MemberId(1)) }, NoTrace.Instance, out _);
+        new NullFileSystem(),
+        "/wal",
+        new WalOptions { Identity = new WalIdentity(new ClusterId(1), new MemberId(1)) },
+        NoTrace.Instance,
+        out _
+    );
 
     private readonly LogEntry[] _entries = new LogEntry[Batch];
     private ulong _last;

@@ -27,15 +27,21 @@ internal sealed class MvccFigures(TextWriter output)
         var disk = new DiscardingStore(rows) { Keep = true };
         var store = MvccStore.Open(disk, new MvccOptions(), NoTrace.Instance);
         var keys = MakeKeys();
-        Say("load in random order, batches of 64", () => Write(store, keys, KeyCount, 64, new Prng(1), sequential: true));
+        Say("load in random order, batches of 64", () =>
+            Write(store, keys, KeyCount, 64, new Prng(1), sequential: true)
+        );
         disk.Keep = false;
         rows.Sort((left, right) => left.Item1.AsSpan().SequenceCompareTo(right.Item1));
         var before = HeldBytes();
         foreach (var batch in new[] { 1, 64 })
-            Say($"update random keys, batches of {batch}", () => Write(store, keys, Puts, batch, new Prng(2), sequential: false));
+            Say($"update random keys, batches of {batch}", () =>
+                Write(store, keys, Puts, batch, new Prng(2), sequential: false)
+            );
         Memory("further version", before, 2 * Puts);
         using (store.OpenView())
-            Say("the same with a view open from the start, batches of 1", () => Write(store, keys, Puts, 1, new Prng(3), sequential: false));
+            Say("the same with a view open from the start, batches of 1", () =>
+                Write(store, keys, Puts, 1, new Prng(3), sequential: false)
+            );
         Reads(store, keys);
         Sweep(store);
         Start(disk);
@@ -52,23 +58,39 @@ internal sealed class MvccFigures(TextWriter output)
             using (var rocks = RocksOrderedStore.Open(directory.FullName, new RocksStoreOptions()))
             {
                 var store = MvccStore.Open(rocks, new MvccOptions(), NoTrace.Instance);
-                Say("RocksDB: load in random order, batches of 64", () => Write(store, keys, KeyCount, 64, new Prng(1), sequential: true));
-                Say("RocksDB: update random keys, batches of 64", () => Write(store, keys, KeyCount / 4, 64, new Prng(2), sequential: false));
-                Say("RocksDB: update random keys, batches of 1", () => Write(store, keys, KeyCount / 4, 1, new Prng(3), sequential: false));
+                Say("RocksDB: load in random order, batches of 64", () =>
+                    Write(store, keys, KeyCount, 64, new Prng(1), sequential: true)
+                );
+                Say("RocksDB: update random keys, batches of 64", () =>
+                    Write(store, keys, KeyCount / 4, 64, new Prng(2), sequential: false)
+                );
+                Say("RocksDB: update random keys, batches of 1", () =>
+                    Write(store, keys, KeyCount / 4, 1, new Prng(3), sequential: false)
+                );
                 rocks.Flush();
             }
 
             using var reopened = RocksOrderedStore.Open(directory.FullName, new RocksStoreOptions());
             var start = Stopwatch.GetTimestamp();
             var restarted = MvccStore.Open(reopened, new MvccOptions(), NoTrace.Instance);
-            output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"RocksDB: start with 1,500,000 versions: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms"));
+            output.WriteLine(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"RocksDB: start with 1,500,000 versions: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms"
+                )
+            );
             restarted.Writer.ScheduleCompact(restarted.Writer.Current);
             restarted.Writer.Commit();
             start = Stopwatch.GetTimestamp();
             var steps = 0;
             while (restarted.Sweep.Next(1000) == SweepProgress.More)
                 steps++;
-            output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"RocksDB: sweep of 500,000 versions: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms in {steps} steps"));
+            output.WriteLine(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"RocksDB: sweep of 500,000 versions: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms in {steps} steps"
+                )
+            );
         }
         finally
         {
@@ -81,11 +103,23 @@ internal sealed class MvccFigures(TextWriter output)
         var prng = new Prng(7);
         var keys = new byte[KeyCount][];
         for (var i = 0; i < KeyCount; i++)
-            keys[i] = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"/registry/pods/namespace-{prng.Below(500):d3}/pod-{prng.NextUInt64():x16}"));
+            keys[i] = Encoding.ASCII.GetBytes(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"/registry/pods/namespace-{prng.Below(500):d3}/pod-{prng.NextUInt64():x16}"
+                )
+            );
         return keys;
     }
 
-    private static (long[] Ticks, int PerCommit) Write(MvccStore store, byte[][] keys, int puts, int batch, Prng prng, bool sequential)
+    private static (long[] Ticks, int PerCommit) Write(
+        MvccStore store,
+        byte[][] keys,
+        int puts,
+        int batch,
+        Prng prng,
+        bool sequential
+    )
     {
         var value = new byte[256];
         var ticks = new long[puts / batch];
@@ -118,12 +152,18 @@ internal sealed class MvccFigures(TextWriter output)
         allocated = GC.GetAllocatedBytesForCurrentThread() - allocated;
         Array.Sort(ticks);
         double Micros(long t) => t * 1e6 / Stopwatch.Frequency;
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture,
-            $"{what}: {Micros(ticks.Sum()) * 1000 / (ticks.Length * perCommit):f0} ns/put; commit p50 {Micros(ticks[ticks.Length / 2]):f1} us, p99 {Micros(ticks[ticks.Length * 99 / 100]):f1}, p99.9 {Micros(ticks[ticks.Length * 999L / 1000]):f1}, p99.99 {Micros(ticks[ticks.Length * 9999L / 10000]):f1}, max {Micros(ticks[^1]):f0}; {allocated / (ticks.Length * perCommit)} B garbage/put; collector pauses {pause.TotalMilliseconds:f1} ms"));
+        output.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{what}: {Micros(ticks.Sum()) * 1000 / (ticks.Length * perCommit):f0} ns/put; commit p50 {Micros(ticks[ticks.Length / 2]):f1} us, p99 {Micros(ticks[ticks.Length * 99 / 100]):f1}, p99.9 {Micros(ticks[ticks.Length * 999L / 1000]):f1}, p99.99 {Micros(ticks[ticks.Length * 9999L / 10000]):f1}, max {Micros(ticks[^1]):f0}; {allocated / (ticks.Length * perCommit)} B garbage/put; collector pauses {pause.TotalMilliseconds:f1} ms"
+            )
+        );
     }
 
     private void Memory(string each, long before, int count) =>
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"memory for each {each}: {(HeldBytes() - before) / count} B"));
+        output.WriteLine(
+            string.Create(CultureInfo.InvariantCulture, $"memory for each {each}: {(HeldBytes() - before) / count} B")
+        );
 
     private static long HeldBytes() => GC.GetTotalMemory(forceFullCollection: true);
 
@@ -135,14 +175,16 @@ internal sealed class MvccFigures(TextWriter output)
         Time("count all", 100_000, () => view.Count([0], [0], Revision.Zero));
         var low = "/registry/pods/namespace-100/"u8.ToArray();
         var high = "/registry/pods/namespace-200/"u8.ToArray();
-        Time($"count a range of {view.Count(low, high, Revision.Zero)}", 100_000, () => view.Count(low, high, Revision.Zero));
+        Time($"count a range of {view.Count(low, high, Revision.Zero)}", 100_000, () =>
+            view.Count(low, high, Revision.Zero)
+        );
         var past = new Revision(view.Current.Value - 100_000);
         Time("count it 100,000 updates ago", 100_000, () => view.Count(low, high, past));
         var creating = new Revision(KeyCount - 10_000);
         Time("count it 10,000 creations ago", 100, () => view.Count(low, high, creating));
         Time("scan it", 10, () =>
         {
-            for (var cursor = view.Seek(low, high, Revision.Zero); cursor.MoveNext();)
+            for (var cursor = view.Seek(low, high, Revision.Zero); cursor.MoveNext(); )
                 _ = cursor.Key.Length + cursor.Version.Version;
         });
         Time("open and close a view", 1_000_000, () => store.OpenView().Dispose());
@@ -154,7 +196,12 @@ internal sealed class MvccFigures(TextWriter output)
         var start = Stopwatch.GetTimestamp();
         for (var i = 0; i < times; i++)
             act();
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{what}: {Stopwatch.GetElapsedTime(start).TotalMicroseconds / times:f2} us"));
+        output.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{what}: {Stopwatch.GetElapsedTime(start).TotalMicroseconds / times:f2} us"
+            )
+        );
     }
 
     private void Sweep(MvccStore store)
@@ -168,8 +215,7 @@ internal sealed class MvccFigures(TextWriter output)
             var start = Stopwatch.GetTimestamp();
             progress = store.Sweep.Next(1000);
             ticks.Add(Stopwatch.GetTimestamp() - start);
-        }
-        while (progress == SweepProgress.More);
+        } while (progress == SweepProgress.More);
         Say("sweep, 1000 versions a step (a put = a step here)", () => (ticks.ToArray(), 1));
     }
 
@@ -178,7 +224,12 @@ internal sealed class MvccFigures(TextWriter output)
         var before = HeldBytes();
         var start = Stopwatch.GetTimestamp();
         var store = MvccStore.Open(disk, new MvccOptions(), NoTrace.Instance);
-        output.WriteLine(string.Create(CultureInfo.InvariantCulture, $"start: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms"));
+        output.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"start: {Stopwatch.GetElapsedTime(start).TotalMilliseconds:f0} ms"
+            )
+        );
         Memory("key", before, KeyCount);
         GC.KeepAlive(store);
     }
@@ -189,7 +240,9 @@ internal sealed class MvccFigures(TextWriter output)
     /// </summary>
     private sealed class RunDelay : IDisposable
     {
-        private readonly FileStream? _file = OperatingSystem.IsLinux() ? new("/proc/thread-self/schedstat", FileMode.Open, FileAccess.Read, FileShare.Read, 0) : null;
+        private readonly FileStream? _file = OperatingSystem.IsLinux()
+            ? new("/proc/thread-self/schedstat", FileMode.Open, FileAccess.Read, FileShare.Read, 0)
+            : null;
         private readonly byte[] _text = new byte[128];
 
         public long Read()

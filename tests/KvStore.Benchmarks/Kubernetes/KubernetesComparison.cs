@@ -44,7 +44,10 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
     {
         var most = MostThatFits();
         await PrintHeadAsync(most);
-        var searches = Sides.ToDictionary(static side => side, _ => new NodeSearch(Math.Min(options.From, most), options.Least, most, options.Steps));
+        var searches = Sides.ToDictionary(
+            static side => side,
+            _ => new NodeSearch(Math.Min(options.From, most), options.Least, most, options.Steps)
+        );
         while (searches.Values.Any(static search => search.Next is not null))
         {
             foreach (var side in Sides)
@@ -79,14 +82,20 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
     {
         var free = new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;
         double Needed(KubernetesModel model) =>
-            KubernetesTrial.Members * DiskFactor * (model.StoredBytes + (model.WrittenBytesPerSecond * (options.WarmUp + options.Duration).TotalSeconds));
+            KubernetesTrial.Members
+            * DiskFactor
+            * (model.StoredBytes + (model.WrittenBytesPerSecond * (options.WarmUp + options.Duration).TotalSeconds));
         for (var nodes = options.Most; nodes >= options.Least; nodes--)
         {
             if (Needed(KubernetesModel.Of(nodes)) <= free)
                 return nodes;
         }
 
-        throw new InvalidOperationException(Invariant($"{Path.GetTempPath()} has too little free space for {options.Least:N0} nodes; set TMPDIR to a larger disk"));
+        throw new InvalidOperationException(
+            Invariant(
+                $"{Path.GetTempPath()} has too little free space for {options.Least:N0} nodes; set TMPDIR to a larger disk"
+            )
+        );
     }
 
     private async Task PrintHeadAsync(int most)
@@ -97,11 +106,16 @@ internal sealed class KubernetesComparison(KubernetesOptions options)
         {
             // KvStore first names the etcd that it stands in for.
             var lines = (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n');
-            Console.WriteLine($"{program}: {Array.Find(lines, static line => line.StartsWith("KvStore ", StringComparison.Ordinal)) ?? lines[0]}");
+            Console.WriteLine(
+                $"{program}: {Array.Find(lines, static line => line.StartsWith("KvStore ", StringComparison.Ordinal)) ?? lines[0]}"
+            );
         }
 
-        Console.WriteLine(Invariant(
-            $"Three members with mutual TLS. Each trial measures {options.Duration.TotalSeconds} s, with a compaction every {options.Period.TotalSeconds} s."));
+        Console.WriteLine(
+            Invariant(
+                $"Three members with mutual TLS. Each trial measures {options.Duration.TotalSeconds} s, with a compaction every {options.Period.TotalSeconds} s."
+            )
+        );
         if (most < options.Most)
             Console.WriteLine(Invariant($"The disk has room for {most:N0} nodes."));
         Console.WriteLine($"\n{KubernetesReport.RowsHead}");

@@ -37,10 +37,12 @@ internal sealed record KubernetesOptions(string ServerPath)
         for (var i = 0; i < arguments.Count; i += 2)
         {
             var (name, at) = (arguments[i], i + 1);
-            string Text() => at < arguments.Count ? arguments[at] : throw new ArgumentException($"{name} needs a value");
-            int Number(int min, int max) => int.TryParse(Text(), CultureInfo.InvariantCulture, out var number) && number >= min && number <= max
-                ? number
-                : throw new ArgumentException($"{name} needs a whole number from {min} to {max}, not '{Text()}'");
+            string Text() =>
+                at < arguments.Count ? arguments[at] : throw new ArgumentException($"{name} needs a value");
+            int Number(int min, int max) =>
+                int.TryParse(Text(), CultureInfo.InvariantCulture, out var number) && number >= min && number <= max
+                    ? number
+                    : throw new ArgumentException($"{name} needs a whole number from {min} to {max}, not '{Text()}'");
             options = name switch
             {
                 "--from" => options with { From = Number(1, KubernetesModel.NodesMax) },
@@ -55,6 +57,8 @@ internal sealed record KubernetesOptions(string ServerPath)
 
         return options.Least <= options.From && options.From <= options.Most
             ? options
-            : throw new ArgumentException($"--from ({options.From}) must be between --least ({options.Least}) and --most ({options.Most})");
+            : throw new ArgumentException(
+                $"--from ({options.From}) must be between --least ({options.Least}) and --most ({options.Most})"
+            );
     }
 }

@@ -17,63 +17,91 @@ internal static class KubernetesReport
     {
         var (result, costs) = (trial.Result, trial.Costs);
         return Cells(
-            trial.Side == Side.Ours ? "KvStore" : "etcd", Invariant($"{trial.Nodes:N0}"),
-            Figure(Millis(result?.Writes, 99)), Figure(Millis(result?.Events, 99)), Figure(Millis(result?.Progress, 100)), Figure(Millis(result?.OwnDelay, 99)),
-            Figure(costs?.Cores), Figure(costs?.LoadCores), trial.Passed ? "passes" : "fails: " + string.Join("; ", trial.Reasons.Take(ReasonsMax)));
+            trial.Side == Side.Ours ? "KvStore" : "etcd",
+            Invariant($"{trial.Nodes:N0}"),
+            Figure(Millis(result?.Writes, 99)),
+            Figure(Millis(result?.Events, 99)),
+            Figure(Millis(result?.Progress, 100)),
+            Figure(Millis(result?.OwnDelay, 99)),
+            Figure(costs?.Cores),
+            Figure(costs?.LoadCores),
+            trial.Passed ? "passes" : "fails: " + string.Join("; ", trial.Reasons.Take(ReasonsMax))
+        );
     }
 
     public static string Sizes(NodeSearch ours, NodeSearch etcd)
     {
-        static string Of(NodeSearch search) => (search.LargestPassed, search.SmallestFailed) switch
-        {
-            (null, var failed) => Invariant($"no size passes, down to {failed:N0} nodes"),
-            (var passed, null) => Invariant($"{passed:N0} nodes pass, and no larger size was tried"),
-            var (passed, failed) => Invariant($"{passed:N0} nodes pass, and {failed:N0} fail"),
-        };
-        var ratio = (double?)ours.LargestPassed / etcd.LargestPassed is { } times ? Invariant($"KvStore / etcd: {times:0.00}\n") : "";
+        static string Of(NodeSearch search) =>
+            (search.LargestPassed, search.SmallestFailed) switch
+            {
+                (null, var failed) => Invariant($"no size passes, down to {failed:N0} nodes"),
+                (var passed, null) => Invariant($"{passed:N0} nodes pass, and no larger size was tried"),
+                var (passed, failed) => Invariant($"{passed:N0} nodes pass, and {failed:N0} fail"),
+            };
+        var ratio = (double?)ours.LargestPassed / etcd.LargestPassed is { } times
+            ? Invariant($"KvStore / etcd: {times:0.00}\n")
+            : "";
         return $"KvStore: {Of(ours)}.\netcd: {Of(etcd)}.\n{ratio}";
     }
 
     public static string Percentiles(IReadOnlyList<KubernetesTrial> trials)
     {
-        var rows = from ours in trials
-                   join etcd in trials on ours.Nodes equals etcd.Nodes
-                   where ours.Side == Side.Ours && etcd.Side == Side.Etcd
-                   orderby ours.Nodes
-                   from row in new[]
-                   {
-                       Compared(Invariant($"writes at {ours.Nodes:N0} nodes"), Millis(ours.Result?.Writes, 99), Millis(etcd.Result?.Writes, 99)),
-                       Compared(Invariant($"events at {ours.Nodes:N0} nodes"), Millis(ours.Result?.Events, 99), Millis(etcd.Result?.Events, 99)),
-                   }
-                   select row;
-        return "Neither passes at any size on this machine, so these are their 99th percentiles at equal sizes.\n\n" + Table("99 % in ms", rows);
+        var rows =
+            from ours in trials
+            join etcd in trials on ours.Nodes equals etcd.Nodes
+            where ours.Side == Side.Ours && etcd.Side == Side.Etcd
+            orderby ours.Nodes
+            from row in new[]
+            {
+                Compared(
+                    Invariant($"writes at {ours.Nodes:N0} nodes"),
+                    Millis(ours.Result?.Writes, 99),
+                    Millis(etcd.Result?.Writes, 99)
+                ),
+                Compared(
+                    Invariant($"events at {ours.Nodes:N0} nodes"),
+                    Millis(ours.Result?.Events, 99),
+                    Millis(etcd.Result?.Events, 99)
+                ),
+            }
+            select row;
+        return "Neither passes at any size on this machine, so these are their 99th percentiles at equal sizes.\n\n"
+            + Table("99 % in ms", rows);
     }
 
     public static string Costs(KubernetesTrial ours, KubernetesTrial etcd)
     {
-        string Of(string name, Func<TrialCosts, double> figure) => Compared(name, ours.Costs is { } mine ? figure(mine) : null, etcd.Costs is { } its ? figure(its) : null);
+        string Of(string name, Func<TrialCosts, double> figure) =>
+            Compared(name, ours.Costs is { } mine ? figure(mine) : null, etcd.Costs is { } its ? figure(its) : null);
         return Table(
-            Invariant($"At {etcd.Nodes:N0} nodes, {(etcd.Passed ? "etcd's largest size" : "where etcd fails")}{(ours.Passed ? "" : "; KvStore fails there")}"),
+            Invariant(
+                $"At {etcd.Nodes:N0} nodes, {(etcd.Passed ? "etcd's largest size" : "where etcd fails")}{(ours.Passed ? "" : "; KvStore fails there")}"
+            ),
             [
                 Of("processor time of all members, in cores", static costs => costs.Cores),
                 Of("largest resident set of a member, in MiB", static costs => costs.ResidentMegabytes),
                 Of("the same without mapped files, in MiB", static costs => costs.OwnMegabytes),
                 Of("data directory of a member, in MiB", static costs => costs.DiskMegabytes),
-            ]);
+            ]
+        );
     }
 
-    private static string Table(string title, IEnumerable<string> rows) => $"| {title} | KvStore | etcd | KvStore / etcd |\n|---|--:|--:|--:|\n{string.Join('\n', rows)}\n";
+    private static string Table(string title, IEnumerable<string> rows) =>
+        $"| {title} | KvStore | etcd | KvStore / etcd |\n|---|--:|--:|--:|\n{string.Join('\n', rows)}\n";
 
-    private static string Compared(string name, double? ours, double? etcd) => Cells(name, Figure(ours), Figure(etcd), Figure(ours / etcd));
+    private static string Compared(string name, double? ours, double? etcd) =>
+        Cells(name, Figure(ours), Figure(etcd), Figure(ours / etcd));
 
     private static string Cells(params string[] cells) => $"| {string.Join(" | ", cells)} |";
 
-    private static double? Millis(LatencySummary? times, double percent) => times is { Count: > 0 } ? times.Micros(percent) / 1000 : null;
+    private static double? Millis(LatencySummary? times, double percent) =>
+        times is { Count: > 0 } ? times.Micros(percent) / 1000 : null;
 
-    private static string Figure(double? value) => value switch
-    {
-        null => "–",
-        < 10 => Invariant($"{value:0.00}"),
-        _ => Invariant($"{value:N0}"),
-    };
+    private static string Figure(double? value) =>
+        value switch
+        {
+            null => "–",
+            < 10 => Invariant($"{value:0.00}"),
+            _ => Invariant($"{value:N0}"),
+        };
 }

@@ -9,16 +9,28 @@ namespace KvStore.Benchmarks;
 /// <param name="Result">Null if the run broke off.</param>
 /// <param name="Costs">Null if the run broke off.</param>
 /// <param name="Reasons">Why the size does not pass.</param>
-internal sealed record KubernetesTrial(Side Side, int Nodes, KubernetesResult? Result, TrialCosts? Costs, IReadOnlyList<string> Reasons)
+internal sealed record KubernetesTrial(
+    Side Side,
+    int Nodes,
+    KubernetesResult? Result,
+    TrialCosts? Costs,
+    IReadOnlyList<string> Reasons
+)
 {
     public const int Members = 3;
 
     public bool Passed => Reasons.Count == 0;
 
-    public static async Task<KubernetesTrial> RunAsync(KubernetesOptions options, Side side, int nodes, CancellationToken cancellationToken)
+    public static async Task<KubernetesTrial> RunAsync(
+        KubernetesOptions options,
+        Side side,
+        int nodes,
+        CancellationToken cancellationToken
+    )
     {
         using var cluster = await MeasuredCluster.StartAsync(options.ProgramOf(side), Members, usesTls: true);
-        using Channels calls = new(cluster, connections: Members, Members), lists = new(cluster, connections: Members, Members);
+        using Channels calls = new(cluster, connections: Members, Members),
+            lists = new(cluster, connections: Members, Members);
         var (members, load) = (TimeSpan.Zero, TimeSpan.Zero);
         TrialCosts? costs = null;
         void OnMeasuring(bool begins)
@@ -28,14 +40,29 @@ internal sealed record KubernetesTrial(Side Side, int Nodes, KubernetesResult? R
             if (begins)
                 cluster.Memory.Forget();
             else
-                costs = new(members / options.Duration, load / options.Duration, cluster.Memory.ResidentPeak, cluster.Memory.OwnPeak, cluster.DiskBytes() / Members / (1024.0 * 1024));
+                costs = new(
+                    members / options.Duration,
+                    load / options.Duration,
+                    cluster.Memory.ResidentPeak,
+                    cluster.Memory.OwnPeak,
+                    cluster.DiskBytes() / Members / (1024.0 * 1024)
+                );
         }
 
-        var run = new KubernetesRun(new KubernetesPlan
-        {
-            Model = KubernetesModel.Of(nodes), Prefix = "/registry/", Channels = calls.All, ListChannels = lists.All, Options = ClusterLoad.Options,
-            Period = options.Period, Duration = options.Duration, WarmUp = options.WarmUp, OnMeasuring = OnMeasuring,
-        });
+        var run = new KubernetesRun(
+            new KubernetesPlan
+            {
+                Model = KubernetesModel.Of(nodes),
+                Prefix = "/registry/",
+                Channels = calls.All,
+                ListChannels = lists.All,
+                Options = ClusterLoad.Options,
+                Period = options.Period,
+                Duration = options.Duration,
+                WarmUp = options.WarmUp,
+                OnMeasuring = OnMeasuring,
+            }
+        );
         try
         {
             var result = await run.RunAsync(cancellationToken);
@@ -56,4 +83,10 @@ internal sealed record KubernetesTrial(Side Side, int Nodes, KubernetesResult? R
 /// <param name="ResidentMegabytes">The largest resident set of a member.</param>
 /// <param name="OwnMegabytes">The same without mapped files.</param>
 /// <param name="DiskMegabytes">The mean data directory at the end.</param>
-internal sealed record TrialCosts(double Cores, double LoadCores, double ResidentMegabytes, double OwnMegabytes, double DiskMegabytes);
+internal sealed record TrialCosts(
+    double Cores,
+    double LoadCores,
+    double ResidentMegabytes,
+    double OwnMegabytes,
+    double DiskMegabytes
+);

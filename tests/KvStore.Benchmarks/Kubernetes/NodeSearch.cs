@@ -16,13 +16,14 @@ internal sealed class NodeSearch(int first, int least, int most, int steps)
     public int? SmallestFailed { get; private set; }
 
     /// <summary>The size to try now, or null at the end.</summary>
-    public int? Next => (LargestPassed, SmallestFailed) switch
-    {
-        (null, null) => first,
-        ({ } passed, null) => passed < most ? Math.Min(2 * passed, most) : null,
-        (null, { } failed) => failed > least ? Math.Max(failed / 2, least) : null,
-        ({ } passed, { } failed) => _stepsTaken < steps && failed - passed > 1 ? (passed + failed) / 2 : null,
-    };
+    public int? Next =>
+        (LargestPassed, SmallestFailed) switch
+        {
+            (null, null) => first,
+            ({ } passed, null) => passed < most ? Math.Min(2 * passed, most) : null,
+            (null, { } failed) => failed > least ? Math.Max(failed / 2, least) : null,
+            ({ } passed, { } failed) => _stepsTaken < steps && failed - passed > 1 ? (passed + failed) / 2 : null,
+        };
 
     /// <summary>Notes the result of <see cref="Next"/>.</summary>
     public void Note(bool passed)

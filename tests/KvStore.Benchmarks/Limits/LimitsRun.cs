@@ -31,7 +31,8 @@ internal static class LimitsRun
         foreach (var line in Machine.Lines())
             Console.WriteLine(line);
         using var cluster = await MeasuredCluster.StartAsync(program, members);
-        using Channels others = new(cluster, connections: 6, members), tenant = new(cluster, connections: 4, members: 1);
+        using Channels others = new(cluster, connections: 6, members),
+            tenant = new(cluster, connections: 4, members: 1);
         using var loop = new HttpClient(new SocketsHttpHandler { UseProxy = false })
         {
             BaseAddress = new Uri("http://" + cluster.Endpoints[0]),
@@ -39,7 +40,9 @@ internal static class LimitsRun
             DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
         };
         using var root = new KvClient("http://" + cluster.Endpoints[0]);
-        await root.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("/rate/"), WritesPerSecond = AllowedPerSecond });
+        await root.Limits.SetAsync(
+            new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("/rate/"), WritesPerSecond = AllowedPerSecond }
+        );
         await root.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("/size/"), Bytes = 10_000 });
 
         var idle = new Case("writes nothing", Baseline: null, static _ => Task.FromResult(default(Rates)));
@@ -47,8 +50,10 @@ internal static class LimitsRun
         var free = new Case("runs away without a limit", polite, ending => RunAwayAsync(loop, "/free/", ending));
         Case[] cases =
         [
-            idle, new("runs into its size limit", idle, ending => RunAwayAsync(loop, "/size/", ending)),
-            polite, new("runs into its rate limit", polite, ending => RunAwayAsync(loop, "/rate/", ending)),
+            idle,
+            new("runs into its size limit", idle, ending => RunAwayAsync(loop, "/size/", ending)),
+            polite,
+            new("runs into its rate limit", polite, ending => RunAwayAsync(loop, "/rate/", ending)),
         ];
         // The first round is for the JIT compiler. Every second round runs backwards.
         for (var round = 0; round <= rounds; round++)
@@ -64,7 +69,9 @@ internal static class LimitsRun
         // Last, because the store would merge this data during other turns.
         for (var round = 0; round < Math.Min(rounds, 5); round++)
             free.Turns.Add(await TakeTurnAsync(free, others));
-        Console.WriteLine($"\n{members} member(s), {rounds} rounds. The others put {OthersPerSecond} times a second; a loop has {RunawayCallers} callers.\n");
+        Console.WriteLine(
+            $"\n{members} member(s), {rounds} rounds. The others put {OthersPerSecond} times a second; a loop has {RunawayCallers} callers.\n"
+        );
         Print([.. cases, free], idle);
         return 0;
     }
@@ -73,7 +80,9 @@ internal static class LimitsRun
     {
         if (place >= words.Length)
             return standard;
-        return int.TryParse(words[place], out var number) && number > 0 ? number : throw new ArgumentException("usage: bench limits [ROUNDS [MEMBERS]]");
+        return int.TryParse(words[place], out var number) && number > 0
+            ? number
+            : throw new ArgumentException("usage: bench limits [ROUNDS [MEMBERS]]");
     }
 
     private static async Task<Turn> TakeTurnAsync(Case one, Channels others)
@@ -83,14 +92,26 @@ internal static class LimitsRun
         var result = await PutEvenlyAsync(others, "/others/", OthersPerSecond);
         await ending.CancelAsync();
         if (result.Failures.Count > 0)
-            throw new InvalidOperationException($"puts of the other tenants failed: {string.Join("; ", result.Failures.Keys)}");
+            throw new InvalidOperationException(
+                $"puts of the other tenants failed: {string.Join("; ", result.Failures.Keys)}"
+            );
         return new Turn(result.Latency.Micros(50) / 1000, result.Latency.Micros(99) / 1000, await tenant);
     }
 
     private static Task<LoadResult> PutEvenlyAsync(Channels channels, string prefix, int perSecond)
     {
-        var plan = new LoadPlan { Channels = channels.All, Clients = perSecond / 50, RatePerSecond = perSecond, WarmUp = WarmUp, Duration = Measured, FinishesCalls = true };
-        return new LoadRun(new PutWorkload(new KeySpace { Prefix = prefix }, ClusterLoad.Options), plan).RunAsync(CancellationToken.None);
+        var plan = new LoadPlan
+        {
+            Channels = channels.All,
+            Clients = perSecond / 50,
+            RatePerSecond = perSecond,
+            WarmUp = WarmUp,
+            Duration = Measured,
+            FinishesCalls = true,
+        };
+        return new LoadRun(new PutWorkload(new KeySpace { Prefix = prefix }, ClusterLoad.Options), plan).RunAsync(
+            CancellationToken.None
+        );
     }
 
     private static async Task<Rates> KeepToRateAsync(Channels channels)
@@ -107,12 +128,17 @@ internal static class LimitsRun
     {
         var value = ByteString.CopyFrom(new byte[256]);
         var started = Stopwatch.GetTimestamp();
-        long accepted = 0, refused = 0;
+        long accepted = 0,
+            refused = 0;
         async Task LoopAsync()
         {
             while (!ending.IsCancellationRequested)
             {
-                var isAccepted = await PutAsync(member, new PutRequest { Key = ByteString.CopyFromUtf8(prefix + Random.Shared.NextInt64()), Value = value }, ending);
+                var isAccepted = await PutAsync(
+                    member,
+                    new PutRequest { Key = ByteString.CopyFromUtf8(prefix + Random.Shared.NextInt64()), Value = value },
+                    ending
+                );
                 if (Stopwatch.GetElapsedTime(started) >= WarmUp)
                     Interlocked.Increment(ref isAccepted ? ref accepted : ref refused);
             }
@@ -139,7 +165,11 @@ internal static class LimitsRun
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), message.Length);
         using var content = new ByteArrayContent(frame) { Headers = { ContentType = new("application/grpc") } };
         using var answer = await member.PostAsync(PutPath, content, ending);
-        var code = (answer.Headers.TryGetValues("grpc-status", out var early) ? early : answer.TrailingHeaders.GetValues("grpc-status")).Single();
+        var code = (
+            answer.Headers.TryGetValues("grpc-status", out var early)
+                ? early
+                : answer.TrailingHeaders.GetValues("grpc-status")
+        ).Single();
         return Enum.Parse<StatusCode>(code) switch
         {
             StatusCode.OK => true,
@@ -150,13 +180,16 @@ internal static class LimitsRun
 
     private static void Print(Case[] cases, Case idle)
     {
-        Console.WriteLine("| The tenant | accepted/s | refused/s | Others' p50, ms | p99, ms (quartiles) | p99 ÷ baseline | p99 ÷ idle |\n|---|--:|--:|--:|--:|--:|--:|");
+        Console.WriteLine(
+            "| The tenant | accepted/s | refused/s | Others' p50, ms | p99, ms (quartiles) | p99 ÷ baseline | p99 ÷ idle |\n|---|--:|--:|--:|--:|--:|--:|"
+        );
         foreach (var one in cases)
         {
             var ratio = one.Baseline is { } baseline ? $"{one.P99() / baseline.P99():F2}" : "baseline";
             Console.WriteLine(
                 $"| {one.Name} | {one.Quartile(static turn => turn.Tenant.Accepted):F0} | {one.Quartile(static turn => turn.Tenant.Refused):F0} "
-                + $"| {one.Quartile(static turn => turn.P50Millis):F2} | {one.P99():F2} ({one.P99(1):F2}–{one.P99(3):F2}) | {ratio} | {one.P99() / idle.P99():F2} |");
+                    + $"| {one.Quartile(static turn => turn.P50Millis):F2} | {one.P99():F2} ({one.P99(1):F2}–{one.P99(3):F2}) | {ratio} | {one.P99() / idle.P99():F2} |"
+            );
         }
     }
 
@@ -170,6 +203,7 @@ internal static class LimitsRun
 
         public double P99(int quartile = 2) => Quartile(static turn => turn.P99Millis, quartile);
 
-        public double Quartile(Func<Turn, double> figure, int quartile = 2) => Turns.Select(figure).Order().ElementAt(Turns.Count * quartile / 4);
+        public double Quartile(Func<Turn, double> figure, int quartile = 2) =>
+            Turns.Select(figure).Order().ElementAt(Turns.Count * quartile / 4);
     }
 }

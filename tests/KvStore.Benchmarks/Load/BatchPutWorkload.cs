@@ -24,14 +24,21 @@ internal sealed class BatchPutWorkload(KeySpace keys, CallOptions options) : IWo
     public long Calls => (keys.Count + _puts - 1) / _puts;
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
-        new UnaryClient(plan.ChannelOf(number), options, () => (TxnWorkload.Path, Batch(Interlocked.Increment(ref _next) % Calls, random)));
+        new UnaryClient(plan.ChannelOf(number), options, () =>
+            (TxnWorkload.Path, Batch(Interlocked.Increment(ref _next) % Calls, random))
+        );
 
     internal byte[] Batch(long number, Prng random)
     {
         var request = new TxnRequest();
         var end = Math.Min(keys.Count, (number + 1) * _puts);
         for (var key = number * _puts; key < end; key++)
-            request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = keys.Key(key), Value = keys.Value(random) } });
+            request.Success.Add(
+                new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = keys.Key(key), Value = keys.Value(random) },
+                }
+            );
         return request.ToByteArray();
     }
 }

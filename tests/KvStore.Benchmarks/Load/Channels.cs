@@ -6,8 +6,14 @@ namespace KvStore.Benchmarks;
 internal sealed class Channels(MeasuredCluster cluster, int connections, int members) : IDisposable
 {
     public IReadOnlyList<GrpcChannel> All { get; } =
-        [.. Enumerable.Range(0, connections).Select(number =>
-            new GrpcChannel(cluster.Urls[number % members], new GrpcChannelOptions { Tls = cluster.Certificates?.ClientOptions }))];
+    [
+        .. Enumerable
+            .Range(0, connections)
+            .Select(number => new GrpcChannel(
+                cluster.Urls[number % members],
+                new GrpcChannelOptions { Tls = cluster.Certificates?.ClientOptions }
+            )),
+    ];
 
     public void Dispose()
     {

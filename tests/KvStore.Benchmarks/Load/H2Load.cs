@@ -12,7 +12,8 @@ internal static partial class H2Load
     private static readonly (int Connections, int Streams) Many = (20, 25);
     private static readonly (int Connections, int Streams) Lone = (1, 1);
 
-    private static string Folder => Environment.GetEnvironmentVariable("KVSTORE_H2LOAD_DIR") ?? Path.Combine(Checkout.Root, ".cache/h2load");
+    private static string Folder =>
+        Environment.GetEnvironmentVariable("KVSTORE_H2LOAD_DIR") ?? Path.Combine(Checkout.Root, ".cache/h2load");
 
     /// <summary>The unpacked program, or the machine's own; null where there is neither.</summary>
     public static string? Program()
@@ -27,7 +28,8 @@ internal static partial class H2Load
     }
 
     /// <summary>The rate of one request, sent over and over to the first member, 500 at once.</summary>
-    public static Task<Measurement> RateAsync(RowRun run, string path, IMessage request) => RunAsync(run, path, request, Many, timesFile: null);
+    public static Task<Measurement> RateAsync(RowRun run, string path, IMessage request) =>
+        RunAsync(run, path, request, Many, timesFile: null);
 
     /// <summary>The same one after the other, with the percentiles of what each took.</summary>
     public static async Task<Measurement> LoneAsync(RowRun run, string path, IMessage request)
@@ -35,13 +37,22 @@ internal static partial class H2Load
         var timesFile = Path.Combine(run.Cluster.Folder, "times");
         var found = await RunAsync(run, path, request, Lone, timesFile);
         // A line for each request: when it began, its status, and the microseconds it took.
-        var times = (await File.ReadAllLinesAsync(timesFile)).Select(line => long.Parse(line.Split('\t')[2], CultureInfo.InvariantCulture)).Order().ToList();
+        var times = (await File.ReadAllLinesAsync(timesFile))
+            .Select(line => long.Parse(line.Split('\t')[2], CultureInfo.InvariantCulture))
+            .Order()
+            .ToList();
         File.Delete(timesFile);
         double At(double percent) => times[Math.Min(times.Count - 1, (int)(times.Count * percent / 100))];
         return found with { MedianMicros = At(50), P99Micros = At(99), P999Micros = At(99.9) };
     }
 
-    private static async Task<Measurement> RunAsync(RowRun run, string path, IMessage request, (int Connections, int Streams) load, string? timesFile)
+    private static async Task<Measurement> RunAsync(
+        RowRun run,
+        string path,
+        IMessage request,
+        (int Connections, int Streams) load,
+        string? timesFile
+    )
     {
         var bodyFile = Path.Combine(run.Cluster.Folder, "body");
         WriteBody(bodyFile, request.ToByteArray());
@@ -71,26 +82,54 @@ internal static partial class H2Load
         File.WriteAllBytes(path, frame);
     }
 
-    private static async Task<string> OnceAsync(string url, string bodyFile, TimeSpan duration, (int Connections, int Streams) load, string? timesFile)
+    private static async Task<string> OnceAsync(
+        string url,
+        string bodyFile,
+        TimeSpan duration,
+        (int Connections, int Streams) load,
+        string? timesFile
+    )
     {
-        var environment = new Dictionary<string, string> { ["LD_LIBRARY_PATH"] = Path.Combine(Folder, "usr/lib/x86_64-linux-gnu") };
-        var result = await ChildProcess.RunAsync(Program()!,
-        [
-            "-D", Seconds(duration).ToString(CultureInfo.InvariantCulture),
-            "-c", load.Connections.ToString(CultureInfo.InvariantCulture), "-m", load.Streams.ToString(CultureInfo.InvariantCulture),
-            "-t", "1", "-d", bodyFile, "-H", "content-type: application/grpc", "-H", "te: trailers", "-H", "grpc-timeout: 30S",
-            .. timesFile is null ? Array.Empty<string>() : [$"--log-file={timesFile}"],
-            url,
-        ], environment: environment);
-        return result.ExitCode == 0 ? result.Output : throw new InvalidOperationException(result.Errors + result.Output);
+        var environment = new Dictionary<string, string>
+        {
+            ["LD_LIBRARY_PATH"] = Path.Combine(Folder, "usr/lib/x86_64-linux-gnu"),
+        };
+        var result = await ChildProcess.RunAsync(
+            Program()!,
+            [
+                "-D",
+                Seconds(duration).ToString(CultureInfo.InvariantCulture),
+                "-c",
+                load.Connections.ToString(CultureInfo.InvariantCulture),
+                "-m",
+                load.Streams.ToString(CultureInfo.InvariantCulture),
+                "-t",
+                "1",
+                "-d",
+                bodyFile,
+                "-H",
+                "content-type: application/grpc",
+                "-H",
+                "te: trailers",
+                "-H",
+                "grpc-timeout: 30S",
+                .. timesFile is null ? Array.Empty<string>() : [$"--log-file={timesFile}"],
+                url,
+            ],
+            environment: environment
+        );
+        return result.ExitCode == 0
+            ? result.Output
+            : throw new InvalidOperationException(result.Errors + result.Output);
     }
 
     // h2load counts in whole seconds.
     private static int Seconds(TimeSpan duration) => Math.Max(1, (int)Math.Round(duration.TotalSeconds));
 
-    private static long Number(Regex line, string output) => line.Match(output) is { Success: true } found
-        ? long.Parse(found.Groups[1].Value, CultureInfo.InvariantCulture)
-        : throw new InvalidOperationException($"h2load says nothing of what it did: {output}");
+    private static long Number(Regex line, string output) =>
+        line.Match(output) is { Success: true } found
+            ? long.Parse(found.Groups[1].Value, CultureInfo.InvariantCulture)
+            : throw new InvalidOperationException($"h2load says nothing of what it did: {output}");
 
     [GeneratedRegex(@"(\d+) succeeded")]
     private static partial Regex Succeeded();

@@ -17,25 +17,42 @@ internal sealed class PagedWorkload(KeySpace keys, long pageKeys, CallOptions op
 {
     public string Name => "pages";
 
-    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) => new Client(plan.ChannelOf(number), keys, pageKeys, options);
+    public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
+        new Client(plan.ChannelOf(number), keys, pageKeys, options);
 
     private sealed class Client(GrpcChannel channel, KeySpace keys, long pageKeys, CallOptions options) : ILoadClient
     {
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
         {
-            var first = await channel.UnaryAsync(RangeWorkload.Path, new RangeRequest { Key = keys.Key(0), KeysOnly = true }, RangeResponse.Parser, options, cancellationToken);
+            var first = await channel.UnaryAsync(
+                RangeWorkload.Path,
+                new RangeRequest { Key = keys.Key(0), KeysOnly = true },
+                RangeResponse.Parser,
+                options,
+                cancellationToken
+            );
             long bytes = 0;
             for (long begin = 0; begin < keys.Count; begin += pageKeys)
             {
-                var page = new RangeRequest { Key = keys.Key(begin), RangeEnd = keys.End, Limit = pageKeys, Revision = first.Header.Revision };
-                bytes += await channel.UnaryAsync(RangeWorkload.Path, page.ToByteArray(), static answer => answer.Length, options, cancellationToken);
+                var page = new RangeRequest
+                {
+                    Key = keys.Key(begin),
+                    RangeEnd = keys.End,
+                    Limit = pageKeys,
+                    Revision = first.Header.Revision,
+                };
+                bytes += await channel.UnaryAsync(
+                    RangeWorkload.Path,
+                    page.ToByteArray(),
+                    static answer => answer.Length,
+                    options,
+                    cancellationToken
+                );
             }
 
             return bytes;
         }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

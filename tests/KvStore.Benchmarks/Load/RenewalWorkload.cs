@@ -23,13 +23,29 @@ internal sealed class RenewalWorkload(int leasesOfClient, bool keepsStream) : IW
     public async Task PrepareAsync(LoadPlan plan, CancellationToken cancellationToken)
     {
         var grant = new LeaseGrantRequest { TTL = 3600 };
-        var granted = await Task.WhenAll(Enumerable.Range(0, plan.Clients * leasesOfClient).Select(number => plan.ChannelOf(number)
-            .UnaryAsync(Service + "LeaseGrant", grant, LeaseGrantResponse.Parser, ClusterLoad.Options, cancellationToken)));
+        var granted = await Task.WhenAll(
+            Enumerable
+                .Range(0, plan.Clients * leasesOfClient)
+                .Select(number =>
+                    plan.ChannelOf(number)
+                        .UnaryAsync(
+                            Service + "LeaseGrant",
+                            grant,
+                            LeaseGrantResponse.Parser,
+                            ClusterLoad.Options,
+                            cancellationToken
+                        )
+                )
+        );
         _renewals = [.. granted.Select(static lease => new LeaseKeepAliveRequest { ID = lease.ID })];
     }
 
     public ILoadClient ClientOf(int number, LoadPlan plan, Prng random) =>
-        new Client(plan.ChannelOf(number), _renewals[(number * leasesOfClient)..((number + 1) * leasesOfClient)], keepsStream);
+        new Client(
+            plan.ChannelOf(number),
+            _renewals[(number * leasesOfClient)..((number + 1) * leasesOfClient)],
+            keepsStream
+        );
 
     private sealed class Client(GrpcChannel channel, LeaseKeepAliveRequest[] renewals, bool keepsStream) : ILoadClient
     {
@@ -38,13 +54,20 @@ internal sealed class RenewalWorkload(int leasesOfClient, bool keepsStream) : IW
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken)
         {
             _stream ??= channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-                Service + "LeaseKeepAlive", LeaseKeepAliveResponse.Parser, ClusterLoad.Options, cancellationToken);
+                Service + "LeaseKeepAlive",
+                LeaseKeepAliveResponse.Parser,
+                ClusterLoad.Options,
+                cancellationToken
+            );
             foreach (var renewal in renewals)
                 await _stream.WriteAsync(renewal, CancellationToken.None);
             foreach (var renewal in renewals)
             {
-                if (!await _stream.MoveNextAsync(CancellationToken.None) || _stream.Current is not { TTL: > 0 } answer
-                    || answer.ID != renewal.ID)
+                if (
+                    !await _stream.MoveNextAsync(CancellationToken.None)
+                    || _stream.Current is not { TTL: > 0 } answer
+                    || answer.ID != renewal.ID
+                )
                 {
                     throw new GrpcException(StatusCode.NotFound, "the lease was not renewed");
                 }

@@ -25,7 +25,12 @@ internal sealed class StuckWatchers : IDisposable
     /// <summary>Returns when the first member counts them all.</summary>
     public static async Task<StuckWatchers> StartAsync(MeasuredCluster cluster, string prefix, int count)
     {
-        var watchers = new StuckWatchers(ChildProcess.Start(Environment.ProcessPath!, [Command, cluster.Endpoints[0], prefix, count.ToString(CultureInfo.InvariantCulture)]));
+        var watchers = new StuckWatchers(
+            ChildProcess.Start(
+                Environment.ProcessPath!,
+                [Command, cluster.Endpoints[0], prefix, count.ToString(CultureInfo.InvariantCulture)]
+            )
+        );
         try
         {
             using var limit = new CancellationTokenSource(StartLimit);
@@ -44,12 +49,25 @@ internal sealed class StuckWatchers : IDisposable
     /// <summary>The body of the child process. It runs until standard input closes, which also happens when the parent exits.</summary>
     public static async Task<int> HoldAsync(string endpoint, string prefix, int count)
     {
-        var create = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = KeySpace.EndOf(prefix) } }.ToByteArray();
-        var channels = Enumerable.Range(0, Connections).Select(_ => new GrpcChannel("http://" + endpoint, WatchPlan.StuckOptions)).ToList();
+        var create = new WatchRequest
+        {
+            CreateRequest = new WatchCreateRequest
+            {
+                Key = ByteString.CopyFromUtf8(prefix),
+                RangeEnd = KeySpace.EndOf(prefix),
+            },
+        }.ToByteArray();
+        var channels = Enumerable
+            .Range(0, Connections)
+            .Select(_ => new GrpcChannel("http://" + endpoint, WatchPlan.StuckOptions))
+            .ToList();
         var streams = new List<StreamCall>(count);
         for (var number = 0; number < count; number++)
         {
-            streams.Add(channels[number % Connections].OpenStream("/etcdserverpb.Watch/Watch", ClusterLoad.Options, CancellationToken.None));
+            streams.Add(
+                channels[number % Connections]
+                    .OpenStream("/etcdserverpb.Watch/Watch", ClusterLoad.Options, CancellationToken.None)
+            );
             await streams[^1].WriteAsync(create, CancellationToken.None);
         }
 

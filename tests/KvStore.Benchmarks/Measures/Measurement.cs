@@ -27,5 +27,9 @@ internal sealed record Measurement
     public long Failures { get; init; }
 
     public Measurement WithPeaksOf(MeasuredCluster cluster) =>
-        this with { OwnMegabytes = cluster.Memory.OwnPeak, PeakMegabytes = cluster.Memory.ResidentPeak };
+        this with
+        {
+            OwnMegabytes = cluster.Memory.OwnPeak,
+            PeakMegabytes = cluster.Memory.ResidentPeak,
+        };
 }

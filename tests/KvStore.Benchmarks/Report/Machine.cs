@@ -10,15 +10,22 @@ internal static class Machine
     public static IEnumerable<string> Lines()
     {
         var disk = new DriveInfo(Path.GetTempPath());
-        yield return string.Create(CultureInfo.InvariantCulture, $"machine: {Environment.ProcessorCount} cores, {Processor()}, {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 30} GiB");
+        yield return string.Create(
+            CultureInfo.InvariantCulture,
+            $"machine: {Environment.ProcessorCount} cores, {Processor()}, {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 30} GiB"
+        );
         yield return $"system: {RuntimeInformation.OSDescription}, {RuntimeInformation.FrameworkDescription}";
-        yield return string.Create(CultureInfo.InvariantCulture, $"disk: {disk.DriveFormat}, {disk.AvailableFreeSpace >> 30} GiB free");
+        yield return string.Create(
+            CultureInfo.InvariantCulture,
+            $"disk: {disk.DriveFormat}, {disk.AvailableFreeSpace >> 30} GiB free"
+        );
     }
 
     private static string Processor()
     {
         var line = File.Exists("/proc/cpuinfo")
-            ? File.ReadLines("/proc/cpuinfo").FirstOrDefault(text => text.StartsWith("model name", StringComparison.Ordinal))
+            ? File.ReadLines("/proc/cpuinfo")
+                .FirstOrDefault(text => text.StartsWith("model name", StringComparison.Ordinal))
             : null;
         return line is null ? "unknown processor" : line[(line.IndexOf(':', StringComparison.Ordinal) + 2)..];
     }

@@ -18,32 +18,50 @@ internal static class KubernetesRows
     /// <summary>In Base64, these are 4 KiB.</summary>
     private const int RandomBytes = 3072;
 
-    public static RowGroup All() => new("Kubernetes", Members: 3, ClusterLifetime.Round,
-    [
-        new Row("kube-apiserver creates 10,000 config maps of 4 KiB, 50 clients", Unit.PerSecond, CreateAsync),
-        new Row("kube-apiserver lists them, in pages of 500", Unit.Milliseconds, ListAsync) { Note = "CPU for a whole list" },
-    ])
-    {
-        RoundsMax = 1,
-        UsesTls = true,
-        Method = "kube-apiserver 1.34 stores its data in three members with mutual TLS. It takes most of the machine itself, so look at CPU and memory, "
-            + "which are the store's alone. The feature `ListFromCacheSnapshot` is off, so that the pages of a list come from the store.",
-        PrepareAsync = async cluster => cluster.ApiServer = await ApiServer.StartAsync(cluster),
-    };
+    public static RowGroup All() =>
+        new(
+            "Kubernetes",
+            Members: 3,
+            ClusterLifetime.Round,
+            [
+                new Row("kube-apiserver creates 10,000 config maps of 4 KiB, 50 clients", Unit.PerSecond, CreateAsync),
+                new Row("kube-apiserver lists them, in pages of 500", Unit.Milliseconds, ListAsync)
+                {
+                    Note = "CPU for a whole list",
+                },
+            ]
+        )
+        {
+            RoundsMax = 1,
+            UsesTls = true,
+            Method =
+                "kube-apiserver 1.34 stores its data in three members with mutual TLS. It takes most of the machine itself, so look at CPU and memory, "
+                + "which are the store's alone. The feature `ListFromCacheSnapshot` is off, so that the pages of a list come from the store.",
+            PrepareAsync = async cluster => cluster.ApiServer = await ApiServer.StartAsync(cluster),
+        };
 
     private static async Task<Measurement> CreateAsync(RowRun run)
     {
-        var (http, cpu, tally) = (run.Cluster.ApiServer!.Http, new CpuMeter(run.Cluster), new Tally(TimeProvider.System));
+        var (http, cpu, tally) = (
+            run.Cluster.ApiServer!.Http,
+            new CpuMeter(run.Cluster),
+            new Tally(TimeProvider.System)
+        );
         cpu.Note(begins: true);
         tally.Begin();
-        await Parallel.ForAsync(0, Objects, new ParallelOptions { MaxDegreeOfParallelism = Creators }, async (number, token) =>
-        {
-            var started = Stopwatch.GetTimestamp();
-            using var body = new StringContent(ConfigMap(number), Encoding.UTF8, "application/json");
-            using var created = await http.PostAsync(new Uri(ConfigMaps, UriKind.Relative), body, token);
-            created.EnsureSuccessStatusCode();
-            tally.Succeeded(started, bytes: 0);
-        });
+        await Parallel.ForAsync(
+            0,
+            Objects,
+            new ParallelOptions { MaxDegreeOfParallelism = Creators },
+            async (number, token) =>
+            {
+                var started = Stopwatch.GetTimestamp();
+                using var body = new StringContent(ConfigMap(number), Encoding.UTF8, "application/json");
+                using var created = await http.PostAsync(new Uri(ConfigMaps, UriKind.Relative), body, token);
+                created.EnsureSuccessStatusCode();
+                tally.Succeeded(started, bytes: 0);
+            }
+        );
         tally.End();
         cpu.Note(begins: false);
         var result = tally.Result("create");
@@ -54,8 +72,10 @@ internal static class KubernetesRows
     {
         var bytes = new byte[RandomBytes];
         new Prng((ulong)number + 1).Fill(bytes);
-        return string.Create(CultureInfo.InvariantCulture,
-            $$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"map-{{number}}"},"data":{"text":"{{Convert.ToBase64String(bytes)}}"} }""");
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $$"""{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"map-{{number}}"},"data":{"text":"{{Convert.ToBase64String(bytes)}}"} }"""
+        );
     }
 
     private static async Task<Measurement> ListAsync(RowRun run)
@@ -69,7 +89,12 @@ internal static class KubernetesRows
             missing += Math.Abs(Objects - await CountAsync(run.Cluster.ApiServer!.Http));
         var took = Stopwatch.GetElapsedTime(started);
         cpu.Note(begins: false);
-        return new Measurement { Figure = took.TotalMilliseconds / Lists, CpuMicros = cpu.MicrosFor(Lists), Failures = missing }.WithPeaksOf(run.Cluster);
+        return new Measurement
+        {
+            Figure = took.TotalMilliseconds / Lists,
+            CpuMicros = cpu.MicrosFor(Lists),
+            Failures = missing,
+        }.WithPeaksOf(run.Cluster);
     }
 
     private static async Task<int> CountAsync(HttpClient http)
@@ -80,9 +105,10 @@ internal static class KubernetesRows
             var address = new Uri($"{ConfigMaps}?limit=500&continue={Uri.EscapeDataString(next)}", UriKind.Relative);
             using var page = JsonDocument.Parse(await http.GetByteArrayAsync(address));
             count += page.RootElement.GetProperty("items").GetArrayLength();
-            next = page.RootElement.GetProperty("metadata").TryGetProperty("continue", out var token) ? token.GetString()! : "";
-        }
-        while (next.Length > 0);
+            next = page.RootElement.GetProperty("metadata").TryGetProperty("continue", out var token)
+                ? token.GetString()!
+                : "";
+        } while (next.Length > 0);
         return count;
     }
 }

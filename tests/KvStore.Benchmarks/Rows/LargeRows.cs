@@ -23,57 +23,111 @@ internal static class LargeRows
     private static readonly KeySpace Keys = new() { Prefix = "large/", Count = KeyCount };
 
     /// <summary>In the order of a store's life.</summary>
-    public static RowGroup All() => new("A million keys", Members: 1, ClusterLifetime.Round,
-    [
-        Loading with { Targets = [Target.AtMost(Aspect.PeakRatio, 0.6)] },
-        Start("start until it answers") with { Targets = [Target.AtMost(Aspect.Ratio, 0.3, Bottleneck.Loading), Target.AtMost(Aspect.PeakRatio, 0.6)] },
-        Pages with { Targets = [Target.AtMost(Aspect.Figure, 5)] },
-        new Row("all of them as a stream", Unit.MegabytesPerSecond, StreamAsync)
+    public static RowGroup All() =>
+        new(
+            "A million keys",
+            Members: 1,
+            ClusterLifetime.Round,
+            [
+                Loading with
+                {
+                    Targets = [Target.AtMost(Aspect.PeakRatio, 0.6)],
+                },
+                Start("start until it answers") with
+                {
+                    Targets =
+                    [
+                        Target.AtMost(Aspect.Ratio, 0.3, Bottleneck.Loading),
+                        Target.AtMost(Aspect.PeakRatio, 0.6),
+                    ],
+                },
+                Pages with
+                {
+                    Targets = [Target.AtMost(Aspect.Figure, 5)],
+                },
+                new Row("all of them as a stream", Unit.MegabytesPerSecond, StreamAsync)
+                {
+                    Targets =
+                    [
+                        Target.AtLeast(Aspect.Ratio, 5, Bottleneck.Lists),
+                        Target.AtMost(Aspect.Growth, 64, Bottleneck.Buffers),
+                    ],
+                    Note = "RangeStream; etcd 3.5 has none, so it sends pages of 10,000 keys, as for kube-apiserver",
+                },
+                new Row(
+                    "put while 1,000,000 revisions are compacted and the store is defragmented: 99th percentile against idle",
+                    Unit.Times,
+                    CompactAsync
+                )
+                {
+                    Targets = [Target.AtMost(Aspect.Figure, 1.2, Bottleneck.Merging)],
+                    Note = "1,000 puts a second, until a second after both calls have returned",
+                },
+            ]
+        )
         {
-            Targets = [Target.AtLeast(Aspect.Ratio, 5, Bottleneck.Lists), Target.AtMost(Aspect.Growth, 64, Bottleneck.Buffers)],
-            Note = "RangeStream; etcd 3.5 has none, so it sends pages of 10,000 keys, as for kube-apiserver",
-        },
-        new Row("put while 1,000,000 revisions are compacted and the store is defragmented: 99th percentile against idle", Unit.Times, CompactAsync)
-        {
-            Targets = [Target.AtMost(Aspect.Figure, 1.2, Bottleneck.Merging)],
-            Note = "1,000 puts a second, until a second after both calls have returned",
-        },
-    ])
-    {
-        RoundsMax = 1,
-        Method = Method,
-    };
+            RoundsMax = 1,
+            Method = Method,
+        };
 
     /// <summary>For the comparison with an earlier release.</summary>
-    public static RowGroup LargeStore() => new("A large store", Members: 1, ClusterLifetime.Round,
-    [
-        Loading,
-        Start("start until it answers"),
-        Many("range of one key at random, 200 clients", new RangeWorkload(Keys, ClusterLoad.Options, isSerializable: false)),
-        Pages,
-        Many("put of one key at random, 200 clients", new PutWorkload(Keys, ClusterLoad.Options)),
-    ])
-    {
-        Method = Method,
-    };
+    public static RowGroup LargeStore() =>
+        new(
+            "A large store",
+            Members: 1,
+            ClusterLifetime.Round,
+            [
+                Loading,
+                Start("start until it answers"),
+                Many(
+                    "range of one key at random, 200 clients",
+                    new RangeWorkload(Keys, ClusterLoad.Options, isSerializable: false)
+                ),
+                Pages,
+                Many("put of one key at random, 200 clients", new PutWorkload(Keys, ClusterLoad.Options)),
+            ]
+        )
+        {
+            Method = Method,
+        };
 
-    private static Row Loading => new("loading 1,000,000 keys of 256 B, 100 in a transaction", Unit.Milliseconds, async run =>
-        new Measurement { Figure = (await run.Cluster.FillInBatchesAsync(Keys)).TotalMilliseconds }.WithPeaksOf(run.Cluster));
+    private static Row Loading =>
+        new("loading 1,000,000 keys of 256 B, 100 in a transaction", Unit.Milliseconds, async run =>
+            new Measurement { Figure = (await run.Cluster.FillInBatchesAsync(Keys)).TotalMilliseconds }.WithPeaksOf(
+                run.Cluster
+            )
+        );
 
-    private static Row Pages => new("a page of 500 keys, with the count of all", Unit.Milliseconds, run =>
-        ClusterLoad.LatencyAsync(run, _ => new ListWorkload("list", List(Keys, limit: 500), ClusterLoad.Options), 50, clients: 1, connections: 1));
+    private static Row Pages =>
+        new("a page of 500 keys, with the count of all", Unit.Milliseconds, run =>
+            ClusterLoad.LatencyAsync(
+                run,
+                _ => new ListWorkload("list", List(Keys, limit: 500), ClusterLoad.Options),
+                50,
+                clients: 1,
+                connections: 1
+            )
+        );
 
     private static Row Many(string name, IWorkload load) =>
         new(name, Unit.PerSecond, run => ClusterLoad.RateAsync(run, _ => load, clients: 200, connections: 20));
 
-    private static Task<Measurement> StreamAsync(RowRun run) => ClusterLoad.VolumeAsync(
-        run, run.Cluster.IsEtcd ? new PagedWorkload(Keys, PageKeys, ClusterLoad.Options) : new RangeStreamWorkload(List(Keys), ClusterLoad.Options), calls: 1);
+    private static Task<Measurement> StreamAsync(RowRun run) =>
+        ClusterLoad.VolumeAsync(
+            run,
+            run.Cluster.IsEtcd
+                ? new PagedWorkload(Keys, PageKeys, ClusterLoad.Options)
+                : new RangeStreamWorkload(List(Keys), ClusterLoad.Options),
+            calls: 1
+        );
 
     /// <summary>Ends the servers in order and starts them on what they hold.</summary>
-    internal static Row Start(string name, bool isCold = false) => new(name, Unit.Milliseconds, async run => new Measurement
-    {
-        Figure = (await run.Cluster.RestartAsync(isCold)).TotalMilliseconds,
-    }.WithPeaksOf(run.Cluster));
+    internal static Row Start(string name, bool isCold = false) =>
+        new(name, Unit.Milliseconds, async run =>
+            new Measurement { Figure = (await run.Cluster.RestartAsync(isCold)).TotalMilliseconds }.WithPeaksOf(
+                run.Cluster
+            )
+        );
 
     private static async Task<Measurement> CompactAsync(RowRun run)
     {
@@ -81,11 +135,30 @@ internal static class LargeRows
         // Every key once more: so many revisions are garbage.
         await run.Cluster.FillInBatchesAsync(Keys);
         await run.Cluster.SettleAsync();
-        var (idle, _) = await ClusterLoad.RunAsync(run with { Options = run.Options with { Duration = IdleTime } }, Puts, 20, 4, Rate);
+        var (idle, _) = await ClusterLoad.RunAsync(
+            run with
+            {
+                Options = run.Options with { Duration = IdleTime },
+            },
+            Puts,
+            20,
+            4,
+            Rate
+        );
         using var channels = new Channels(run.Cluster, connections: 1, members: 1);
         using var over = new CancellationTokenSource();
         var work = CompactAndDefragmentAsync(channels, over);
-        var (busy, cpu) = await ClusterLoad.RunAsync(run with { Options = run.Options with { WarmUp = TimeSpan.Zero, Duration = BurdenedTimeMax } }, Puts, 20, 4, Rate, ending: over.Token);
+        var (busy, cpu) = await ClusterLoad.RunAsync(
+            run with
+            {
+                Options = run.Options with { WarmUp = TimeSpan.Zero, Duration = BurdenedTimeMax },
+            },
+            Puts,
+            20,
+            4,
+            Rate,
+            ending: over.Token
+        );
         if (!over.IsCancellationRequested)
             throw new TimeoutException("the compaction was not over when the load beside it was");
         await work;
@@ -97,9 +170,24 @@ internal static class LargeRows
         var channel = channels.All[0];
         try
         {
-            var head = await channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Keys.Key(0) }, RangeResponse.Parser, ClusterLoad.Options);
-            await channel.UnaryAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = head.Header.Revision, Physical = true }, CompactionResponse.Parser, ClusterLoad.Options);
-            await channel.UnaryAsync("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser, ClusterLoad.Options);
+            var head = await channel.UnaryAsync(
+                "/etcdserverpb.KV/Range",
+                new RangeRequest { Key = Keys.Key(0) },
+                RangeResponse.Parser,
+                ClusterLoad.Options
+            );
+            await channel.UnaryAsync(
+                "/etcdserverpb.KV/Compact",
+                new CompactionRequest { Revision = head.Header.Revision, Physical = true },
+                CompactionResponse.Parser,
+                ClusterLoad.Options
+            );
+            await channel.UnaryAsync(
+                "/etcdserverpb.Maintenance/Defragment",
+                new DefragmentRequest(),
+                DefragmentResponse.Parser,
+                ClusterLoad.Options
+            );
             // Let the calls that compaction and defragmentation delayed finish, so that they are counted.
             await Task.Delay(TimeSpan.FromSeconds(1));
         }
@@ -111,10 +199,11 @@ internal static class LargeRows
 
     private static PutWorkload Puts(LoadPlan plan) => new(Keys, ClusterLoad.Options);
 
-    private static RangeRequest List(KeySpace keys, long limit = 0) => new()
-    {
-        Key = ByteString.CopyFromUtf8(keys.Prefix),
-        RangeEnd = keys.End,
-        Limit = limit,
-    };
+    private static RangeRequest List(KeySpace keys, long limit = 0) =>
+        new()
+        {
+            Key = ByteString.CopyFromUtf8(keys.Prefix),
+            RangeEnd = keys.End,
+            Limit = limit,
+        };
 }

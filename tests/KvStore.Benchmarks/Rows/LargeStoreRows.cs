@@ -6,7 +6,12 @@ namespace KvStore.Benchmarks;
 /// <summary>A store that takes long to write, with much more on disk than in memory.</summary>
 internal static class LargeStoreRows
 {
-    private static readonly DiskSize Wanted = new(Gigabytes: 50, EtcdGigabytes: 2, MemoryBytes: 2L << 30, Rest: TimeSpan.FromMinutes(2));
+    private static readonly DiskSize Wanted = new(
+        Gigabytes: 50,
+        EtcdGigabytes: 2,
+        MemoryBytes: 2L << 30,
+        Rest: TimeSpan.FromMinutes(2)
+    );
 
     /// <summary>As large as the objects of a control plane become.</summary>
     private const int DiskValueBytes = 10 * 1024;
@@ -25,55 +30,84 @@ internal static class LargeStoreRows
     /// <summary>Much more on disk than in memory.</summary>
     public static RowGroup OnDisk(BenchmarkOptions options)
     {
-        var gigabytes = options.DiskGigabytes ?? Math.Min(Wanted.Gigabytes, Math.Max(1, Math.Floor((FreeBytes() - DiskReservedBytes) / DiskPerValue / 1e9)));
-        var why = options.DiskGigabytes is null ? string.Create(CultureInfo.InvariantCulture, $", since {FreeBytes() / 1e9:f0} GB of disk are free") : "";
-        return OnDisk(Wanted with { Gigabytes = gigabytes, EtcdGigabytes = Math.Min(Wanted.EtcdGigabytes, gigabytes) }, gigabytes < Wanted.Gigabytes ? why : null);
+        var gigabytes = options.DiskGigabytes
+            ?? Math.Min(
+                Wanted.Gigabytes,
+                Math.Max(1, Math.Floor((FreeBytes() - DiskReservedBytes) / DiskPerValue / 1e9))
+            );
+        var why = options.DiskGigabytes is null
+            ? string.Create(CultureInfo.InvariantCulture, $", since {FreeBytes() / 1e9:f0} GB of disk are free")
+            : "";
+        return OnDisk(
+            Wanted with
+            {
+                Gigabytes = gigabytes,
+                EtcdGigabytes = Math.Min(Wanted.EtcdGigabytes, gigabytes),
+            },
+            gigabytes < Wanted.Gigabytes ? why : null
+        );
     }
 
     private static RowGroup OnDisk(DiskSize size, string? whySmaller)
     {
-        var scaled = whySmaller is null ? "" : string.Create(CultureInfo.InvariantCulture, $"; scaled down from {Wanted.Gigabytes} GB{whySmaller}");
-        return new RowGroup(string.Create(CultureInfo.InvariantCulture, $"{size.Gigabytes:0.##} GB on disk with {size.MemoryBytes / (double)(1L << 30):0.##} GB of memory"),
-            Members: 1, ClusterLifetime.Round, [.. RowsOnDisk(size, scaled)])
+        var scaled = whySmaller is null
+            ? ""
+            : string.Create(CultureInfo.InvariantCulture, $"; scaled down from {Wanted.Gigabytes} GB{whySmaller}");
+        return new RowGroup(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{size.Gigabytes:0.##} GB on disk with {size.MemoryBytes / (double)(1L << 30):0.##} GB of memory"
+            ),
+            Members: 1,
+            ClusterLifetime.Round,
+            [.. RowsOnDisk(size, scaled)]
+        )
         {
             RoundsMax = 1,
             Method = "One member without TLS. The same server does all rows.",
             MemoryBytes = size.MemoryBytes,
-            PrepareAsync = _ => FreeBytes() >= (size.Gigabytes * DiskPerValue * 1e9) + DiskReservedBytes
-                ? Task.CompletedTask
-                : throw new InvalidOperationException(string.Create(CultureInfo.InvariantCulture, $"{FreeBytes() / 1e9:f0} GB of disk are free, too few for {size.Gigabytes:0.##} GB of values")),
+            PrepareAsync = _ =>
+                FreeBytes() >= (size.Gigabytes * DiskPerValue * 1e9) + DiskReservedBytes
+                    ? Task.CompletedTask
+                    : throw new InvalidOperationException(
+                        string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"{FreeBytes() / 1e9:f0} GB of disk are free, too few for {size.Gigabytes:0.##} GB of values"
+                        )
+                    ),
         };
     }
 
     private static IEnumerable<Row> RowsOnDisk(DiskSize size, string scaled)
     {
         double GigabytesOf(RowRun run) => run.Cluster.IsEtcd ? size.EtcdGigabytes : size.Gigabytes;
-        KeySpace KeysOf(RowRun run) => new() { Prefix = "disk/", Count = (long)(GigabytesOf(run) * 1e9 / DiskValueBytes), ValueBytes = DiskValueBytes };
+        KeySpace KeysOf(RowRun run) =>
+            new()
+            {
+                Prefix = "disk/",
+                Count = (long)(GigabytesOf(run) * 1e9 / DiskValueBytes),
+                ValueBytes = DiskValueBytes,
+            };
         var etcdSize = string.Create(CultureInfo.InvariantCulture, $"etcd: {size.EtcdGigabytes:0.##} GB");
         var allowed = Target.AtMost(Aspect.Peak, size.MemoryBytes >> 20);
-        return
-        [
-            new Row("loading values of 10 KB", Unit.MegabytesPerSecond, async run =>
+        return [new Row("loading values of 10 KB", Unit.MegabytesPerSecond, async run =>
             {
                 var took = await run.Cluster.FillInBatchesAsync(KeysOf(run));
-                return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(run.Cluster);
-            })
-            {
-                Targets = [allowed],
-                Note = $"{etcdSize}; its resident set counts the pages of its file, which the system may take back{scaled}",
-            },
-            new Row("bytes of files for a byte of values", Unit.Times, run => Task.FromResult(new Measurement { Figure = run.Cluster.DiskBytes() / (GigabytesOf(run) * 1e9) })),
-            LargeRows.Start("start until it answers, nothing cached by the system", isCold: true) with { Targets = [allowed], Note = etcdSize },
-            new Row("range of one key after that: 99th percentile", Unit.Milliseconds, async run =>
+                return new Measurement { Figure = GigabytesOf(run) * 1000 / took.TotalSeconds }.WithPeaksOf(
+                    run.Cluster
+                );
+            }) { Targets = [allowed], Note = $"{etcdSize}; its resident set counts the pages of its file, which the system may take back{scaled}" }, new Row("bytes of files for a byte of values", Unit.Times, run => Task.FromResult(new Measurement { Figure = run.Cluster.DiskBytes() / (GigabytesOf(run) * 1e9) })), LargeRows.Start("start until it answers, nothing cached by the system", isCold: true) with { Targets = [allowed], Note = etcdSize }, new Row("range of one key after that: 99th percentile", Unit.Milliseconds, async run =>
             {
                 await Task.Delay(size.Rest);
-                return await ClusterLoad.LatencyAsync(run, _ => new RangeWorkload(KeysOf(run), ClusterLoad.Options, isSerializable: false), 99, Readers, connections: 10, Reads);
-            })
-            {
-                Targets = [Target.AtMost(Aspect.Figure, 10), allowed],
-                Note = $"{etcdSize}; 500 a second, keys at random, after {size.Rest.TotalSeconds:0} idle seconds; the system's cache of files is not limited",
-            },
-        ];
+                return await ClusterLoad.LatencyAsync(
+                    run,
+                    _ => new RangeWorkload(KeysOf(run), ClusterLoad.Options, isSerializable: false),
+                    99,
+                    Readers,
+                    connections: 10,
+                    Reads
+                );
+            }) { Targets = [Target.AtMost(Aspect.Figure, 10), allowed], Note = $"{etcdSize}; 500 a second, keys at random, after {size.Rest.TotalSeconds:0} idle seconds; the system's cache of files is not limited" }];
     }
 
     private static long FreeBytes() => new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;

@@ -18,15 +18,29 @@ internal sealed class ApiServer : IDisposable
         Http = certificates.CreateHttpClient();
         Http.BaseAddress = new Uri($"https://127.0.0.1:{port}");
         Http.DefaultRequestVersion = HttpVersion.Version20;
-        _process = ChildProcess.Start(Program,
-        [
-            $"--etcd-servers={string.Join(',', store.Urls)}", $"--etcd-cafile={ca}", $"--etcd-certfile={certificate}", $"--etcd-keyfile={key}",
-            "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", $"--secure-port={port}", "--endpoint-reconciler-type=none",
-            $"--tls-cert-file={certificate}", $"--tls-private-key-file={key}", $"--client-ca-file={ca}", "--anonymous-auth=false",
-            $"--service-account-key-file={key}", $"--service-account-signing-key-file={key}", "--service-account-issuer=https://localhost",
-            // Otherwise its cache answers all pages of a list, and the store is not measured.
-            "--feature-gates=ListFromCacheSnapshot=false",
-        ], folder: store.Folder);
+        _process = ChildProcess.Start(
+            Program,
+            [
+                $"--etcd-servers={string.Join(',', store.Urls)}",
+                $"--etcd-cafile={ca}",
+                $"--etcd-certfile={certificate}",
+                $"--etcd-keyfile={key}",
+                "--bind-address=127.0.0.1",
+                "--advertise-address=127.0.0.1",
+                $"--secure-port={port}",
+                "--endpoint-reconciler-type=none",
+                $"--tls-cert-file={certificate}",
+                $"--tls-private-key-file={key}",
+                $"--client-ca-file={ca}",
+                "--anonymous-auth=false",
+                $"--service-account-key-file={key}",
+                $"--service-account-signing-key-file={key}",
+                "--service-account-issuer=https://localhost",
+                // Otherwise its cache answers all pages of a list, and the store is not measured.
+                "--feature-gates=ListFromCacheSnapshot=false",
+            ],
+            folder: store.Folder
+        );
     }
 
     public static string Program { get; } = Path.Combine(Checkout.Root, ".cache/kubernetes/bin/kube-apiserver");
@@ -36,7 +50,9 @@ internal sealed class ApiServer : IDisposable
     public static async Task<ApiServer> StartAsync(MeasuredCluster store)
     {
         if (!File.Exists(Program))
-            throw new InvalidOperationException($"kube-apiserver is not at {Program}: install micromamba, and `./build.sh bench` fetches it");
+            throw new InvalidOperationException(
+                $"kube-apiserver is not at {Program}: install micromamba, and `./build.sh bench` fetches it"
+            );
         var server = new ApiServer(store, store.Certificates!);
         try
         {

@@ -20,12 +20,30 @@ internal sealed class Certificates
 
     /// <summary>Mutual TLS for clients and for peers, with the flags that kubeadm gives etcd.</summary>
     public IEnumerable<string> MemberFlags =>
-    [
-        "--cert-file", CertificateFile, "--key-file", KeyFile, "--trusted-ca-file", CaFile, "--client-cert-auth=true",
-        "--peer-cert-file", CertificateFile, "--peer-key-file", KeyFile, "--peer-trusted-ca-file", CaFile, "--peer-client-cert-auth=true",
-    ];
+        [
+            "--cert-file",
+            CertificateFile,
+            "--key-file",
+            KeyFile,
+            "--trusted-ca-file",
+            CaFile,
+            "--client-cert-auth=true",
+            "--peer-cert-file",
+            CertificateFile,
+            "--peer-key-file",
+            KeyFile,
+            "--peer-trusted-ca-file",
+            CaFile,
+            "--peer-client-cert-auth=true",
+        ];
 
-    public TlsClientOptions ClientOptions => new() { CaFile = CaFile, CertificateFile = CertificateFile, KeyFile = KeyFile };
+    public TlsClientOptions ClientOptions =>
+        new()
+        {
+            CaFile = CaFile,
+            CertificateFile = CertificateFile,
+            KeyFile = KeyFile,
+        };
 
     public static async Task<Certificates> MakeAsync(string folder)
     {
@@ -34,18 +52,21 @@ internal sealed class Certificates
         return new Certificates(folder);
     }
 
-    public HttpClient CreateHttpClient() => new(new SocketsHttpHandler
-    {
-        UseProxy = false,
-        SslOptions = new SslClientAuthenticationOptions
-        {
-            ClientCertificates = [X509Certificate2.CreateFromPemFile(CertificateFile, KeyFile)],
-            CertificateChainPolicy = new X509ChainPolicy
+    public HttpClient CreateHttpClient() =>
+        new(
+            new SocketsHttpHandler
             {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(CaFile) },
-                RevocationMode = X509RevocationMode.NoCheck,
-            },
-        },
-    });
+                UseProxy = false,
+                SslOptions = new SslClientAuthenticationOptions
+                {
+                    ClientCertificates = [X509Certificate2.CreateFromPemFile(CertificateFile, KeyFile)],
+                    CertificateChainPolicy = new X509ChainPolicy
+                    {
+                        TrustMode = X509ChainTrustMode.CustomRootTrust,
+                        CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(CaFile) },
+                        RevocationMode = X509RevocationMode.NoCheck,
+                    },
+                },
+            }
+        );
 }

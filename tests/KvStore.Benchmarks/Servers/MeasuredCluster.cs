@@ -15,9 +15,18 @@ internal sealed class MeasuredCluster : IDisposable
     private static readonly TimeSpan RestartLimit = TimeSpan.FromMinutes(5);
 
     /// <summary>Success, and what calls end with that their caller gave up: at etcd the third.</summary>
-    private static readonly string[] CodesWithoutRefusal = ["grpc_code=\"OK\"", "grpc_code=\"Canceled\"", "grpc_code=\"Unknown\""];
+    private static readonly string[] CodesWithoutRefusal =
+    [
+        "grpc_code=\"OK\"",
+        "grpc_code=\"Canceled\"",
+        "grpc_code=\"Unknown\"",
+    ];
 
-    private static readonly string[] TroubleMetrics = ["etcd_server_heartbeat_send_failures_total ", "etcd_server_leader_changes_seen_total "];
+    private static readonly string[] TroubleMetrics =
+    [
+        "etcd_server_heartbeat_send_failures_total ",
+        "etcd_server_leader_changes_seen_total ",
+    ];
 
     /// <summary>Merging two million versions takes some ten seconds.</summary>
     private static readonly TimeSpan SettleLimit = TimeSpan.FromMinutes(2);
@@ -26,19 +35,38 @@ internal sealed class MeasuredCluster : IDisposable
     private readonly HttpClient _http;
     private ServerProcess[] _members;
 
-    private MeasuredCluster(TestFolder folder, Certificates? certificates, string program, int members, long? memoryBytes, string[] flags)
+    private MeasuredCluster(
+        TestFolder folder,
+        Certificates? certificates,
+        string program,
+        int members,
+        long? memoryBytes,
+        string[] flags
+    )
     {
         _folder = folder;
         _http = certificates?.CreateHttpClient() ?? new HttpClient();
         Certificates = certificates;
         IsEtcd = IsEtcdProgram(program);
-        _members = members == 1 && certificates is null
-            ? [ServerProcess.OneMember(program, _folder.Combine("data"), flags)]
-            : ServerProcess.Cluster(program, _folder.Path, members, Scheme, _ => [.. flags, .. certificates?.MemberFlags ?? []]);
+        _members =
+            members == 1 && certificates is null
+                ? [ServerProcess.OneMember(program, _folder.Combine("data"), flags)]
+                : ServerProcess.Cluster(program, _folder.Path, members, Scheme, _ =>
+                    [.. flags, .. certificates?.MemberFlags ?? []]
+                );
         if (memoryBytes is { } bytes)
         {
-            _members = [.. _members.Select(member => new ServerProcess(program, member.Name, member.ClientPort, member.PeerPort,
-                [.. member.Arguments, .. MemoryAllowance.Flags(IsEtcd, bytes)], MemoryAllowance.Environment(IsEtcd, bytes)))];
+            _members =
+            [
+                .. _members.Select(member => new ServerProcess(
+                    program,
+                    member.Name,
+                    member.ClientPort,
+                    member.PeerPort,
+                    [.. member.Arguments, .. MemoryAllowance.Flags(IsEtcd, bytes)],
+                    MemoryAllowance.Environment(IsEtcd, bytes)
+                )),
+            ];
         }
 
         Memory = new MemoryPeaks(() => Processes);
@@ -68,14 +96,27 @@ internal sealed class MeasuredCluster : IDisposable
 
     private string Scheme => Certificates is null ? "http" : "https";
 
-    public static bool IsEtcdProgram(string program) => Path.GetFileName(program).StartsWith("etcd", StringComparison.Ordinal);
+    public static bool IsEtcdProgram(string program) =>
+        Path.GetFileName(program).StartsWith("etcd", StringComparison.Ordinal);
 
     public static async Task<MeasuredCluster> StartAsync(
-        string program, int members, long? memoryBytes = null, string[]? further = null, bool usesTls = false)
+        string program,
+        int members,
+        long? memoryBytes = null,
+        string[]? further = null,
+        bool usesTls = false
+    )
     {
         var folder = new TestFolder();
         var certificates = usesTls ? await Certificates.MakeAsync(folder.Combine("certificates")) : null;
-        var cluster = new MeasuredCluster(folder, certificates, program, members, memoryBytes, [.. Flags, .. further ?? []]);
+        var cluster = new MeasuredCluster(
+            folder,
+            certificates,
+            program,
+            members,
+            memoryBytes,
+            [.. Flags, .. further ?? []]
+        );
         try
         {
             foreach (var member in cluster._members)
@@ -99,7 +140,8 @@ internal sealed class MeasuredCluster : IDisposable
         AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options, isSequential: true), clients: 200, keys.Count);
 
     /// <summary>Overwrites keys at random, so that the store no longer has them in the order of the keys.</summary>
-    public Task<TimeSpan> OverwriteAsync(KeySpace keys, long puts) => AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options), clients: 200, puts);
+    public Task<TimeSpan> OverwriteAsync(KeySpace keys, long puts) =>
+        AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options), clients: 200, puts);
 
     /// <summary>As <see cref="FillAsync"/>, with many puts in a transaction, where it does not matter how the keys came.</summary>
     public Task<TimeSpan> FillInBatchesAsync(KeySpace keys)
@@ -118,8 +160,7 @@ internal sealed class MeasuredCluster : IDisposable
         {
             before = CpuTime();
             await looks.WaitForNextTickAsync(limit.Token);
-        }
-        while (CpuTime() - before > looks.Period / 10);
+        } while (CpuTime() - before > looks.Period / 10);
     }
 
     /// <summary>Ends the only member in order and starts it on its data; the time until it answered.</summary>
@@ -139,7 +180,10 @@ internal sealed class MeasuredCluster : IDisposable
     }
 
     /// <summary>Bytes of all files of the members. A member under load may delete a file while they are counted.</summary>
-    public long DiskBytes() => new DirectoryInfo(Folder).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Exists ? file.Length : 0);
+    public long DiskBytes() =>
+        new DirectoryInfo(Folder)
+            .EnumerateFiles("*", SearchOption.AllDirectories)
+            .Sum(file => file.Exists ? file.Length : 0);
 
     /// <summary>User and system time of all members (fields 14 and 15 of /proc/PID/stat, in clock ticks of 10 ms).</summary>
     public TimeSpan CpuTime()
@@ -149,21 +193,28 @@ internal sealed class MeasuredCluster : IDisposable
         {
             var stat = File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/stat"));
             var fields = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-            ticks += long.Parse(fields[11], CultureInfo.InvariantCulture) + long.Parse(fields[12], CultureInfo.InvariantCulture);
+            ticks +=
+                long.Parse(fields[11], CultureInfo.InvariantCulture)
+                + long.Parse(fields[12], CultureInfo.InvariantCulture);
         }
 
         return TimeSpan.FromMilliseconds(ticks * 10);
     }
 
     /// <summary>Heartbeats that leaders sent late, and changes of the leader that members saw, so far.</summary>
-    public Task<long> TroublesAsync() => CountAsync(line => TroubleMetrics.Any(name => line.StartsWith(name, StringComparison.Ordinal)));
+    public Task<long> TroublesAsync() =>
+        CountAsync(line => TroubleMetrics.Any(name => line.StartsWith(name, StringComparison.Ordinal)));
 
     /// <summary>Calls that were refused so far.</summary>
-    public Task<long> RefusalsAsync() => CountAsync(line => line.StartsWith("grpc_server_handled_total{", StringComparison.Ordinal)
-        && !CodesWithoutRefusal.Any(code => line.Contains(code, StringComparison.Ordinal)));
+    public Task<long> RefusalsAsync() =>
+        CountAsync(line =>
+            line.StartsWith("grpc_server_handled_total{", StringComparison.Ordinal)
+            && !CodesWithoutRefusal.Any(code => line.Contains(code, StringComparison.Ordinal))
+        );
 
     /// <summary>Watchers that members hold now.</summary>
-    public Task<long> WatchersAsync() => CountAsync(line => line.StartsWith("etcd_debugging_mvcc_watcher_total ", StringComparison.Ordinal));
+    public Task<long> WatchersAsync() =>
+        CountAsync(line => line.StartsWith("etcd_debugging_mvcc_watcher_total ", StringComparison.Ordinal));
 
     /// <summary>The sum of some lines of the members' metrics.</summary>
     public async Task<double> SumAsync(Func<string, bool> isCounted) =>
@@ -184,7 +235,10 @@ internal sealed class MeasuredCluster : IDisposable
     {
         foreach (var file in Directory.EnumerateFiles(Folder, "*", SearchOption.AllDirectories))
         {
-            var done = await ChildProcess.RunAsync("dd", [$"of={file}", "oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"]);
+            var done = await ChildProcess.RunAsync(
+                "dd",
+                [$"of={file}", "oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"]
+            );
             if (done.ExitCode != 0)
                 throw new InvalidOperationException($"the system still caches the files: {done.Errors}");
         }
@@ -193,11 +247,18 @@ internal sealed class MeasuredCluster : IDisposable
     private async Task<TimeSpan> AllDoneAsync(IWorkload workload, int clients, long calls)
     {
         using var channels = new Channels(this, connections: 20, members: 1);
-        var plan = new LoadPlan { Channels = channels.All, Clients = clients, Total = calls };
+        var plan = new LoadPlan
+        {
+            Channels = channels.All,
+            Clients = clients,
+            Total = calls,
+        };
         var result = await new LoadRun(workload, plan).RunAsync(CancellationToken.None);
         return result.Done == calls
             ? TimeSpan.FromSeconds(result.Seconds)
-            : throw new InvalidOperationException($"only {result.Done} of {calls} writes were done: {string.Join("; ", result.Failures.Keys)}");
+            : throw new InvalidOperationException(
+                $"only {result.Done} of {calls} writes were done: {string.Join("; ", result.Failures.Keys)}"
+            );
     }
 
     private string UrlOf(ServerProcess member) => $"{Scheme}://{member.Endpoint}";
@@ -207,14 +268,19 @@ internal sealed class MeasuredCluster : IDisposable
     private async Task<double> SumAsync(ServerProcess member, Func<string, bool> isCounted)
     {
         var page = await _http.GetStringAsync(new Uri($"{UrlOf(member)}/metrics"));
-        return page.Split('\n').Where(isCounted).Sum(line => double.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture));
+        return page.Split('\n')
+            .Where(isCounted)
+            .Sum(line => double.Parse(line[(line.LastIndexOf(' ') + 1)..], CultureInfo.InvariantCulture));
     }
 
     private async Task PutLeaderFirstAsync()
     {
         static bool IsLeaderLine(string line) => line.StartsWith("etcd_server_is_leader ", StringComparison.Ordinal);
         var leads = await Task.WhenAll(_members.Select(member => SumAsync(member, IsLeaderLine)));
-        _members = [.. _members.Zip(leads).OrderByDescending(static pair => pair.Second).Select(static pair => pair.First)];
+        _members =
+        [
+            .. _members.Zip(leads).OrderByDescending(static pair => pair.Second).Select(static pair => pair.First),
+        ];
     }
 
     private async Task<bool> IsHealthyAsync(ServerProcess member)
@@ -239,7 +305,12 @@ internal sealed class MeasuredCluster : IDisposable
             if (member.Process.HasExited)
                 throw new InvalidOperationException($"{member.Name} ended:\n{member.Process.Errors}");
             if (limit.IsCancellationRequested)
-                throw new TimeoutException(string.Create(CultureInfo.InvariantCulture, $"{member.Name} did not answer within {RestartLimit.TotalMinutes} minutes"));
+                throw new TimeoutException(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{member.Name} did not answer within {RestartLimit.TotalMinutes} minutes"
+                    )
+                );
             await poll.WaitForNextTickAsync(CancellationToken.None);
         }
     }

@@ -8,7 +8,8 @@ namespace KvStore.Benchmarks;
 /// </summary>
 internal static class MemoryAllowance
 {
-    public static IReadOnlyList<string> Flags(bool isEtcd, long bytes) => isEtcd ? [] : ["--memory-bytes", bytes.ToString(CultureInfo.InvariantCulture)];
+    public static IReadOnlyList<string> Flags(bool isEtcd, long bytes) =>
+        isEtcd ? [] : ["--memory-bytes", bytes.ToString(CultureInfo.InvariantCulture)];
 
     public static IReadOnlyDictionary<string, string> Environment(bool isEtcd, long bytes) =>
         isEtcd ? new Dictionary<string, string> { ["GOMEMLIMIT"] = bytes.ToString(CultureInfo.InvariantCulture) } : [];

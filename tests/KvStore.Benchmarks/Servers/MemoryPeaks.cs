@@ -59,10 +59,15 @@ internal sealed class MemoryPeaks : IDisposable
         }
     }
 
-    private double Largest(string field) => _processes().Max(process =>
-    {
-        var line = File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{process}/status"))
-            .First(text => text.StartsWith(field, StringComparison.Ordinal));
-        return double.Parse(line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)[1], CultureInfo.InvariantCulture) / 1024;
-    });
+    private double Largest(string field) =>
+        _processes()
+            .Max(process =>
+            {
+                var line = File.ReadLines(string.Create(CultureInfo.InvariantCulture, $"/proc/{process}/status"))
+                    .First(text => text.StartsWith(field, StringComparison.Ordinal));
+                return double.Parse(
+                        line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries)[1],
+                        CultureInfo.InvariantCulture
+                    ) / 1024;
+            });
 }

@@ -34,13 +34,26 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
                 results[setting].Add(await MeasureAsync(setting));
         }
 
-        Console.WriteLine(Invariant($"Medians of {options.Rounds} rounds; 200 clients put 256 B at the leader of three voters.\n"));
-        Console.WriteLine("| Beside the voters | puts/s | of the first row | the leader's processor µs a put | of the first row | the replicas' share of the cores |");
+        Console.WriteLine(
+            Invariant($"Medians of {options.Rounds} rounds; 200 clients put 256 B at the leader of three voters.\n")
+        );
+        Console.WriteLine(
+            "| Beside the voters | puts/s | of the first row | the leader's processor µs a put | of the first row | the replicas' share of the cores |"
+        );
         Console.WriteLine("|---|--:|--:|--:|--:|--:|");
-        var medians = results.Values.Select(static turns => new Turn(
-            Median(turns.Select(static turn => turn.Rate)), Median(turns.Select(static turn => turn.Micros)), Median(turns.Select(static turn => turn.ReplicaShare)))).ToList();
+        var medians = results
+            .Values.Select(static turns => new Turn(
+                Median(turns.Select(static turn => turn.Rate)),
+                Median(turns.Select(static turn => turn.Micros)),
+                Median(turns.Select(static turn => turn.ReplicaShare))
+            ))
+            .ToList();
         foreach (var (setting, (rate, micros, share)) in Settings.Zip(medians))
-            Console.WriteLine(Invariant($"| {setting.Name} | {rate:N0} | {rate / medians[0].Rate:0.00} | {micros:0.0} | {micros / medians[0].Micros:0.00} | {share:P0} |"));
+            Console.WriteLine(
+                Invariant(
+                    $"| {setting.Name} | {rate:N0} | {rate / medians[0].Rate:0.00} | {micros:0.0} | {micros / medians[0].Micros:0.00} | {share:P0} |"
+                )
+            );
         return 0;
     }
 
@@ -51,10 +64,24 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         var (replicas, links) = (new List<ServerProcess>(), new List<FaultyLink>());
         try
         {
-            foreach (var plain in ServerProcess.Cluster(options.ServerPath, Path.Combine(cluster.Folder, "replicas"), Voters, "http", static _ => [])[..setting.Replicas])
+            foreach (
+                var plain in ServerProcess.Cluster(
+                    options.ServerPath,
+                    Path.Combine(cluster.Folder, "replicas"),
+                    Voters,
+                    "http",
+                    static _ => []
+                )[..setting.Replicas]
+            )
             {
                 links.Add(new FaultyLink(plain.PeerPort));
-                replicas.Add(await JoinAsync(cluster, plain, setting.IsFar ? links[^1].Endpoint : Invariant($"127.0.0.1:{plain.PeerPort}")));
+                replicas.Add(
+                    await JoinAsync(
+                        cluster,
+                        plain,
+                        setting.IsFar ? links[^1].Endpoint : Invariant($"127.0.0.1:{plain.PeerPort}")
+                    )
+                );
             }
 
             links.ForEach(static link => link.Set(LinkFault.Delays));
@@ -68,16 +95,29 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
             var (spent, spentByReplicas) = (TimeSpan.Zero, TimeSpan.Zero);
             var plan = new LoadPlan
             {
-                Channels = channels.All, Clients = 200, WarmUp = options.WarmUp / 2, Duration = options.Duration, FinishesCalls = true,
+                Channels = channels.All,
+                Clients = 200,
+                WarmUp = options.WarmUp / 2,
+                Duration = options.Duration,
+                FinishesCalls = true,
                 OnMeasuring = _ =>
                 {
                     spent = ProcessorTimeOf(cluster.Processes[0]) - spent;
-                    spentByReplicas = replicas.Aggregate(TimeSpan.Zero, static (sum, replica) => sum + ProcessorTimeOf(replica.Process.Id)) - spentByReplicas;
+                    spentByReplicas =
+                        replicas.Aggregate(TimeSpan.Zero, static (sum, replica) =>
+                            sum + ProcessorTimeOf(replica.Process.Id)
+                        ) - spentByReplicas;
                 },
             };
-            var result = await new LoadRun(new PutWorkload(Keys, ClusterLoad.Options), plan).RunAsync(CancellationToken.None);
+            var result = await new LoadRun(new PutWorkload(Keys, ClusterLoad.Options), plan).RunAsync(
+                CancellationToken.None
+            );
             return result.Failures.Count == 0
-                ? new Turn(result.PerSecond, spent.TotalMicroseconds / result.Done, spentByReplicas / (options.Duration * Environment.ProcessorCount))
+                ? new Turn(
+                    result.PerSecond,
+                    spent.TotalMicroseconds / result.Done,
+                    spentByReplicas / (options.Duration * Environment.ProcessorCount)
+                )
                 : throw new InvalidOperationException($"calls failed: {string.Join("; ", result.Failures.Keys)}");
         }
         finally
@@ -93,8 +133,15 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         using var client = new KvClient(cluster.Endpoints[0]);
         var (name, url) = ("replica-" + plain.Name, "http://" + peerAddress);
         var added = await client.Cluster.SetReplicaAsync(new() { PeerUrls = { url }, IsReadReplica = true });
-        var members = added.Members.Select(member => $"{(member.ID == added.Member.ID ? name : member.Name)}={member.PeerURLs[0]}");
-        var replica = plain.With($"--name={name}", $"--initial-advertise-peer-urls={url}", $"--initial-cluster={string.Join(',', members)}", "--initial-cluster-state=existing");
+        var members = added.Members.Select(member =>
+            $"{(member.ID == added.Member.ID ? name : member.Name)}={member.PeerURLs[0]}"
+        );
+        var replica = plain.With(
+            $"--name={name}",
+            $"--initial-advertise-peer-urls={url}",
+            $"--initial-cluster={string.Join(',', members)}",
+            "--initial-cluster-state=existing"
+        );
         replica.Start();
         await replica.UntilReadyAsync();
         return replica;
@@ -113,9 +160,16 @@ internal sealed class ReplicaRun(BenchmarkOptions options)
         return process.TotalProcessorTime;
     }
 
-    private static double Median(IEnumerable<double> values) => values.Order().ToList() is var sorted ? (sorted[(sorted.Count - 1) / 2] + sorted[sorted.Count / 2]) / 2 : 0;
+    private static double Median(IEnumerable<double> values) =>
+        values.Order().ToList() is var sorted ? (sorted[(sorted.Count - 1) / 2] + sorted[sorted.Count / 2]) / 2 : 0;
 
     private sealed record Turn(double Rate, double Micros, double ReplicaShare);
 
-    private sealed record Setting(string Name, int Replicas, bool IsFrozen = false, bool IsFar = false, int Watchers = 0);
+    private sealed record Setting(
+        string Name,
+        int Replicas,
+        bool IsFrozen = false,
+        bool IsFar = false,
+        int Watchers = 0
+    );
 }

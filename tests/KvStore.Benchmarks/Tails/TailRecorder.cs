@@ -9,7 +9,8 @@ internal sealed class TailRecorder
     /// <summary>Shorter pauses are not kept.</summary>
     public static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
 
-    private readonly Dictionary<Burden, LatencyRecorder> _latencies = Enum.GetValues<Burden>().ToDictionary(burden => burden, _ => new LatencyRecorder());
+    private readonly Dictionary<Burden, LatencyRecorder> _latencies = Enum.GetValues<Burden>()
+        .ToDictionary(burden => burden, _ => new LatencyRecorder());
     private readonly List<Pause> _pauses = [];
     private readonly Lock _lock = new();
     private long _lastAnswer;

@@ -23,29 +23,40 @@ internal sealed class TailsRun(BenchmarkOptions options)
         await cluster.FillInBatchesAsync(Keys);
         using var channels = new Channels(cluster, ProductionRows.Connections, members: 3);
         using var upkeep = new Channels(cluster, connections: 3, members: 3);
-        var plan = new LoadPlan { Channels = channels.All, Clients = ProductionRows.Clients, WarmUp = 2 * options.FirstWarmUp };
+        var plan = new LoadPlan
+        {
+            Channels = channels.All,
+            Clients = ProductionRows.Clients,
+            WarmUp = 2 * options.FirstWarmUp,
+        };
         var full = await PutAsync(plan with { Duration = 2 * options.Duration });
         await CompactAsync(upkeep.All[0]);
 
         var (burdens, began) = (Task.CompletedTask, 0L);
         var syncsBefore = await SlowSyncs.ReadAsync(cluster);
         cluster.Memory.Forget();
-        var half = await PutAsync(plan with
-        {
-            WarmUp = options.FirstWarmUp,
-            Duration = options.TailsDuration,
-            RatePerSecond = full.PerSecond / 2,
-            OnAnswered = _recorder.OnAnswered,
-            OnMeasuring = begins =>
+        var half = await PutAsync(
+            plan with
             {
-                _recorder.IsMeasuring = begins;
-                if (!begins)
-                    return;
-                (began, burdens) = (Stopwatch.GetTimestamp(), BurdenAsync(upkeep));
-                // To find a pause in a trace, such as that of `perf record -k monotonic`.
-                Console.WriteLine(FormattableString.Invariant($"second 0 is {began / (double)Stopwatch.Frequency:f3} on the monotonic clock"));
-            },
-        });
+                WarmUp = options.FirstWarmUp,
+                Duration = options.TailsDuration,
+                RatePerSecond = full.PerSecond / 2,
+                OnAnswered = _recorder.OnAnswered,
+                OnMeasuring = begins =>
+                {
+                    _recorder.IsMeasuring = begins;
+                    if (!begins)
+                        return;
+                    (began, burdens) = (Stopwatch.GetTimestamp(), BurdenAsync(upkeep));
+                    // To find a pause in a trace, such as that of `perf record -k monotonic`.
+                    Console.WriteLine(
+                        FormattableString.Invariant(
+                            $"second 0 is {began / (double)Stopwatch.Frequency:f3} on the monotonic clock"
+                        )
+                    );
+                },
+            }
+        );
         await burdens;
 
         var syncs = await SlowSyncs.ReadAsync(cluster) - syncsBefore;
@@ -55,7 +66,8 @@ internal sealed class TailsRun(BenchmarkOptions options)
         return half.Failures.Count == 0 ? 0 : 1;
     }
 
-    private static Task<LoadResult> PutAsync(LoadPlan plan) => new LoadRun(new PutWorkload(Keys, ClusterLoad.Options), plan).RunAsync(CancellationToken.None);
+    private static Task<LoadResult> PutAsync(LoadPlan plan) =>
+        new LoadRun(new PutWorkload(Keys, ClusterLoad.Options), plan).RunAsync(CancellationToken.None);
 
     private async Task BurdenAsync(Channels upkeep)
     {
@@ -82,7 +94,12 @@ internal sealed class TailsRun(BenchmarkOptions options)
 
     private static async Task<long> CompactAsync(GrpcChannel member)
     {
-        var head = await member.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Keys.Key(0) }, RangeResponse.Parser, ClusterLoad.Options);
+        var head = await member.UnaryAsync(
+            "/etcdserverpb.KV/Range",
+            new RangeRequest { Key = Keys.Key(0) },
+            RangeResponse.Parser,
+            ClusterLoad.Options
+        );
         var compaction = new CompactionRequest { Revision = head.Header.Revision, Physical = true };
         await member.UnaryAsync("/etcdserverpb.KV/Compact", compaction, CompactionResponse.Parser, ClusterLoad.Options);
         return 0;
@@ -105,11 +122,13 @@ internal readonly record struct SlowSyncs(double All, double Over16Ms)
 {
     private const string Metric = "etcd_disk_wal_fsync_duration_seconds";
 
-    public static SlowSyncs operator -(SlowSyncs later, SlowSyncs earlier) => new(later.All - earlier.All, later.Over16Ms - earlier.Over16Ms);
+    public static SlowSyncs operator -(SlowSyncs later, SlowSyncs earlier) =>
+        new(later.All - earlier.All, later.Over16Ms - earlier.Over16Ms);
 
     public static async Task<SlowSyncs> ReadAsync(MeasuredCluster cluster)
     {
-        Task<double> SumAsync(string suffix) => cluster.SumAsync(line => line.StartsWith(Metric + suffix, StringComparison.Ordinal));
+        Task<double> SumAsync(string suffix) =>
+            cluster.SumAsync(line => line.StartsWith(Metric + suffix, StringComparison.Ordinal));
         var all = await SumAsync("_count ");
         return new SlowSyncs(all, all - await SumAsync("_bucket{le=\"0.016\"}"));
     }

@@ -17,10 +17,22 @@ public sealed class EndpointTextTests
     public void Tls_ThatNoEndpointUses_IsOneWarning(string endpoint, int warnings)
     {
         using var log = new KeptLog();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [endpoint], Tls = new(), LoggerFactory = log });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [endpoint],
+                Tls = new(),
+                LoggerFactory = log,
+            }
+        );
         using var view = client.WithPrefix("view/");
-        log.Lines.Should().Equal(Enumerable.Repeat(
-            $"Warning: Tls is set, but no endpoint uses it, so calls to {endpoint} are not encrypted; begin the endpoints with https://", warnings));
+        log.Lines.Should()
+            .Equal(
+                Enumerable.Repeat(
+                    $"Warning: Tls is set, but no endpoint uses it, so calls to {endpoint} are not encrypted; begin the endpoints with https://",
+                    warnings
+                )
+            );
     }
 
     [Fact]
@@ -28,10 +40,26 @@ public sealed class EndpointTextTests
     {
         var address = $"127.0.0.1:{FreePorts.Take(1)[0]}";
         using var log = new KeptLog();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [$"http://bob:s3cret@{address}"], Tls = new(), Time = new SkippedPauses(), LoggerFactory = log });
-        var late = (await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()).Which;
-        (late.Endpoint, late.Detail).Should().Be(($"http://***@{address}", $"http://***@{address}: connect: connection refused"));
-        var broken = await Awaiting(() => client.Watch.StartAsync("key", new WatchOptions { OutageTimeout = TimeSpan.Zero })).Should().ThrowExactlyAsync<GrpcException>();
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [$"http://bob:s3cret@{address}"],
+                Tls = new(),
+                Time = new SkippedPauses(),
+                LoggerFactory = log,
+            }
+        );
+        var late = (
+            await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
+        (late.Endpoint, late.Detail)
+            .Should()
+            .Be(($"http://***@{address}", $"http://***@{address}: connect: connection refused"));
+        var broken = await Awaiting(() =>
+                client.Watch.StartAsync("key", new WatchOptions { OutageTimeout = TimeSpan.Zero })
+            )
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
         log.Lines.Append(late.ToString()).Append(broken.Which.ToString()).Should().NotContainMatch("*s3cret*");
     }
 
@@ -41,7 +69,12 @@ public sealed class EndpointTextTests
     [InlineData("http://bob:s3cret@host:99999")]
     [InlineData("http://bob:s3cret/@host:1")]
     public void PasswordInAnInvalidUrl_IsNotInTheError(string endpoint) =>
-        Invoking(() => new KvClient(endpoint)).Should().Throw<ArgumentException>().Which.Message.Should().Contain("***@host").And.NotContain("s3cret");
+        Invoking(() => new KvClient(endpoint))
+            .Should()
+            .Throw<ArgumentException>()
+            .Which.Message.Should()
+            .Contain("***@host")
+            .And.NotContain("s3cret");
 
     [Fact]
     public async Task UserWithoutPassword_WorksUntilTheServerAsksForAUser()
@@ -49,17 +82,34 @@ public sealed class EndpointTextTests
         await using var server = await KvStoreTestServer.StartAsync();
         using var client = new KvClient(new KvClientOptions { Endpoints = [server.Endpoint], User = "root" });
         await Users.EnableAsync(client);
-        const string Missing = "*etcdserver: user name is empty (the password of user \"root\" is missing; set Password)";
-        (await Awaiting(() => client.Kv.GetAsync("key")).Should().ThrowExactlyAsync<GrpcException>().WithMessage(Missing))
-            .Which.Status.Should().Be(new GrpcStatus(StatusCode.InvalidArgument, "etcdserver: user name is empty"));
-        await Awaiting(() => client.Watch.StartAsync("key")).Should().ThrowExactlyAsync<GrpcException>().WithMessage(Missing);
+        const string Missing =
+            "*etcdserver: user name is empty (the password of user \"root\" is missing; set Password)";
+        (
+            await Awaiting(() => client.Kv.GetAsync("key"))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+                .WithMessage(Missing)
+        )
+            .Which.Status.Should()
+            .Be(new GrpcStatus(StatusCode.InvalidArgument, "etcdserver: user name is empty"));
+        await Awaiting(() => client.Watch.StartAsync("key"))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>()
+            .WithMessage(Missing);
     }
 
     [Fact]
     public void RequiredConfiguration_OfADeadPort_WasNeverSent()
     {
         var client = new KvClientOptions { Endpoints = [$"127.0.0.1:{FreePorts.Take(1)[0]}"] };
-        var builder = new ConfigurationBuilder().AddKvStore(new KvStoreConfigurationOptions { Client = client, Prefix = "app/", LoadTimeout = TimeSpan.FromMilliseconds(500) });
+        var builder = new ConfigurationBuilder().AddKvStore(
+            new KvStoreConfigurationOptions
+            {
+                Client = client,
+                Prefix = "app/",
+                LoadTimeout = TimeSpan.FromMilliseconds(500),
+            }
+        );
         var late = Invoking(builder.Build).Should().ThrowExactly<GrpcException>().Which;
         (late.Code, late.NeverSent).Should().Be((StatusCode.DeadlineExceeded, true));
         late.Message.Should().Contain(client.Endpoints[0]).And.NotContain("canceled");
@@ -70,14 +120,17 @@ public sealed class EndpointTextTests
     {
         string[] dead = [.. FreePorts.Take(3).Select(static port => $"127.0.0.1:{port}")];
         var unobserved = new ConcurrentQueue<string>();
-        void Keep(object? sender, UnobservedTaskExceptionEventArgs raised) => unobserved.Enqueue(raised.Exception.ToString());
+        void Keep(object? sender, UnobservedTaskExceptionEventArgs raised) =>
+            unobserved.Enqueue(raised.Exception.ToString());
         TaskScheduler.UnobservedTaskException += Keep;
         try
         {
             using (var client = new KvClient(new KvClientOptions { Endpoints = dead, Time = new SkippedPauses() }))
             {
                 await Awaiting(() => client.Kv.GetAsync("key")).Should().ThrowAsync<GrpcException>();
-                await Awaiting(() => client.Maintenance.SnapshotAsync().CountAsync().AsTask()).Should().ThrowAsync<GrpcException>();
+                await Awaiting(() => client.Maintenance.SnapshotAsync().CountAsync().AsTask())
+                    .Should()
+                    .ThrowAsync<GrpcException>();
             }
 
             GC.Collect();

@@ -17,30 +17,49 @@ public sealed class FailoverTests
     public async Task LeaderKilled_WritesGoOn_NoneTwice_NoEventLost_NoLeaseLost()
     {
         using var folder = new TestFolder();
-        var cluster = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ => ["--heartbeat-interval", "50", "--election-timeout", "500"]);
+        var cluster = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ =>
+            ["--heartbeat-interval", "50", "--election-timeout", "500"]
+        );
         try
         {
             foreach (var member in cluster)
                 member.Start();
             foreach (var member in cluster)
                 await member.UntilReadyAsync();
-            using var client = new KvClient(new KvClientOptions { Endpoints = [.. cluster.Select(member => member.Endpoint)], CallTimeout = Limits.Patience });
+            using var client = new KvClient(
+                new KvClientOptions
+                {
+                    Endpoints = [.. cluster.Select(member => member.Endpoint)],
+                    CallTimeout = Limits.Patience,
+                }
+            );
             await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(20), Limits.Patient());
-            await using var watch = await client.Watch.StartAsync(KeyRange.Prefix("put/"), cancellationToken: Limits.Patient());
+            await using var watch = await client.Watch.StartAsync(
+                KeyRange.Prefix("put/"),
+                cancellationToken: Limits.Patient()
+            );
             var leader = await LeaderAsync(cluster);
             var killed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             var begun = new CountdownEvent(Writers);
-            var writing = Task.WhenAll(Enumerable.Range(0, Writers).Select(writer => WriteAsync(client, writer, begun, killed.Task)));
+            var writing = Task.WhenAll(
+                Enumerable.Range(0, Writers).Select(writer => WriteAsync(client, writer, begun, killed.Task))
+            );
             await Task.Run(() => begun.Wait(Limits.Patience));
             await leader.KillAsync();
             killed.SetResult();
-            var outcomes = (await writing).SelectMany(each => each).ToDictionary(pair => pair.Key, pair => pair.Revision);
+            var outcomes = (await writing)
+                .SelectMany(each => each)
+                .ToDictionary(pair => pair.Key, pair => pair.Revision);
 
             var held = new Dictionary<string, KvEntry>(StringComparer.Ordinal);
-            await foreach (var entry in client.Kv.ReadAllAsync(KeyRange.Prefix("put/"), cancellationToken: Limits.Patient()))
+            await foreach (
+                var entry in client.Kv.ReadAllAsync(KeyRange.Prefix("put/"), cancellationToken: Limits.Patient())
+            )
                 held.Add(entry.Key.ToString(), entry);
             Assert.All(held.Values, entry => entry.Version.Should().Be(1));
-            Assert.All(outcomes.Where(outcome => outcome.Value is not null), outcome => held[outcome.Key].ModRevision.Value.Should().Be(outcome.Value));
+            Assert.All(outcomes.Where(outcome => outcome.Value is not null), outcome =>
+                held[outcome.Key].ModRevision.Value.Should().Be(outcome.Value)
+            );
             Assert.All(held.Keys, key => outcomes.ContainsKey(key).Should().BeTrue());
 
             var seen = new List<string>();
@@ -57,7 +76,12 @@ public sealed class FailoverTests
     }
 
     /// <summary>Puts until ten puts after the kill have been acknowledged; a null revision is an outcome that is not known.</summary>
-    private static async Task<List<(string Key, long? Revision)>> WriteAsync(KvClient client, int writer, CountdownEvent begun, Task killed)
+    private static async Task<List<(string Key, long? Revision)>> WriteAsync(
+        KvClient client,
+        int writer,
+        CountdownEvent begun,
+        Task killed
+    )
     {
         var outcomes = new List<(string Key, long? Revision)>();
         var isBegun = false;

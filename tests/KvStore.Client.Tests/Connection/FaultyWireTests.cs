@@ -14,13 +14,17 @@ public sealed class FaultyWireTests(Members members)
     public async Task Write_WhoseAnswerIsLost_IsAnErrorAndWasDoneOnce(string which)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
-        using var whole = new KvClient(new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience });
+        using var whole = new KvClient(
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience }
+        );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         var before = (await client.Kv.PutAsync("counted", "0")).Revision;
         for (var i = 1; i <= 5; i++)
         {
             wire.StealNext();
-            var lost = (await Awaiting(() => client.Kv.PutAsync("counted", "again")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+            var lost = (
+                await Awaiting(() => client.Kv.PutAsync("counted", "again")).Should().ThrowExactlyAsync<GrpcException>()
+            ).Which;
             (lost.Code, lost.NeverSent, wire.Stolen).Should().Be((StatusCode.Unavailable, false, i));
             lost.Message.Should().Be($"{lost.Status.Message} (at {client.Options.Endpoints[0]})");
             var entry = await client.Kv.GetAsync("counted");
@@ -33,7 +37,9 @@ public sealed class FaultyWireTests(Members members)
     public async Task Read_WhoseAnswerIsLost_IsAskedAgain(string which)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
-        using var whole = new KvClient(new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience });
+        using var whole = new KvClient(
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience }
+        );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         await client.Kv.PutAsync("key", "value");
         wire.StealNext();
@@ -47,7 +53,9 @@ public sealed class FaultyWireTests(Members members)
     public async Task Lock_WhoseAnswerIsLost_IsHeldOnce(string which)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
-        using var whole = new KvClient(new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience });
+        using var whole = new KvClient(
+            new KvClientOptions { Endpoints = [wire.Endpoint], CallTimeout = Limits.Patience }
+        );
         var client = whole.WithPrefix($"test-{Guid.NewGuid():N}/");
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(60));
         wire.StealNext();
@@ -64,17 +72,25 @@ public sealed class FaultyWireTests(Members members)
     public async Task Watch_WhoseMemberFallsSilent_GoesOnOverAnotherConnection(string which)
     {
         await using var wire = new FaultyWire(members[which].ClientPort);
-        using var whole = new KvClient(new KvClientOptions
-        {
-            Endpoints = [wire.Endpoint],
-            CallTimeout = Limits.Patience,
-            KeepAliveTime = TimeSpan.FromSeconds(1),
-            KeepAliveTimeout = TimeSpan.FromSeconds(1),
-        });
+        using var whole = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [wire.Endpoint],
+                CallTimeout = Limits.Patience,
+                KeepAliveTime = TimeSpan.FromSeconds(1),
+                KeepAliveTimeout = TimeSpan.FromSeconds(1),
+            }
+        );
         using var scratch = new Scratch(members, which);
-        await using var watch = await whole.WithPrefix(scratch.Prefix).Watch.StartAsync(KeyRange.All, cancellationToken: Limits.Patient());
+        await using var watch = await whole
+            .WithPrefix(scratch.Prefix)
+            .Watch.StartAsync(KeyRange.All, cancellationToken: Limits.Patient());
         wire.FallSilent();
         var put = await scratch.Client.Kv.PutAsync("key", "value");
-        (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Entry.ModRevision.Should().Be(put.Revision);
+        (await watch.ReadAsync(Limits.Patient()))
+            .Events.Should()
+            .ContainSingle()
+            .Which.Entry.ModRevision.Should()
+            .Be(put.Revision);
     }
 }

@@ -20,7 +20,9 @@ public sealed class LateAuthTests
         using var server = Members.Make(which, folder.Combine("data"));
         server.Start();
         await server.UntilReadyAsync();
-        await EveryKindOfCallLogsInAsync(new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience });
+        await EveryKindOfCallLogsInAsync(
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience }
+        );
     }
 
     /// <summary>The name in the certificate is no user's, so that it is not permitted to do what its password lets it.</summary>
@@ -34,19 +36,43 @@ public sealed class LateAuthTests
         await TestCertificates.MakeAsync(certificates, "client", "client");
         await TestCertificates.MakeAsync(certificates, "member", "m1", "127.0.0.1,localhost");
         string File(string name) => Path.Combine(certificates, name);
-        using var server = ServerProcess.Cluster(which == Members.Ours ? Checkout.Server : Checkout.Etcd, folder.Path, 1, "https", _ =>
-        [
-            "--cert-file", File("m1.crt"), "--key-file", File("m1.key"), "--client-cert-auth", "--trusted-ca-file", File("ca.crt"),
-            "--peer-cert-file", File("m1.crt"), "--peer-key-file", File("m1.key"), "--peer-trusted-ca-file", File("ca.crt"),
-        ])[0];
+        using var server = ServerProcess.Cluster(
+            which == Members.Ours ? Checkout.Server : Checkout.Etcd,
+            folder.Path,
+            1,
+            "https",
+            _ =>
+                [
+                    "--cert-file",
+                    File("m1.crt"),
+                    "--key-file",
+                    File("m1.key"),
+                    "--client-cert-auth",
+                    "--trusted-ca-file",
+                    File("ca.crt"),
+                    "--peer-cert-file",
+                    File("m1.crt"),
+                    "--peer-key-file",
+                    File("m1.key"),
+                    "--peer-trusted-ca-file",
+                    File("ca.crt"),
+                ]
+        )[0];
         server.Start();
         await server.UntilReadyAsync();
-        await EveryKindOfCallLogsInAsync(new KvClientOptions
-        {
-            Endpoints = ["https://" + server.Endpoint],
-            Tls = new TlsClientOptions { CaFile = File("ca.crt"), CertificateFile = File("client.crt"), KeyFile = File("client.key") },
-            CallTimeout = Limits.Patience,
-        });
+        await EveryKindOfCallLogsInAsync(
+            new KvClientOptions
+            {
+                Endpoints = ["https://" + server.Endpoint],
+                Tls = new TlsClientOptions
+                {
+                    CaFile = File("ca.crt"),
+                    CertificateFile = File("client.crt"),
+                    KeyFile = File("client.key"),
+                },
+                CallTimeout = Limits.Patience,
+            }
+        );
     }
 
     private static async Task EveryKindOfCallLogsInAsync(KvClientOptions options)
@@ -66,13 +92,24 @@ public sealed class LateAuthTests
         await using var after = await watching.Watch.StartAsync("own/a", cancellationToken: Limits.Patient());
         await reading.Kv.PutAsync("own/a", "2");
         foreach (var watch in new[] { before, after })
-            (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Entry.Value.ToString().Should().Be("2");
+            (await watch.ReadAsync(Limits.Patient()))
+                .Events.Should()
+                .ContainSingle()
+                .Which.Entry.Value.ToString()
+                .Should()
+                .Be("2");
         (await renewing.Lease.KeepAliveOnceAsync(lease.ID, Limits.Patient())).TTL.Should().Be(600);
         (await ruling.Auth.UserListAsync(new AuthUserListRequest())).Users.Should().Equal("root", "user");
 
-        var refused = (await Awaiting(() => reading.Kv.PutAsync("other", "1")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => reading.Kv.PutAsync("other", "1")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Code, refused.Message).Should().Be((StatusCode.PermissionDenied, "etcdserver: permission denied"));
-        var unwatched = (await Awaiting(() => watching.Watch.StartAsync("other", cancellationToken: Limits.Patient())).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var unwatched = (
+            await Awaiting(() => watching.Watch.StartAsync("other", cancellationToken: Limits.Patient()))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         unwatched.Code.Should().Be(StatusCode.PermissionDenied);
     }
 }

@@ -17,27 +17,54 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
     [Theory]
     [MemberData(nameof(Both))]
     public Task Https_ToAServerWithoutTls_FailsAtOnce(string which) =>
-        AssertFailsAsync("https://" + members[which].Endpoint, null, ConnectionCause.Scheme, "does not use TLS; use http://");
+        AssertFailsAsync(
+            "https://" + members[which].Endpoint,
+            null,
+            ConnectionCause.Scheme,
+            "does not use TLS; use http://"
+        );
 
     [Theory]
     [MemberData(nameof(Both))]
-    public Task Http_ToAServerWithTls_FailsAtOnce(string which) => AssertFailsAsync(secured[which], null, ConnectionCause.Scheme, "uses TLS; use https://");
+    public Task Http_ToAServerWithTls_FailsAtOnce(string which) =>
+        AssertFailsAsync(secured[which], null, ConnectionCause.Scheme, "uses TLS; use https://");
 
     [Fact]
-    public Task UnknownCa_FailsAtOnce() => AssertFailsAsync(
-        "https://" + secured[Members.Ours], secured.Accepted with { CaFile = secured.File("other/ca.crt") }, ConnectionCause.ServerCertificate, "unknown authority");
+    public Task UnknownCa_FailsAtOnce() =>
+        AssertFailsAsync(
+            "https://" + secured[Members.Ours],
+            secured.Accepted with
+            {
+                CaFile = secured.File("other/ca.crt"),
+            },
+            ConnectionCause.ServerCertificate,
+            "unknown authority"
+        );
 
     [Theory]
     [MemberData(nameof(Both))]
-    public Task MissingClientCertificate_FailsAtOnce(string which) => AssertFailsAsync(
-        "https://" + secured[which], new() { CaFile = secured.Accepted.CaFile }, ConnectionCause.ClientCertificate, "requires a client certificate");
+    public Task MissingClientCertificate_FailsAtOnce(string which) =>
+        AssertFailsAsync(
+            "https://" + secured[which],
+            new() { CaFile = secured.Accepted.CaFile },
+            ConnectionCause.ClientCertificate,
+            "requires a client certificate"
+        );
 
     [Theory]
     [InlineData("missing.key")]
     [InlineData("other/client.key")]
     [InlineData("own")]
-    public Task UnusableFile_FailsAtOnce_EvenWithoutAServer(string key) => AssertFailsAsync(
-        $"https://127.0.0.1:{FreePorts.Take(1)[0]}", secured.Accepted with { KeyFile = secured.File(key) }, ConnectionCause.CertificateFiles, secured.File(key));
+    public Task UnusableFile_FailsAtOnce_EvenWithoutAServer(string key) =>
+        AssertFailsAsync(
+            $"https://127.0.0.1:{FreePorts.Take(1)[0]}",
+            secured.Accepted with
+            {
+                KeyFile = secured.File(key),
+            },
+            ConnectionCause.CertificateFiles,
+            secured.File(key)
+        );
 
     [Fact]
     public async Task OneWrongEndpoint_IsSkipped_AndBesideAStoppedOneIsAnOutage()
@@ -47,8 +74,18 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
         (await working.Kv.GetAsync("test-nothing")).Should().BeNull();
 
         var stopped = $"127.0.0.1:{FreePorts.Take(1)[0]}";
-        using var waiting = new KvClient(new KvClientOptions { Endpoints = [wrong, stopped], Time = _time, CallTimeout = TimeSpan.FromSeconds(2) });
-        await Awaiting(() => waiting.Kv.GetAsync("key")).Should().ThrowExactlyAsync<GrpcException>().WithMessage($"*{wrong}: *use http://*; {stopped}: *refused*");
+        using var waiting = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [wrong, stopped],
+                Time = _time,
+                CallTimeout = TimeSpan.FromSeconds(2),
+            }
+        );
+        await Awaiting(() => waiting.Kv.GetAsync("key"))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>()
+            .WithMessage($"*{wrong}: *use http://*; {stopped}: *refused*");
     }
 
     /// <summary>As kvctl uses the client. In five seconds, there is time for back-offs of 0.25, 0.5 and then at least 1 s.</summary>
@@ -60,16 +97,19 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
     {
         var dials = 0;
         string? File(string ending) => certificate is null ? null : secured.File(certificate + ending);
-        using var client = new KvClient(new KvClientOptions
-        {
-            Endpoints = ["https://" + secured[which]],
-            Tls = secured.Accepted with { CertificateFile = File(".crt"), KeyFile = File(".key") },
-            FailsFast = false,
-            CallTimeout = TimeSpan.FromSeconds(5),
-            ResumePause = TimeSpan.FromMilliseconds(1),
-            Time = _time,
-            OnTrace = line => Interlocked.Add(ref dials, line.EndsWith(": connecting", StringComparison.Ordinal) ? 1 : 0),
-        });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = ["https://" + secured[which]],
+                Tls = secured.Accepted with { CertificateFile = File(".crt"), KeyFile = File(".key") },
+                FailsFast = false,
+                CallTimeout = TimeSpan.FromSeconds(5),
+                ResumePause = TimeSpan.FromMilliseconds(1),
+                Time = _time,
+                OnTrace = line =>
+                    Interlocked.Add(ref dials, line.EndsWith(": connecting", StringComparison.Ordinal) ? 1 : 0),
+            }
+        );
         var late = (await Awaiting(() => client.Kv.GetAsync("key")).Should().ThrowExactlyAsync<GrpcException>()).Which;
         late.Status.Should().Be(new GrpcStatus(StatusCode.DeadlineExceeded, "context deadline exceeded"));
         late.InnerException!.Message.Should().Match($"*{secured[which]}: tls: *client certificate*");
@@ -82,7 +122,15 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
     {
         using var log = new KeptLog();
         var tls = secured.Accepted with { CaFile = secured.File("late.crt") };
-        using var client = new KvClient(new KvClientOptions { Endpoints = ["https://" + secured[Members.Ours]], Tls = tls, FailsFast = false, LoggerFactory = log });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = ["https://" + secured[Members.Ours]],
+                Tls = tls,
+                FailsFast = false,
+                LoggerFactory = log,
+            }
+        );
         var reading = client.Kv.GetAsync("key");
         await log.UntilAsync("late.crt");
         File.Copy(secured.Accepted.CaFile!, secured.File("late.new"));
@@ -92,7 +140,12 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
 
     private async Task AssertFailsAsync(string endpoint, TlsClientOptions? tls, ConnectionCause cause, string words)
     {
-        var options = new KvClientOptions { Endpoints = [endpoint], Tls = tls, Time = _time };
+        var options = new KvClientOptions
+        {
+            Endpoints = [endpoint],
+            Tls = tls,
+            Time = _time,
+        };
         using var client = new KvClient(options);
         using var user = new KvClient(options with { User = "user", Password = "secret" });
         foreach (var each in new[] { client, user })
@@ -109,9 +162,15 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
             ];
             foreach (var call in calls)
             {
-                var failed = (await Awaiting(() => call().WaitAsync(Limits.Patience)).Should().ThrowExactlyAsync<KvConfigurationException>()).Which;
+                var failed = (
+                    await Awaiting(() => call().WaitAsync(Limits.Patience))
+                        .Should()
+                        .ThrowExactlyAsync<KvConfigurationException>()
+                ).Which;
                 failed.Message.Should().Contain(endpoint).And.Contain(words);
-                (failed.Failures.Single().Cause, failed.Code, failed.NeverSent).Should().Be((cause, StatusCode.Unavailable, true));
+                (failed.Failures.Single().Cause, failed.Code, failed.NeverSent)
+                    .Should()
+                    .Be((cause, StatusCode.Unavailable, true));
             }
         }
 

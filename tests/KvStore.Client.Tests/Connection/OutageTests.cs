@@ -19,14 +19,31 @@ public sealed class OutageTests
     {
         var endpoint = $"127.0.0.1:{FreePorts.Take(1)[0]}";
         using var log = new KeptLog();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [endpoint], User = user, Password = user, Time = _time, LoggerFactory = log });
-        var late = (await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [endpoint],
+                User = user,
+                Password = user,
+                Time = _time,
+                LoggerFactory = log,
+            }
+        );
+        var late = (
+            await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         late.Message.Should().Be($"context deadline exceeded ({endpoint}: connect: connection refused)");
-        (late.Code, late.NeverSent, late.Endpoint, ConnectionFailure.Of(late)!.Cause).Should().Be((StatusCode.DeadlineExceeded, true, endpoint, ConnectionCause.Network));
+        (late.Code, late.NeverSent, late.Endpoint, ConnectionFailure.Of(late)!.Cause)
+            .Should()
+            .Be((StatusCode.DeadlineExceeded, true, endpoint, ConnectionCause.Network));
         _time.Pauses.Take(6).Should().BeInAscendingOrder();
         _time.Pauses.Should().HaveCountLessThan(45).And.OnlyContain(pause => pause <= TimeSpan.FromSeconds(1));
-        log.Lines.Where(static line => line.StartsWith("Warning", StringComparison.Ordinal)).Should().Equal(
-            $"Warning: Cannot connect to {endpoint}: connect: connection refused", $"Warning: /etcdserverpb.KV/Put failed: {late.Message}");
+        log.Lines.Where(static line => line.StartsWith("Warning", StringComparison.Ordinal))
+            .Should()
+            .Equal(
+                $"Warning: Cannot connect to {endpoint}: connect: connection refused",
+                $"Warning: /etcdserverpb.KV/Put failed: {late.Message}"
+            );
     }
 
     /// <summary>A container's published port does this while the server in it starts. It looks like a wrong scheme.</summary>
@@ -42,8 +59,17 @@ public sealed class OutageTests
             while (true)
                 (await listener.AcceptSocketAsync()).Dispose();
         });
-        using var client = new KvClient(new KvClientOptions { Endpoints = [$"{scheme}://{listener.LocalEndpoint}"], Time = _time, CallTimeout = TimeSpan.FromSeconds(1) });
-        (await Awaiting(() => client.Kv.GetAsync("key")).Should().ThrowExactlyAsync<GrpcException>()).Which.Code.Should().Be(StatusCode.DeadlineExceeded);
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [$"{scheme}://{listener.LocalEndpoint}"],
+                Time = _time,
+                CallTimeout = TimeSpan.FromSeconds(1),
+            }
+        );
+        (await Awaiting(() => client.Kv.GetAsync("key")).Should().ThrowExactlyAsync<GrpcException>())
+            .Which.Code.Should()
+            .Be(StatusCode.DeadlineExceeded);
     }
 
     [Fact]
@@ -64,10 +90,22 @@ public sealed class OutageTests
     [Fact]
     public async Task Read_WithoutALeader_IsTriedWithABackOff_AndKeepsTheServersText()
     {
-        await using var member = await ScriptedMember.StartAsync(service => service.Unary(
-            ScriptedMember.Range, (_, _) => throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"))));
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], Time = _time, CallTimeout = null });
-        var failed = (await Awaiting(() => client.Kv.GetAsync("key")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Unary(ScriptedMember.Range, (_, _) =>
+                throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"))
+            )
+        );
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                Time = _time,
+                CallTimeout = null,
+            }
+        );
+        var failed = (
+            await Awaiting(() => client.Kv.GetAsync("key")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (failed.Message, failed.Endpoint).Should().Be(("etcdserver: no leader", member.Endpoint));
         _time.Pauses.Should().HaveCount(99).And.Subject.Take(8).Should().BeInAscendingOrder();
     }
@@ -75,21 +113,40 @@ public sealed class OutageTests
     [Fact]
     public async Task Write_WithoutALeader_IsLoggedWithTheEndpoint()
     {
-        await using var member = await ScriptedMember.StartAsync(service => service.Unary(
-            ScriptedMember.Put, (_, _) => throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"))));
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Unary(ScriptedMember.Put, (_, _) =>
+                throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"))
+            )
+        );
         using var log = new KeptLog();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], Time = _time, LoggerFactory = log });
-        await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>().WithMessage("etcdserver: no leader");
-        log.Lines.Should().Contain($"Warning: /etcdserverpb.KV/Put failed: etcdserver: no leader (at {member.Endpoint})");
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                Time = _time,
+                LoggerFactory = log,
+            }
+        );
+        await Awaiting(() => client.Kv.PutAsync("key", "value"))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>()
+            .WithMessage("etcdserver: no leader");
+        log.Lines.Should()
+            .Contain($"Warning: /etcdserverpb.KV/Put failed: etcdserver: no leader (at {member.Endpoint})");
     }
 
     [Fact]
     public async Task Write_ThatTimesOutAtAMember_NamesIt_AndMayBeWritten()
     {
-        await using var member = await ScriptedMember.StartAsync(service => service.Unary(
-            ScriptedMember.Put, (_, _) => throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.DeadlineExceeded, "context deadline exceeded"))));
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Unary(ScriptedMember.Put, (_, _) =>
+                throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.DeadlineExceeded, "context deadline exceeded"))
+            )
+        );
         using var client = new KvClient(member.Endpoint);
-        var late = (await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var late = (
+            await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         late.Message.Should().StartWith($"context deadline exceeded ({member.Endpoint}: connected, but no answer");
         late.NeverSent.Should().BeFalse();
     }
@@ -98,20 +155,22 @@ public sealed class OutageTests
     public async Task Session_WhoseGrantWaitedLongerThanItsTime_IsRenewedBeforeItOpens()
     {
         var (time, renewals) = (new MovedTime(), 0);
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Grant, (_, _) =>
-            {
-                time.Advance(TimeSpan.FromHours(2));
-                return new LeaseGrantResponse { ID = 7, TTL = 3600 };
-            })
-            .Duplex(ScriptedMember.KeepAlive, async (requests, answers, call) =>
-            {
-                while (await requests.MoveNext(call.CancellationToken))
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Grant, (_, _) =>
                 {
-                    renewals++;
-                    await answers.WriteAsync(new LeaseKeepAliveResponse { ID = 7, TTL = 3600 });
-                }
-            }));
+                    time.Advance(TimeSpan.FromHours(2));
+                    return new LeaseGrantResponse { ID = 7, TTL = 3600 };
+                })
+                .Duplex(ScriptedMember.KeepAlive, async (requests, answers, call) =>
+                {
+                    while (await requests.MoveNext(call.CancellationToken))
+                    {
+                        renewals++;
+                        await answers.WriteAsync(new LeaseKeepAliveResponse { ID = 7, TTL = 3600 });
+                    }
+                })
+        );
         using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], Time = time });
         await using var session = await client.OpenSessionAsync(TimeSpan.FromHours(1));
         renewals.Should().Be(1);

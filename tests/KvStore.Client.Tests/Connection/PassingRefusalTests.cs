@@ -7,8 +7,14 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class PassingRefusalTests
 {
-    private static readonly GrpcStatus Overtaken = new(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old");
-    private static readonly GrpcStatus Learner = new(StatusCode.FailedPrecondition, "etcdserver: rpc not supported for learner");
+    private static readonly GrpcStatus Overtaken = new(
+        StatusCode.InvalidArgument,
+        "etcdserver: revision of auth store is old"
+    );
+    private static readonly GrpcStatus Learner = new(
+        StatusCode.FailedPrecondition,
+        "etcdserver: rpc not supported for learner"
+    );
 
     /// <summary>With a password a token belongs to each attempt; who shows a certificate has none.</summary>
     [Theory]
@@ -17,14 +23,25 @@ public sealed class PassingRefusalTests
     public async Task Write_WhileUsersAreChanged_IsRepeatedUntilItIsDone(string? user)
     {
         var puts = 0;
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = "token" })
-            .Unary(ScriptedMember.Put, (_, _) =>
-                ++puts < 5 ? throw ScriptedMember.Refusal(Overtaken) : new PutResponse { Header = new ResponseHeader { Revision = 7 } }));
-        using var client = new KvClient(new KvClientOptions
-        {
-            Endpoints = [member.Endpoint], User = user, Password = user, CallTimeout = Limits.Patience, ResumePause = TimeSpan.FromMilliseconds(1),
-        });
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = "token" })
+                .Unary(ScriptedMember.Put, (_, _) =>
+                    ++puts < 5
+                        ? throw ScriptedMember.Refusal(Overtaken)
+                        : new PutResponse { Header = new ResponseHeader { Revision = 7 } }
+                )
+        );
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                User = user,
+                Password = user,
+                CallTimeout = Limits.Patience,
+                ResumePause = TimeSpan.FromMilliseconds(1),
+            }
+        );
         (await client.Kv.PutAsync("key", "value")).Revision.Value.Should().Be(7);
         puts.Should().Be(5);
     }
@@ -37,7 +54,8 @@ public sealed class PassingRefusalTests
     [InlineData(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", false)]
     [InlineData(StatusCode.ResourceExhausted, "grpc: received message larger than max (9 vs. 8)", false)]
     [InlineData(StatusCode.PermissionDenied, "etcdserver: permission denied", false)]
-    public void Error_IsPassing_IfItGoesAwayByItself(StatusCode code, string text, bool isPassing) => new GrpcException(code, text).IsPassing().Should().Be(isPassing);
+    public void Error_IsPassing_IfItGoesAwayByItself(StatusCode code, string text, bool isPassing) =>
+        new GrpcException(code, text).IsPassing().Should().Be(isPassing);
 
     /// <summary>Nobody can replace it, and it may be too old for good.</summary>
     [Fact]
@@ -45,11 +63,18 @@ public sealed class PassingRefusalTests
     {
         var puts = 0;
         await using var member = await ScriptedMember.StartAsync(service => service.Unary(ScriptedMember.Put, (_, _) =>
-        {
-            puts++;
-            throw ScriptedMember.Refusal(Overtaken);
-        }));
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], Token = "given", CallTimeout = Limits.Patience });
+            {
+                puts++;
+                throw ScriptedMember.Refusal(Overtaken);
+            }));
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                Token = "given",
+                CallTimeout = Limits.Patience,
+            }
+        );
         await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>();
         puts.Should().Be(1);
     }
@@ -57,16 +82,20 @@ public sealed class PassingRefusalTests
     [Fact]
     public async Task Calls_ThatALearnerRefuses_AreServedByTheNextEndpoint()
     {
-        await using var learner = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Put, (_, _) => throw ScriptedMember.Refusal(Learner))
-            .Unary(ScriptedMember.Grant, (_, _) => throw ScriptedMember.Refusal(Learner))
-            .Duplex(ScriptedMember.Watch, (_, _, _) => throw ScriptedMember.Refusal(Learner))
-            .Duplex(ScriptedMember.KeepAlive, (_, _, _) => throw ScriptedMember.Refusal(Learner)));
+        await using var learner = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Put, (_, _) => throw ScriptedMember.Refusal(Learner))
+                .Unary(ScriptedMember.Grant, (_, _) => throw ScriptedMember.Refusal(Learner))
+                .Duplex(ScriptedMember.Watch, (_, _, _) => throw ScriptedMember.Refusal(Learner))
+                .Duplex(ScriptedMember.KeepAlive, (_, _, _) => throw ScriptedMember.Refusal(Learner))
+        );
         using var folder = new KvStore.Testing.TestFolder();
         using var voter = Members.Make(Members.Ours, folder.Combine("data"));
         voter.Start();
         await voter.UntilReadyAsync();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [learner.Endpoint, voter.Endpoint], CallTimeout = Limits.Patience });
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = [learner.Endpoint, voter.Endpoint], CallTimeout = Limits.Patience }
+        );
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
         for (var i = 0; i < 4; i++)
         {
@@ -83,15 +112,21 @@ public sealed class PassingRefusalTests
     {
         var puts = 0;
         await using var learner = await ScriptedMember.StartAsync(service => service.Unary(ScriptedMember.Put, (_, _) =>
-        {
-            Interlocked.Increment(ref puts);
-            throw ScriptedMember.Refusal(Learner);
-        }));
-        using var client = new KvClient(new KvClientOptions
-        {
-            Endpoints = [.. Enumerable.Repeat(learner.Endpoint, endpoints)], CallTimeout = Limits.Patience, ResumePause = TimeSpan.FromMilliseconds(1),
-        });
-        var refused = (await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+            {
+                Interlocked.Increment(ref puts);
+                throw ScriptedMember.Refusal(Learner);
+            }));
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [.. Enumerable.Repeat(learner.Endpoint, endpoints)],
+                CallTimeout = Limits.Patience,
+                ResumePause = TimeSpan.FromMilliseconds(1),
+            }
+        );
+        var refused = (
+            await Awaiting(() => client.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Message, puts).Should().Be((Learner.Message, expected));
     }
 }

@@ -8,9 +8,22 @@ public sealed class PrintedOptionsTests
     [Fact]
     public void Options_WithPasswordAndToken_PrintNeither()
     {
-        var options = new KvClientOptions { Endpoints = [], User = "ada", Password = "secret-1", Token = "secret-2" };
-        options.ToString().Should().StartWith("KvClientOptions { ").And.Contain("User = ada, Password = ***, Token = ***, CallTimeout = 00:00:30");
-        new KvStoreConfigurationOptions { Client = options }.ToString().Should().NotContain("secret");
+        var options = new KvClientOptions
+        {
+            Endpoints = [],
+            User = "ada",
+            Password = "secret-1",
+            Token = "secret-2",
+        };
+        options
+            .ToString()
+            .Should()
+            .StartWith("KvClientOptions { ")
+            .And.Contain("User = ada, Password = ***, Token = ***, CallTimeout = 00:00:30");
+        new KvStoreConfigurationOptions { Client = options }
+            .ToString()
+            .Should()
+            .NotContain("secret");
         (options with { Password = null, Token = null }).ToString().Should().Contain("Password = , Token = ,");
     }
 }

@@ -23,12 +23,21 @@ public sealed class SecurityTests
         using var server = Members.Make(which, folder.Combine("data"));
         server.Start();
         await server.UntilReadyAsync();
-        var options = new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience, User = "user", Password = "secret" };
+        var options = new KvClientOptions
+        {
+            Endpoints = [server.Endpoint],
+            CallTimeout = Limits.Patience,
+            User = "user",
+            Password = "secret",
+        };
         using (var open = new KvClient(server.Endpoint))
             await Users.EnableAsync(open);
 
         using var client = new KvClient(options);
-        await using var watch = await client.Watch.StartAsync(KeyRange.Prefix("own/"), cancellationToken: Limits.Patient());
+        await using var watch = await client.Watch.StartAsync(
+            KeyRange.Prefix("own/"),
+            cancellationToken: Limits.Patient()
+        );
         var before = await client.Kv.PutAsync("own/a", "1");
         await server.KillAsync();
         server.Start();
@@ -36,11 +45,21 @@ public sealed class SecurityTests
         seen.Entry.ModRevision.Should().Be(before.Revision);
         (await client.Kv.GetAsync("own/a"))!.Value.ToString().Should().Be("1");
         var after = await client.Kv.PutAsync("own/a", "2");
-        (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Entry.ModRevision.Should().Be(after.Revision);
+        (await watch.ReadAsync(Limits.Patient()))
+            .Events.Should()
+            .ContainSingle()
+            .Which.Entry.ModRevision.Should()
+            .Be(after.Revision);
 
-        var refused = (await Awaiting(() => client.Kv.PutAsync("other", "1")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => client.Kv.PutAsync("other", "1")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Code, refused.Message).Should().Be((StatusCode.PermissionDenied, "etcdserver: permission denied"));
-        var unwatched = (await Awaiting(() => client.Watch.StartAsync("other", cancellationToken: Limits.Patient())).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var unwatched = (
+            await Awaiting(() => client.Watch.StartAsync("other", cancellationToken: Limits.Patient()))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         unwatched.Code.Should().Be(StatusCode.PermissionDenied);
         using var stranger = new KvClient(options with { Password = "wrong" });
         await Awaiting(() => stranger.Kv.GetAsync("own/a")).Should().ThrowExactlyAsync<GrpcException>();
@@ -56,7 +75,13 @@ public sealed class SecurityTests
         await server.UntilReadyAsync();
         using (var open = new KvClient(server.Endpoint))
             await Users.EnableAsync(open);
-        var options = new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience, User = "root", Password = "root" };
+        var options = new KvClientOptions
+        {
+            Endpoints = [server.Endpoint],
+            CallTimeout = Limits.Patience,
+            User = "root",
+            Password = "root",
+        };
         using var other = new KvClient(options);
         await other.Kv.PutAsync("own/a", "1");
         var clients = Enumerable.Range(0, 3).Select(_ => new KvClient(options)).ToList();
@@ -68,16 +93,34 @@ public sealed class SecurityTests
             await end.WaitForNextTickAsync();
 
             var range = KeyRange.Prefix("own/");
-            var pieces = await FirstAsync(clients[0].Kv.RangeStreamAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End }, Limits.Patient()));
+            var pieces = await FirstAsync(
+                clients[0]
+                    .Kv.RangeStreamAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End }, Limits.Patient())
+            );
             pieces.Kvs.Should().ContainSingle().Which.Value.ToStringUtf8().Should().Be("1");
             (await FirstAsync(clients[1].Maintenance.SnapshotAsync(Limits.Patient()))).Blob.Should().NotBeEmpty();
             var lease = await other.Lease.GrantAsync(new LeaseGrantRequest { TTL = 60 });
-            await other.Election.CampaignAsync(new CampaignRequest { Name = ByteString.CopyFromUtf8("own/e"), Lease = lease.ID, Value = ByteString.CopyFromUtf8("led") });
-            var observed = await FirstAsync(clients[2].Election.ObserveAsync(new LeaderRequest { Name = ByteString.CopyFromUtf8("own/e") }, Limits.Patient()));
+            await other.Election.CampaignAsync(
+                new CampaignRequest
+                {
+                    Name = ByteString.CopyFromUtf8("own/e"),
+                    Lease = lease.ID,
+                    Value = ByteString.CopyFromUtf8("led"),
+                }
+            );
+            var observed = await FirstAsync(
+                clients[2]
+                    .Election.ObserveAsync(
+                        new LeaderRequest { Name = ByteString.CopyFromUtf8("own/e") },
+                        Limits.Patient()
+                    )
+            );
             observed.Kv.Value.ToStringUtf8().Should().Be("led");
 
             using var stranger = new KvClient(options with { Password = "wrong" });
-            await Awaiting(() => FirstAsync(stranger.Maintenance.SnapshotAsync(Limits.Patient()))).Should().ThrowExactlyAsync<GrpcException>();
+            await Awaiting(() => FirstAsync(stranger.Maintenance.SnapshotAsync(Limits.Patient())))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>();
         }
         finally
         {
@@ -94,10 +137,26 @@ public sealed class SecurityTests
         using var server = Members.Make(which, folder.Combine("data"), "--auth-token-ttl", "4");
         server.Start();
         await server.UntilReadyAsync();
-        using var root = new KvClient(new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience, User = "root", Password = "root" });
+        using var root = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [server.Endpoint],
+                CallTimeout = Limits.Patience,
+                User = "root",
+                Password = "root",
+            }
+        );
         using (var open = new KvClient(server.Endpoint))
             await Users.EnableAsync(open);
-        using var client = new KvClient(new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience, User = "user", Password = "secret" });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [server.Endpoint],
+                CallTimeout = Limits.Patience,
+                User = "user",
+                Password = "secret",
+            }
+        );
         await client.Kv.PutAsync("own/a", "1");
         await root.Auth.UserAddAsync(new AuthUserAddRequest { Name = "other", Password = "other" });
         await client.Kv.PutAsync("own/a", "2");
@@ -107,7 +166,9 @@ public sealed class SecurityTests
         (await client.Kv.GetAsync("own/a"))!.Version.Should().Be(3);
 
         await root.Auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = "user", Role = "owner" });
-        var refused = (await Awaiting(() => client.Kv.PutAsync("own/a", "4")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => client.Kv.PutAsync("own/a", "4")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Code, refused.Message).Should().Be((StatusCode.PermissionDenied, "etcdserver: permission denied"));
     }
 
@@ -120,24 +181,64 @@ public sealed class SecurityTests
         await TestCertificates.MakeAsync(certificates, "client", "client");
         await TestCertificates.MakeAsync(certificates, "member", "m1", "127.0.0.1,localhost");
         string File(string name) => Path.Combine(certificates, name);
-        string[] flags = ["--cert-file", File("m1.crt"), "--key-file", File("m1.key"), "--client-cert-auth", "--trusted-ca-file", File("ca.crt")];
+        string[] flags =
+        [
+            "--cert-file",
+            File("m1.crt"),
+            "--key-file",
+            File("m1.key"),
+            "--client-cert-auth",
+            "--trusted-ca-file",
+            File("ca.crt"),
+        ];
         using var server = ServerProcess.Cluster(Checkout.Server, folder.Path, 1, "https", _ =>
-            [.. flags, "--peer-cert-file", File("m1.crt"), "--peer-key-file", File("m1.key"), "--peer-client-cert-auth", "--peer-trusted-ca-file", File("ca.crt")])[0];
+            [
+                .. flags,
+                "--peer-cert-file",
+                File("m1.crt"),
+                "--peer-key-file",
+                File("m1.key"),
+                "--peer-client-cert-auth",
+                "--peer-trusted-ca-file",
+                File("ca.crt"),
+            ]
+        )[0];
         server.Start();
         await server.UntilReadyAsync();
-        var tls = new TlsClientOptions { CaFile = File("ca.crt"), CertificateFile = File("client.crt"), KeyFile = File("client.key") };
-        using var client = new KvClient(new KvClientOptions { Endpoints = ["https://" + server.Endpoint], Tls = tls, CallTimeout = Limits.Patience });
+        var tls = new TlsClientOptions
+        {
+            CaFile = File("ca.crt"),
+            CertificateFile = File("client.crt"),
+            KeyFile = File("client.key"),
+        };
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = ["https://" + server.Endpoint],
+                Tls = tls,
+                CallTimeout = Limits.Patience,
+            }
+        );
         await using var watch = await client.Watch.StartAsync("key", cancellationToken: Limits.Patient());
         await client.Kv.PutAsync("key", "value");
-        (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Key.ToString().Should().Be("key");
+        (await watch.ReadAsync(Limits.Patient()))
+            .Events.Should()
+            .ContainSingle()
+            .Which.Key.ToString()
+            .Should()
+            .Be("key");
 
-        using var nameless = new KvClient(new KvClientOptions
-        {
-            Endpoints = ["https://" + server.Endpoint],
-            Tls = tls with { CertificateFile = null, KeyFile = null },
-            CallTimeout = Limits.Patience,
-        });
-        await Awaiting(() => nameless.Kv.PutAsync("key", "value")).Should().ThrowExactlyAsync<KvConfigurationException>();
+        using var nameless = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = ["https://" + server.Endpoint],
+                Tls = tls with { CertificateFile = null, KeyFile = null },
+                CallTimeout = Limits.Patience,
+            }
+        );
+        await Awaiting(() => nameless.Kv.PutAsync("key", "value"))
+            .Should()
+            .ThrowExactlyAsync<KvConfigurationException>();
         (await client.Kv.GetAsync("key"))!.Version.Should().Be(1);
     }
 

@@ -16,8 +16,13 @@ public sealed class ElectionTests(Members members)
     {
         using var scratch = new Scratch(members, which);
         var client = scratch.Client;
-        await using var observed = client.ObserveLeaderAsync("post", Limits.Patient()).GetAsyncEnumerator(CancellationToken.None);
-        async Task<string?> NextAsync() => await observed.MoveNextAsync() ? observed.Current?.Value.ToString() : throw new InvalidOperationException("observing ended");
+        await using var observed = client
+            .ObserveLeaderAsync("post", Limits.Patient())
+            .GetAsyncEnumerator(CancellationToken.None);
+        async Task<string?> NextAsync() =>
+            await observed.MoveNextAsync()
+                ? observed.Current?.Value.ToString()
+                : throw new InvalidOperationException("observing ended");
         (await NextAsync()).Should().BeNull();
 
         await using var one = await Session.OpenAsync(client, TimeSpan.FromSeconds(60));
@@ -35,7 +40,9 @@ public sealed class ElectionTests(Members members)
         await using var second = await campaigning.WaitAsync(Limits.Patience);
         (await NextAsync()).Should().Be("two");
         second.Fence.Should().BeGreaterThan(first.Fence);
-        await Awaiting(() => first.ProclaimAsync("too late", Limits.Patient())).Should().ThrowExactlyAsync<PlaceLostException>();
+        await Awaiting(() => first.ProclaimAsync("too late", Limits.Patient()))
+            .Should()
+            .ThrowExactlyAsync<PlaceLostException>();
     }
 
     /// <summary>The member's own election service stands in the same line, which on etcd is the code of its Go client.</summary>
@@ -46,7 +53,12 @@ public sealed class ElectionTests(Members members)
         using var scratch = new Scratch(members, which);
         var client = scratch.Client;
         var lease = await client.Lease.GrantAsync(TimeSpan.FromSeconds(60));
-        var request = new CampaignRequest { Name = ByteString.CopyFromUtf8("post"), Value = ByteString.CopyFromUtf8("member's"), Lease = lease.Value };
+        var request = new CampaignRequest
+        {
+            Name = ByteString.CopyFromUtf8("post"),
+            Value = ByteString.CopyFromUtf8("member's"),
+            Lease = lease.Value,
+        };
         var byMember = await client.Election.CampaignAsync(request, Limits.Patient());
         await using var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(60));
         var campaigning = session.CampaignAsync("post", "ours", Limits.Patient());

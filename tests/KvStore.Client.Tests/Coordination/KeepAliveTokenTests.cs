@@ -53,7 +53,11 @@ public sealed class KeepAliveTokenTests
         await using var member = await StartAsync();
         using var client = Client(member);
         _taken = int.MaxValue;
-        var refused = (await Awaiting(() => client.Lease.KeepAliveOnceAsync(Lease, Limits.Patient())).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => client.Lease.KeepAliveOnceAsync(Lease, Limits.Patient()))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Code, _tokens).Should().Be((StatusCode.Unauthenticated, 2));
     }
 
@@ -71,22 +75,40 @@ public sealed class KeepAliveTokenTests
         (await session.Ended, _tokens).Should().Be((SessionEnd.Closed, 2));
     }
 
-    private static KvClient Client(ScriptedMember member) => new(new KvClientOptions { Endpoints = [member.Endpoint], User = "u", Password = "p" });
-
-    private Task<ScriptedMember> StartAsync() => ScriptedMember.StartAsync(service => service
-        .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = $"token-{Interlocked.Increment(ref _tokens)}" })
-        .Unary(ScriptedMember.Grant, (_, _) => new LeaseGrantResponse { ID = Lease, TTL = _seconds })
-        .Unary(ScriptedMember.Revoke, (_, _) => new LeaseRevokeResponse())
-        .Duplex(ScriptedMember.KeepAlive, async (requests, responses, call) =>
-        {
-            var token = int.Parse(call.RequestHeaders.GetValue("token")!["token-".Length..], System.Globalization.CultureInfo.InvariantCulture);
-            while (await requests.MoveNext(CancellationToken.None))
+    private static KvClient Client(ScriptedMember member) =>
+        new(
+            new KvClientOptions
             {
-                if (token < _taken)
-                    throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unauthenticated, "etcdserver: invalid auth token"));
-                await responses.WriteAsync(new LeaseKeepAliveResponse { ID = Lease, TTL = _seconds });
-                if (token == 2)
-                    _renewedAnew.TrySetResult();
+                Endpoints = [member.Endpoint],
+                User = "u",
+                Password = "p",
             }
-        }));
+        );
+
+    private Task<ScriptedMember> StartAsync() =>
+        ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Authenticate, (_, _) =>
+                    new AuthenticateResponse { Token = $"token-{Interlocked.Increment(ref _tokens)}" }
+                )
+                .Unary(ScriptedMember.Grant, (_, _) => new LeaseGrantResponse { ID = Lease, TTL = _seconds })
+                .Unary(ScriptedMember.Revoke, (_, _) => new LeaseRevokeResponse())
+                .Duplex(ScriptedMember.KeepAlive, async (requests, responses, call) =>
+                {
+                    var token = int.Parse(
+                        call.RequestHeaders.GetValue("token")!["token-".Length..],
+                        System.Globalization.CultureInfo.InvariantCulture
+                    );
+                    while (await requests.MoveNext(CancellationToken.None))
+                    {
+                        if (token < _taken)
+                            throw ScriptedMember.Refusal(
+                                new GrpcStatus(StatusCode.Unauthenticated, "etcdserver: invalid auth token")
+                            );
+                        await responses.WriteAsync(new LeaseKeepAliveResponse { ID = Lease, TTL = _seconds });
+                        if (token == 2)
+                            _renewedAnew.TrySetResult();
+                    }
+                })
+        );
 }

@@ -19,19 +19,37 @@ public sealed class LockTests(Members members)
         const int Rounds = 3;
         var fences = new List<long>();
         await scratch.Client.Kv.PutAsync("number", "0");
-        await Task.WhenAll(Enumerable.Range(0, Workers).Select(async _ =>
-        {
-            await using var session = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(60));
-            for (var round = 0; round < Rounds; round++)
-            {
-                await using var held = await session.LockAsync("door", Limits.Patient());
-                fences.Add(held.Fence.Value);
-                var number = int.Parse((await scratch.Client.Kv.GetAsync("number"))!.Value.ToString(), CultureInfo.InvariantCulture);
-                var next = (number + 1).ToString(CultureInfo.InvariantCulture);
-                (await scratch.Client.Kv.Transaction().If(held.IsHeld).Then(Operation.Put("number", next)).CommitAsync()).Succeeded.Should().BeTrue();
-            }
-        }));
-        (await scratch.Client.Kv.GetAsync("number"))!.Value.ToString().Should().Be((Workers * Rounds).ToString(CultureInfo.InvariantCulture));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Workers)
+                .Select(async _ =>
+                {
+                    await using var session = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(60));
+                    for (var round = 0; round < Rounds; round++)
+                    {
+                        await using var held = await session.LockAsync("door", Limits.Patient());
+                        fences.Add(held.Fence.Value);
+                        var number = int.Parse(
+                            (await scratch.Client.Kv.GetAsync("number"))!.Value.ToString(),
+                            CultureInfo.InvariantCulture
+                        );
+                        var next = (number + 1).ToString(CultureInfo.InvariantCulture);
+                        (
+                            await scratch
+                                .Client.Kv.Transaction()
+                                .If(held.IsHeld)
+                                .Then(Operation.Put("number", next))
+                                .CommitAsync()
+                        )
+                            .Succeeded.Should()
+                            .BeTrue();
+                    }
+                })
+        );
+        (await scratch.Client.Kv.GetAsync("number"))!
+            .Value.ToString()
+            .Should()
+            .Be((Workers * Rounds).ToString(CultureInfo.InvariantCulture));
         fences.Should().Equal(fences.Order());
         (await scratch.Client.Kv.CountAsync(KeyRange.Prefix("door/"))).Should().Be(0);
     }
@@ -47,10 +65,16 @@ public sealed class LockTests(Members members)
         using var impatient = new CancellationTokenSource();
         var waiting = session.LockAsync("door", impatient.Token);
         await Until.TrueAsync(async () => await scratch.Client.Kv.CountAsync(KeyRange.Prefix("door/")) == 2);
-        await Awaiting(() => session.TryLockAsync("door", Limits.Patient())).Should().ThrowExactlyAsync<InvalidOperationException>();
+        await Awaiting(() => session.TryLockAsync("door", Limits.Patient()))
+            .Should()
+            .ThrowExactlyAsync<InvalidOperationException>();
         await impatient.CancelAsync();
         await Awaiting(() => waiting).Should().ThrowAsync<OperationCanceledException>();
-        (await scratch.Client.Kv.GetRangeAsync(KeyRange.Prefix("door/"))).Entries.Should().ContainSingle().Which.Key.Should().Be(held.Key);
+        (await scratch.Client.Kv.GetRangeAsync(KeyRange.Prefix("door/")))
+            .Entries.Should()
+            .ContainSingle()
+            .Which.Key.Should()
+            .Be(held.Key);
 
         await held.DisposeAsync();
         await using var taken = await session.TryLockAsync("door", Limits.Patient());
@@ -73,7 +97,9 @@ public sealed class LockTests(Members members)
         await Until.TrueAsync(async () => await scratch.Client.Kv.CountAsync(KeyRange.Prefix("door/")) == 3);
 
         await scratch.Client.Lease.RevokeAsync(third.Lease);
-        await Awaiting(() => lostWhileWaiting.WaitAsync(Limits.Patience)).Should().ThrowExactlyAsync<PlaceLostException>();
+        await Awaiting(() => lostWhileWaiting.WaitAsync(Limits.Patience))
+            .Should()
+            .ThrowExactlyAsync<PlaceLostException>();
         await scratch.Client.Lease.RevokeAsync(first.Lease);
         await using var next = await waiting.WaitAsync(Limits.Patience);
         (await scratch.Client.Kv.Transaction().If(held.IsHeld).CommitAsync()).Succeeded.Should().BeFalse();

@@ -14,7 +14,9 @@ public sealed class LongSessionTests(Members members)
         var session = await Session.OpenAsync(client, TimeSpan.FromDays(days));
         session.TimeToLive.Should().Be(TimeSpan.FromDays(days));
         using var ended = new CancellationTokenSource();
-        await using var renewals = client.Lease.KeepAliveAsync(session.Lease.Value, ended.Token).GetAsyncEnumerator(ended.Token);
+        await using var renewals = client
+            .Lease.KeepAliveAsync(session.Lease.Value, ended.Token)
+            .GetAsyncEnumerator(ended.Token);
         (await renewals.MoveNextAsync()).Should().BeTrue();
         var next = renewals.MoveNextAsync().AsTask();
         await session.DisposeAsync();
@@ -37,16 +39,24 @@ public sealed class LongSessionTests(Members members)
         session.TimeToLive.Should().BeLessThan(TimeSpan.FromMinutes(1));
     }
 
-    public static TheoryData<TimeSpan> Times => [TimeSpan.FromDays(1), TimeSpan.FromDays(365), TimeSpan.MaxValue, Timeout.InfiniteTimeSpan];
+    public static TheoryData<TimeSpan> Times =>
+        [TimeSpan.FromDays(1), TimeSpan.FromDays(365), TimeSpan.MaxValue, Timeout.InfiniteTimeSpan];
 
     [Theory]
     [MemberData(nameof(Times))]
     public async Task Client_WhoseTimesAreAllLong_IsAnswered(TimeSpan time)
     {
-        using var client = new KvClient(new KvClientOptions
-        {
-            Endpoints = [members[Members.Ours].Endpoint], CallTimeout = time, ConnectTimeout = time, KeepAliveTime = time, KeepAliveTimeout = time, ResumePause = time,
-        });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [members[Members.Ours].Endpoint],
+                CallTimeout = time,
+                ConnectTimeout = time,
+                KeepAliveTime = time,
+                KeepAliveTimeout = time,
+                ResumePause = time,
+            }
+        );
         await client.Kv.PutAsync("long", "1").WaitAsync(Limits.Patience);
         var lease = await client.Lease.GrantAsync(TimeSpan.FromMinutes(1));
         (await client.Lease.KeepAliveOnceAsync(lease.Value)).TTL.Should().Be(60);

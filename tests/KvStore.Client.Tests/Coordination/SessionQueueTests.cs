@@ -17,7 +17,9 @@ public sealed class SessionQueueTests(Members members)
         using var whole = new KvClient(scratch.Whole.Options with { ReceiveBytesMax = 1000 });
         await using var session = await whole.WithPrefix(scratch.Prefix).OpenSessionAsync(TimeSpan.FromHours(1));
 
-        var failed = await Awaiting(() => session.CampaignAsync("election", new byte[2000], Limits.Patient())).Should().ThrowExactlyAsync<GrpcException>();
+        var failed = await Awaiting(() => session.CampaignAsync("election", new byte[2000], Limits.Patient()))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
 
         failed.WithInnerException<GrpcException>().Which.Code.Should().Be(StatusCode.ResourceExhausted);
         await Until.TrueAsync(async () => await scratch.Client.Kv.CountAsync(KeyRange.All) == 0);

@@ -22,7 +22,11 @@ public sealed class SessionTests(Members members)
         await using var other = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(60));
         var session = await Session.OpenAsync(scratch.Client, TimeSpan.FromSeconds(9));
         await scratch.Client.Kv.PutAsync("owned", "1", new PutOptions { Lease = session.Lease });
-        (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Kind.Should().Be(WatchEventKind.Put);
+        (await watch.ReadAsync(Limits.Patient()))
+            .Events.Should()
+            .ContainSingle()
+            .Which.Kind.Should()
+            .Be(WatchEventKind.Put);
 
         // A lease that nobody renews goes first, although it was granted later and has no less time.
         var unkept = await scratch.Client.Lease.GrantAsync(session.TimeToLive);
@@ -33,7 +37,11 @@ public sealed class SessionTests(Members members)
         await session.DisposeAsync();
         (await session.Ended).Should().Be(SessionEnd.Closed);
         session.Lost.IsCancellationRequested.Should().BeTrue();
-        (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Kind.Should().Be(WatchEventKind.Delete);
+        (await watch.ReadAsync(Limits.Patient()))
+            .Events.Should()
+            .ContainSingle()
+            .Which.Kind.Should()
+            .Be(WatchEventKind.Delete);
         (await scratch.Client.Lease.TimeToLiveAsync(session.Lease)).Should().BeNull();
         other.Lost.IsCancellationRequested.Should().BeFalse();
     }
@@ -65,7 +73,9 @@ public sealed class SessionTests(Members members)
         var client = members.Connect(Members.Ours);
         var session = await Session.OpenAsync(client, TimeSpan.FromSeconds(600));
         var disposed = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-        session.Lost.Register(() => disposed.SetResult(Task.Run(async () => await session.DisposeAsync()).Wait(Limits.Patience)));
+        session.Lost.Register(() =>
+            disposed.SetResult(Task.Run(async () => await session.DisposeAsync()).Wait(Limits.Patience))
+        );
         client.Dispose();
         (await disposed.Task).Should().BeTrue();
     }

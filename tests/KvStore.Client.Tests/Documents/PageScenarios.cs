@@ -118,17 +118,23 @@ public abstract partial class PageScenarios : IDisposable
         });
         (await GetAsync(site, "/")).Should().Be("hello");
         await EtcdctlAsync("put", "shop/Greeting", "hi");
-        await Until.TrueAsync(async () => (await GetAsync(site, "/"), await GetAsync(site, "/health")) == ("hi", "Healthy"));
+        await Until.TrueAsync(async () =>
+            (await GetAsync(site, "/"), await GetAsync(site, "/health")) == ("hi", "Healthy")
+        );
         if (!await TryKillAsync())
             return;
         var late = await StartAsync(7);
         (await GetAsync(site, "/health"), await GetAsync(site, "/")).Should().Be(("Unhealthy", "hi"));
         await UntilPrintedAsync(site, $"Cannot connect to {_member.Endpoint}: connect: connection refused");
         await late.WaitForExitAsync(Limits.Patience);
-        late.Errors.Should().Contain("the configuration was not read").And.Contain($"{_member.Endpoint}: connect: connection refused");
+        late.Errors.Should()
+            .Contain("the configuration was not read")
+            .And.Contain($"{_member.Endpoint}: connect: connection refused");
         await RestartAsync();
         await EtcdctlAsync("put", "shop/Greeting", "back");
-        await Until.TrueAsync(async () => (await GetAsync(site, "/"), await GetAsync(site, "/health")) == ("back", "Healthy"));
+        await Until.TrueAsync(async () =>
+            (await GetAsync(site, "/"), await GetAsync(site, "/health")) == ("back", "Healthy")
+        );
     }
 
     [Fact]
@@ -174,12 +180,20 @@ public abstract partial class PageScenarios : IDisposable
     private async Task<ChildProcess> StartAsync(int number)
     {
         var command = await CommandAsync(number);
-        string[] arguments = ClientPage.Programs[number - 1].Project == "console"
-            ? [_member.Endpoint]
-            : [$"--KvStore:Endpoints:0={_member.Endpoint}", "--urls=http://127.0.0.1:0"];
+        string[] arguments =
+            ClientPage.Programs[number - 1].Project == "console"
+                ? [_member.Endpoint]
+                : [$"--KvStore:Endpoints:0={_member.Endpoint}", "--urls=http://127.0.0.1:0"];
         // Protecting the JIT compiler's memory takes a tenth of a short program's time.
         var environment = new Dictionary<string, string> { ["DOTNET_EnableWriteXorExecute"] = "0" };
-        _started.Add(ChildProcess.Start(command[0], [.. command[1..], .. arguments], environment, Path.GetDirectoryName(command[0])));
+        _started.Add(
+            ChildProcess.Start(
+                command[0],
+                [.. command[1..], .. arguments],
+                environment,
+                Path.GetDirectoryName(command[0])
+            )
+        );
         return _started[^1];
     }
 
@@ -198,7 +212,10 @@ public abstract partial class PageScenarios : IDisposable
 
     private async Task<string> EtcdctlAsync(params string[] words)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", _member.Endpoint, "--dial-timeout=50s", "--command-timeout=50s", .. words]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Etcdctl,
+            ["--endpoints", _member.Endpoint, "--dial-timeout=50s", "--command-timeout=50s", .. words]
+        );
         result.ExitCode.Should().Be(0, result.Errors);
         return result.Output;
     }
@@ -206,7 +223,9 @@ public abstract partial class PageScenarios : IDisposable
     private async Task UntilStoredAsync(string prefix)
     {
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
-        await Until.TrueAsync(async () => await pace.WaitForNextTickAsync() && await EtcdctlAsync("get", "--prefix", "--keys-only", prefix) != "");
+        await Until.TrueAsync(async () =>
+            await pace.WaitForNextTickAsync() && await EtcdctlAsync("get", "--prefix", "--keys-only", prefix) != ""
+        );
     }
 
     private async Task<string> GetAsync(ChildProcess site, string path)
@@ -220,10 +239,13 @@ public abstract partial class PageScenarios : IDisposable
     {
         // After a timeout, the assertion shows what the program printed instead.
         await Task.WhenAny(Until.TrueAsync(() => Task.FromResult(program.Output.AsSpan().Count(text) >= times)));
-        program.Output.Should().Contain(text, AtLeast.Times(times), "the program should work, and its errors are: {0}", program.Errors);
+        program
+            .Output.Should()
+            .Contain(text, AtLeast.Times(times), "the program should work, and its errors are: {0}", program.Errors);
     }
 
-    private static string[] Lines(ChildProcess program) => program.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+    private static string[] Lines(ChildProcess program) =>
+        program.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
 
     [GeneratedRegex(@"Now listening on: (\S+)")]
     private static partial Regex Listening();

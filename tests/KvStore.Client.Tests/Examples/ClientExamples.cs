@@ -58,7 +58,8 @@ public sealed class ClientExamples(Members members)
         using var scratch = new Scratch(members, which);
         var client = scratch.Client;
 
-        var claim = await client.Kv.Transaction()
+        var claim = await client
+            .Kv.Transaction()
             .If(Condition.Missing("job/7/owner"))
             .Then(Operation.Put("job/7/owner", "me"))
             .Else(Operation.Get("job/7/owner"))
@@ -72,7 +73,8 @@ public sealed class ClientExamples(Members members)
             {
                 var read = await client.Kv.GetAsync(key, cancellationToken: cancellationToken);
                 var next = long.Parse(read?.Value.ToString() ?? "0") + 1;
-                var outcome = await client.Kv.Transaction()
+                var outcome = await client
+                    .Kv.Transaction()
                     .If(read is null ? Condition.Missing(key) : Condition.Unchanged(read))
                     .Then(Operation.Put(key, next.ToString()))
                     .CommitAsync(cancellationToken);
@@ -81,7 +83,9 @@ public sealed class ClientExamples(Members members)
             }
         }
 
-        var counted = await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => IncrementAsync("counter", Limits.Patient())));
+        var counted = await Task.WhenAll(
+            Enumerable.Range(0, 5).Select(_ => IncrementAsync("counter", Limits.Patient()))
+        );
         counted.Order().Should().Equal(1, 2, 3, 4, 5);
     }
 
@@ -99,7 +103,10 @@ public sealed class ClientExamples(Members members)
         {
             while (true)
             {
-                var held = await client.Kv.GetRangeAsync(KeyRange.Prefix("user/"), cancellationToken: cancellationToken);
+                var held = await client.Kv.GetRangeAsync(
+                    KeyRange.Prefix("user/"),
+                    cancellationToken: cancellationToken
+                );
                 users.Clear();
                 foreach (var entry in held.Entries)
                     users[entry.Key] = entry.Value.ToString();
@@ -107,7 +114,9 @@ public sealed class ClientExamples(Members members)
                 try
                 {
                     var options = new WatchOptions { From = held.Revision.Next };
-                    await foreach (var batch in client.Watch.WatchAsync(KeyRange.Prefix("user/"), options, cancellationToken))
+                    await foreach (
+                        var batch in client.Watch.WatchAsync(KeyRange.Prefix("user/"), options, cancellationToken)
+                    )
                     {
                         foreach (var change in batch.Events)
                         {
@@ -174,7 +183,8 @@ public sealed class ClientExamples(Members members)
         await using (var held = await client.LockAsync("nightly-report", TimeSpan.FromSeconds(15), cancellationToken))
         {
             await WorkAsync(held.Lost);
-            var written = await client.Kv.Transaction()
+            var written = await client
+                .Kv.Transaction()
                 .If(held.IsHeld)
                 .Then(Operation.Put("report/last", "today"))
                 .CommitAsync(cancellationToken);
@@ -232,7 +242,8 @@ public sealed class ClientExamples(Members members)
             await client.Kv.PutAsync("order/7", "paid", new PutOptions { Lease = new LeaseId(1) });
             outcome = "done";
         }
-        catch (GrpcException unknown) when (unknown.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded && !unknown.NeverSent)
+        catch (GrpcException unknown)
+            when (unknown.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded && !unknown.NeverSent)
         {
             outcome = "done or not: look, or repeat only what may happen twice";
         }

@@ -42,14 +42,17 @@ public sealed class ConfigurationFailureTests
         });
         failures.First().Message.Should().Match($"the watch could not continue within 00:00:10 ({server.Endpoint}: *)");
         provider.LastFailure!.Message.Should().Contain(server.Endpoint);
-        log.Lines.Should().Contain($"Warning: Cannot load the configuration with the prefix app/: {failures.First().Message}");
+        log.Lines.Should()
+            .Contain($"Warning: Cannot load the configuration with the prefix app/: {failures.First().Message}");
 
         await server.RestartAsync();
         await Until.TrueAsync(() => Task.FromResult(provider.LastFailure is null));
         using var client = new KvClient(server.Endpoint);
         await client.Kv.PutAsync("app/Name", "back");
         await UntilNameAsync(root, "back");
-        log.Lines.Any(static line => line.StartsWith("Warning: OnFailure", StringComparison.Ordinal)).Should().Be(callbackThrows);
+        log.Lines.Any(static line => line.StartsWith("Warning: OnFailure", StringComparison.Ordinal))
+            .Should()
+            .Be(callbackThrows);
     }
 
     /// <summary>Method: the clock moves only by pauses. Each election refuses seven streams, which is under 4 s; all elections together take over 10 s.</summary>
@@ -57,16 +60,26 @@ public sealed class ConfigurationFailureTests
     public async Task LeaderChanges_AreNotReported_ButALongTimeWithoutALeaderIs()
     {
         var streams = 0;
-        var failure = new TaskCompletionSource<(Exception Failure, int Streams)>(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Range, (_, _) => Held(5, "first"))
-            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-            {
-                await requests.MoveNext(call.CancellationToken);
-                if (Interlocked.Increment(ref streams) is var stream and <= 40 && stream % 8 == 0)
-                    await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 5 }, Created = true });
-                throw ScriptedMember.Refusal(NoLeader);
-            }));
+        var failure = new TaskCompletionSource<(Exception Failure, int Streams)>(
+            TaskCreationOptions.RunContinuationsAsynchronously
+        );
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Range, (_, _) => Held(5, "first"))
+                .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+                {
+                    await requests.MoveNext(call.CancellationToken);
+                    if (Interlocked.Increment(ref streams) is var stream and <= 40 && stream % 8 == 0)
+                        await responses.WriteAsync(
+                            new WatchResponse
+                            {
+                                Header = new ResponseHeader { Revision = 5 },
+                                Created = true,
+                            }
+                        );
+                    throw ScriptedMember.Refusal(NoLeader);
+                })
+        );
         using var root = Build(member.Endpoint, new SkippedPauses(), failed => failure.TrySetResult((failed, streams)));
         var reported = await failure.Task.WaitAsync(Limits.Patience);
         reported.Streams.Should().BeGreaterThan(50);
@@ -82,28 +95,42 @@ public sealed class ConfigurationFailureTests
         var reads = 0;
         var starts = Channel.CreateUnbounded<long>();
         var (reloading, sent) = (new TaskCompletionSource(), new TaskCompletionSource());
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .AddMethod(ScriptedMember.Range, async (RangeRequest _, global::Grpc.Core.ServerCallContext _) =>
-            {
-                if (++reads == 1)
-                    return Held(5, "first");
-                reloading.SetResult();
-                await sent.Task;
-                return Held(reloaded, "reloaded");
-            })
-            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-            {
-                await requests.MoveNext(call.CancellationToken);
-                var (start, isFirst) = (requests.Current.CreateRequest.StartRevision, !reloading.Task.IsCompleted);
-                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = start - 1 }, Created = true });
-                starts.Writer.TryWrite(start);
-                await reloading.Task;
-                var change = new Event { Kv = Name(start, isFirst ? "from the old watch" : "newest") };
-                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = start }, Events = { change } });
-                sent.TrySetResult();
-                // The stream stays open until the client ends it.
-                await requests.MoveNext(call.CancellationToken);
-            }));
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .AddMethod(ScriptedMember.Range, async (RangeRequest _, global::Grpc.Core.ServerCallContext _) =>
+                {
+                    if (++reads == 1)
+                        return Held(5, "first");
+                    reloading.SetResult();
+                    await sent.Task;
+                    return Held(reloaded, "reloaded");
+                })
+                .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+                {
+                    await requests.MoveNext(call.CancellationToken);
+                    var (start, isFirst) = (requests.Current.CreateRequest.StartRevision, !reloading.Task.IsCompleted);
+                    await responses.WriteAsync(
+                        new WatchResponse
+                        {
+                            Header = new ResponseHeader { Revision = start - 1 },
+                            Created = true,
+                        }
+                    );
+                    starts.Writer.TryWrite(start);
+                    await reloading.Task;
+                    var change = new Event { Kv = Name(start, isFirst ? "from the old watch" : "newest") };
+                    await responses.WriteAsync(
+                        new WatchResponse
+                        {
+                            Header = new ResponseHeader { Revision = start },
+                            Events = { change },
+                        }
+                    );
+                    sent.TrySetResult();
+                    // The stream stays open until the client ends it.
+                    await requests.MoveNext(call.CancellationToken);
+                })
+        );
         var failures = new ConcurrentQueue<Exception>();
         using var root = Build(member.Endpoint, TimeProvider.System, failures.Enqueue);
         (await starts.Reader.ReadAsync(Limits.Patient())).Should().Be(6);
@@ -124,25 +151,47 @@ public sealed class ConfigurationFailureTests
     public async Task Read_AfterALongOutage_ReportsALowerRevision(long revision, int reports)
     {
         var (reads, streams, failures) = (0, 0, new ConcurrentQueue<Exception>());
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Range, (_, _) => ++reads == 1 ? Held(5, "first") : Held(revision, "read again"))
-            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-            {
-                await requests.MoveNext(call.CancellationToken);
-                if (++streams == 1)
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Range, (_, _) => ++reads == 1 ? Held(5, "first") : Held(revision, "read again"))
+                .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
                 {
-                    await responses.WriteAsync(new WatchResponse { Header = new() { Revision = 5 }, Created = true });
-                    await responses.WriteAsync(new WatchResponse { Header = new() { Revision = 9 }, Events = { new Event { Kv = Name(9, "changed") } } });
-                }
+                    await requests.MoveNext(call.CancellationToken);
+                    if (++streams == 1)
+                    {
+                        await responses.WriteAsync(
+                            new WatchResponse
+                            {
+                                Header = new() { Revision = 5 },
+                                Created = true,
+                            }
+                        );
+                        await responses.WriteAsync(
+                            new WatchResponse
+                            {
+                                Header = new() { Revision = 9 },
+                                Events = { new Event { Kv = Name(9, "changed") } },
+                            }
+                        );
+                    }
 
-                if (reads == 1)
-                    throw ScriptedMember.Refusal(NoLeader);
-                await requests.MoveNext(call.CancellationToken);
-            }));
+                    if (reads == 1)
+                        throw ScriptedMember.Refusal(NoLeader);
+                    await requests.MoveNext(call.CancellationToken);
+                })
+        );
         using var root = Build(member.Endpoint, new SkippedPauses(), failures.Enqueue);
         await UntilNameAsync(root, "read again");
-        failures.OfType<CompactedException>().Select(static replaced => (replaced.IsStoreReplaced, replaced.Message))
-            .Should().Equal(Enumerable.Repeat((true, "kvstore: the store was restored or emptied: its revision went back from 9 to 7"), reports));
+        failures
+            .OfType<CompactedException>()
+            .Select(static replaced => (replaced.IsStoreReplaced, replaced.Message))
+            .Should()
+            .Equal(
+                Enumerable.Repeat(
+                    (true, "kvstore: the store was restored or emptied: its revision went back from 9 to 7"),
+                    reports
+                )
+            );
     }
 
     [Fact]
@@ -152,11 +201,15 @@ public sealed class ConfigurationFailureTests
         using var client = new KvClient(server.Endpoint);
         using var root = Build(server.Endpoint, TimeProvider.System, onFailure: null);
         var reloaded = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using var listening = root.GetReloadToken().RegisterChangeCallback(_ =>
-        {
-            root.Reload();
-            reloaded.SetResult();
-        }, state: null);
+        using var listening = root.GetReloadToken()
+            .RegisterChangeCallback(
+                _ =>
+                {
+                    root.Reload();
+                    reloaded.SetResult();
+                },
+                state: null
+            );
         await client.Kv.PutAsync("app/Name", "first");
         await reloaded.Task.WaitAsync(Limits.Patience);
         await client.Kv.PutAsync("app/Name", "second");
@@ -170,29 +223,55 @@ public sealed class ConfigurationFailureTests
         using var client = new KvClient(server.Endpoint);
         var root = Build(server.Endpoint, TimeProvider.System, onFailure: null);
         var disposed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        root.GetReloadToken().RegisterChangeCallback(_ =>
-        {
-            root.Dispose();
-            disposed.SetResult();
-        }, state: null);
+        root.GetReloadToken()
+            .RegisterChangeCallback(
+                _ =>
+                {
+                    root.Dispose();
+                    disposed.SetResult();
+                },
+                state: null
+            );
         await client.Kv.PutAsync("app/Name", "first");
         await Awaiting(() => disposed.Task).Should().CompleteWithinAsync(Limits.Patience);
     }
 
     private static ConfigurationRoot Build(string endpoint, TimeProvider time, Action<Exception>? onFailure) =>
-        (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(new KvStoreConfigurationOptions
+        (ConfigurationRoot)
+            new ConfigurationBuilder()
+                .AddKvStore(
+                    new KvStoreConfigurationOptions
+                    {
+                        Client = new KvClientOptions
+                        {
+                            Endpoints = [endpoint],
+                            Time = time,
+                            CallTimeout = null,
+                        },
+                        Prefix = "app/",
+                        LoadTimeout = Limits.Patience,
+                        RetryPause = TimeSpan.FromMilliseconds(50),
+                        OnFailure = onFailure,
+                    }
+                )
+                .Build();
+
+    private static Task UntilNameAsync(ConfigurationRoot root, string name) =>
+        Until.TrueAsync(() => Task.FromResult(root["Name"] == name));
+
+    private static RangeResponse Held(long revision, string name) =>
+        new()
         {
-            Client = new KvClientOptions { Endpoints = [endpoint], Time = time, CallTimeout = null },
-            Prefix = "app/",
-            LoadTimeout = Limits.Patience,
-            RetryPause = TimeSpan.FromMilliseconds(50),
-            OnFailure = onFailure,
-        }).Build();
-
-    private static Task UntilNameAsync(ConfigurationRoot root, string name) => Until.TrueAsync(() => Task.FromResult(root["Name"] == name));
-
-    private static RangeResponse Held(long revision, string name) => new() { Header = new ResponseHeader { Revision = revision }, Count = 1, Kvs = { Name(revision, name) } };
+            Header = new ResponseHeader { Revision = revision },
+            Count = 1,
+            Kvs = { Name(revision, name) },
+        };
 
     private static KeyValue Name(long revision, string name) =>
-        new() { Key = ByteString.CopyFromUtf8("app/Name"), Value = ByteString.CopyFromUtf8(name), ModRevision = revision };
+        new()
+        {
+            Key = ByteString.CopyFromUtf8("app/Name"),
+            Value = ByteString.CopyFromUtf8(name),
+            ModRevision = revision,
+        };
 }

@@ -26,7 +26,10 @@ public sealed class ConfigurationTests(Members members)
         root.GetChildren().Select(section => section.Key).Should().Equal("Logging");
 
         using var reloads = new Reloads(root);
-        await scratch.Client.Kv.Transaction().Then(Operation.Put("app/Logging/LogLevel/Default", "Debug"), Operation.Put("app/Name", "x")).CommitAsync();
+        await scratch
+            .Client.Kv.Transaction()
+            .Then(Operation.Put("app/Logging/LogLevel/Default", "Debug"), Operation.Put("app/Name", "x"))
+            .CommitAsync();
         await reloads.NextAsync();
         // A transaction is seen as a whole.
         (root["Logging:LogLevel:Default"], root["name"]).Should().Be(("Debug", "x"));
@@ -41,10 +44,20 @@ public sealed class ConfigurationTests(Members members)
         using var scratch = new Scratch(members, Members.Ours);
         var kv = scratch.Client.Kv;
         await kv.PutAsync("app/Greeting", "hi");
-        ConfigurationRoot Load() => (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(scratch.Whole.Options, scratch.Prefix + "app/").Build();
+        ConfigurationRoot Load() =>
+            (ConfigurationRoot)
+                new ConfigurationBuilder().AddKvStore(scratch.Whole.Options, scratch.Prefix + "app/").Build();
         using var root = Load();
         using var reloads = new Reloads(root);
-        (string Key, string? Value)[] changes = [("greeting", "low"), ("GREETING", "up"), ("greeting", null), ("Greeting/", "slash"), ("Greeting/", null), ("GREETING", null)];
+        (string Key, string? Value)[] changes =
+        [
+            ("greeting", "low"),
+            ("GREETING", "up"),
+            ("greeting", null),
+            ("Greeting/", "slash"),
+            ("Greeting/", null),
+            ("GREETING", null),
+        ];
         foreach (var (key, value) in changes)
         {
             await (value is null ? (Task)kv.DeleteAsync("app/" + key) : kv.PutAsync("app/" + key, value));
@@ -68,15 +81,19 @@ public sealed class ConfigurationTests(Members members)
         using var folder = new TestFolder();
         using var server = Members.Make(Members.Ours, folder.Combine("data"));
         var failures = 0;
-        var root = new ConfigurationBuilder().AddKvStore(new KvStoreConfigurationOptions
-        {
-            Client = new KvClientOptions { Endpoints = [server.Endpoint] },
-            Prefix = "app/",
-            IsOptional = true,
-            LoadTimeout = TimeSpan.FromMilliseconds(300),
-            RetryPause = TimeSpan.FromMilliseconds(50),
-            OnFailure = _ => Interlocked.Increment(ref failures),
-        }).Build();
+        var root = new ConfigurationBuilder()
+            .AddKvStore(
+                new KvStoreConfigurationOptions
+                {
+                    Client = new KvClientOptions { Endpoints = [server.Endpoint] },
+                    Prefix = "app/",
+                    IsOptional = true,
+                    LoadTimeout = TimeSpan.FromMilliseconds(300),
+                    RetryPause = TimeSpan.FromMilliseconds(50),
+                    OnFailure = _ => Interlocked.Increment(ref failures),
+                }
+            )
+            .Build();
         using var disposing = (IDisposable)root;
         root["Name"].Should().BeNull();
         failures.Should().Be(1);
@@ -85,7 +102,9 @@ public sealed class ConfigurationTests(Members members)
         server.Start();
         await server.UntilReadyAsync();
         await reloads.NextAsync();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience });
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience }
+        );
         await client.Kv.PutAsync("app/Name", "first");
         await reloads.NextAsync();
         root["Name"].Should().Be("first");
@@ -102,11 +121,13 @@ public sealed class ConfigurationTests(Members members)
     public void RequiredSource_OfAServerThatDoesNotAnswer_FailsTheBuild()
     {
         var nobody = FreePorts.Take(1)[0];
-        var builder = new ConfigurationBuilder().AddKvStore(new KvStoreConfigurationOptions
-        {
-            Client = new KvClientOptions { Endpoints = [$"127.0.0.1:{nobody}"] },
-            LoadTimeout = TimeSpan.FromMilliseconds(300),
-        });
+        var builder = new ConfigurationBuilder().AddKvStore(
+            new KvStoreConfigurationOptions
+            {
+                Client = new KvClientOptions { Endpoints = [$"127.0.0.1:{nobody}"] },
+                LoadTimeout = TimeSpan.FromMilliseconds(300),
+            }
+        );
         var failed = Invoking(() => builder.Build()).Should().ThrowExactly<GrpcException>().Which;
         failed.Code.Should().Be(StatusCode.DeadlineExceeded);
     }
@@ -117,7 +138,8 @@ public sealed class ConfigurationTests(Members members)
         private readonly SemaphoreSlim _count = new(0);
         private readonly IDisposable _registration;
 
-        public Reloads(IConfigurationRoot root) => _registration = ChangeToken.OnChange(root.GetReloadToken, () => _count.Release());
+        public Reloads(IConfigurationRoot root) =>
+            _registration = ChangeToken.OnChange(root.GetReloadToken, () => _count.Release());
 
         public async Task NextAsync() => (await _count.WaitAsync(Limits.Patience)).Should().BeTrue();
 

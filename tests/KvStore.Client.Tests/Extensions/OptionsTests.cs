@@ -21,14 +21,21 @@ public sealed class OptionsTests(Members members)
         using var scratch = new Scratch(members, Members.Ours);
         using var log = new KeptLog();
         await scratch.Client.Kv.PutAsync("Name", "first");
-        await using var services = new ServiceCollection().AddLogging(logging => logging.AddProvider(log)).AddKeyedKvClient("kv", scratch.Whole.Options)
-            .AddOptions<Shop>("shop").BindKvStore(scratch.Prefix, clientKey: "kv").Services.BuildServiceProvider();
+        await using var services = new ServiceCollection()
+            .AddLogging(logging => logging.AddProvider(log))
+            .AddKeyedKvClient("kv", scratch.Whole.Options)
+            .AddOptions<Shop>("shop")
+            .BindKvStore(scratch.Prefix, clientKey: "kv")
+            .Services.BuildServiceProvider();
         var monitor = services.GetRequiredService<IOptionsMonitor<Shop>>();
         (monitor.Get("shop"), monitor.CurrentValue).Should().Be((new Shop { Name = "first" }, new Shop()));
         var changes = Channel.CreateUnbounded<Shop>();
         using var listening = monitor.OnChange(shop => changes.Writer.TryWrite(shop));
 
-        await scratch.Client.Kv.Transaction().Then(Operation.Put("Name", "second"), Operation.Put("Items", "3")).CommitAsync();
+        await scratch
+            .Client.Kv.Transaction()
+            .Then(Operation.Put("Name", "second"), Operation.Put("Items", "3"))
+            .CommitAsync();
         (await changes.Reader.ReadAsync(Limits.Patient())).Should().Be(new Shop { Name = "second", Items = 3 });
 
         await scratch.Client.Kv.PutAsync("Items", "many");
@@ -43,26 +50,58 @@ public sealed class OptionsTests(Members members)
     {
         var endpoint = $"127.0.0.1:{FreePorts.Take(1)[0]}";
         using var log = new KeptLog();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [endpoint], LoggerFactory = log, ConnectTimeout = Limits.Patience });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [endpoint],
+                LoggerFactory = log,
+                ConnectTimeout = Limits.Patience,
+            }
+        );
         // The client knows the cause beforehand, so the short limit is enough on any machine.
         _ = client.Kv.GetAsync("key");
         await log.UntilAsync("refused");
-        using var provider = new KvStoreConfigurationProvider(new() { Client = client.Options, Prefix = "app/", LoadTimeout = TimeSpan.FromMilliseconds(50) }, client);
-        Invoking(provider.Load).Should().ThrowExactly<GrpcException>().WithMessage($"the configuration was not read within *app/*{endpoint}: connect: connection refused*");
+        using var provider = new KvStoreConfigurationProvider(
+            new()
+            {
+                Client = client.Options,
+                Prefix = "app/",
+                LoadTimeout = TimeSpan.FromMilliseconds(50),
+            },
+            client
+        );
+        Invoking(provider.Load)
+            .Should()
+            .ThrowExactly<GrpcException>()
+            .WithMessage($"the configuration was not read within *app/*{endpoint}: connect: connection refused*");
     }
 
     [Fact]
     public async Task OptionalSource_ThatFailedBeforeThereWasALog_IsInTheHostsLog()
     {
         using var log = new KeptLog();
-        var options = new KvClientOptions { Endpoints = ["https://" + members[Members.Ours].Endpoint], Tls = new() { CaFile = "missing.crt" } };
+        var options = new KvClientOptions
+        {
+            Endpoints = ["https://" + members[Members.Ours].Endpoint],
+            Tls = new() { CaFile = "missing.crt" },
+        };
         var builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.Configuration.AddKvStore(new KvStoreConfigurationOptions { Client = options, Prefix = "app/", IsOptional = true });
+        builder.Configuration.AddKvStore(
+            new KvStoreConfigurationOptions
+            {
+                Client = options,
+                Prefix = "app/",
+                IsOptional = true,
+            }
+        );
         builder.Logging.AddProvider(log);
         builder.Services.AddKvClient(options);
         using var host = builder.Build();
         await host.StartAsync();
-        log.Lines.Should().ContainMatch($"Warning: Cannot load the configuration with the prefix app/: *{options.Endpoints[0]}*missing.crt*");
+        log.Lines.Should()
+            .ContainMatch(
+                $"Warning: Cannot load the configuration with the prefix app/: *{options.Endpoints[0]}*missing.crt*"
+            );
     }
 
     public sealed record Shop

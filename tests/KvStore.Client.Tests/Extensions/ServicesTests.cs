@@ -13,19 +13,26 @@ public sealed class ServicesTests(Members members)
     [Fact]
     public async Task Client_OfASection_IsOneAndIsDisposedWithTheContainer()
     {
-        var section = new ConfigurationBuilder().AddInMemoryCollection(new Dictionary<string, string?>
-        {
-            ["KvStore:Endpoints:0"] = members[Members.Ours].Endpoint,
-            ["KvStore:CallTimeout"] = "00:00:20",
-            ["KvStore:User"] = "nobody",
-            ["KvStore:Tls:CaFile"] = "/etc/ca.crt",
-        }).Build().GetSection("KvStore");
+        var section = new ConfigurationBuilder()
+            .AddInMemoryCollection(
+                new Dictionary<string, string?>
+                {
+                    ["KvStore:Endpoints:0"] = members[Members.Ours].Endpoint,
+                    ["KvStore:CallTimeout"] = "00:00:20",
+                    ["KvStore:User"] = "nobody",
+                    ["KvStore:Tls:CaFile"] = "/etc/ca.crt",
+                }
+            )
+            .Build()
+            .GetSection("KvStore");
         KvClient client;
         await using (var services = new ServiceCollection().AddKvClient(section).BuildServiceProvider())
         {
             client = services.GetRequiredService<KvClient>();
             services.GetRequiredService<KvClient>().Should().BeSameAs(client);
-            (client.Options.CallTimeout!.Value, client.Options.User, client.Options.Tls!.CaFile).Should().Be((TimeSpan.FromSeconds(20), "nobody", "/etc/ca.crt"));
+            (client.Options.CallTimeout!.Value, client.Options.User, client.Options.Tls!.CaFile)
+                .Should()
+                .Be((TimeSpan.FromSeconds(20), "nobody", "/etc/ca.crt"));
             (await client.Kv.GetAsync("test-nothing")).Should().BeNull();
         }
 
@@ -36,7 +43,10 @@ public sealed class ServicesTests(Members members)
     public void Section_WithoutAnEndpoint_IsRefusedAtOnce()
     {
         var empty = new ConfigurationBuilder().Build().GetSection("KvStore");
-        var refused = Invoking(() => new ServiceCollection().AddKvClient(empty)).Should().ThrowExactly<InvalidOperationException>().Which;
+        var refused = Invoking(() => new ServiceCollection().AddKvClient(empty))
+            .Should()
+            .ThrowExactly<InvalidOperationException>()
+            .Which;
         refused.Message.Should().Contain("'KvStore' has no endpoint");
     }
 
@@ -46,8 +56,19 @@ public sealed class ServicesTests(Members members)
         var nobody = FreePorts.Take(1)[0];
         await using var services = new ServiceCollection()
             .AddLogging()
-            .AddKvClient(_ => new KvClientOptions { Endpoints = [members[Members.Ours].Endpoint], CallTimeout = Limits.Patience })
-            .AddKeyedKvClient("gone", new KvClientOptions { Endpoints = [$"127.0.0.1:{nobody}"], CallTimeout = TimeSpan.FromMilliseconds(300) })
+            .AddKvClient(_ => new KvClientOptions
+            {
+                Endpoints = [members[Members.Ours].Endpoint],
+                CallTimeout = Limits.Patience,
+            })
+            .AddKeyedKvClient(
+                "gone",
+                new KvClientOptions
+                {
+                    Endpoints = [$"127.0.0.1:{nobody}"],
+                    CallTimeout = TimeSpan.FromMilliseconds(300),
+                }
+            )
             .AddHealthChecks()
             .AddKvStore(timeout: Limits.Patience)
             .AddKvStore("gone", HealthStatus.Degraded, clientKey: "gone")

@@ -25,7 +25,11 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
             {
                 await step(this);
             }
-            catch (Exception failed) when (failed is OperationCanceledException or GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded })
+            catch (Exception failed)
+                when (failed
+                        is OperationCanceledException
+                            or GrpcException { Code: StatusCode.Unavailable or StatusCode.DeadlineExceeded }
+                )
             {
                 model.Count("interrupted");
             }
@@ -40,17 +44,23 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
         if (kind == 0 && _stored is { } old)
         {
             _stored = null;
-            await model.WriteAsync(new(WatchEventKind.Delete, old), async () => (await client.Kv.DeleteAsync(old, cancellationToken: token)).Revision);
+            await model.WriteAsync(new(WatchEventKind.Delete, old), async () =>
+                (await client.Kv.DeleteAsync(old, cancellationToken: token)).Revision
+            );
             return;
         }
 
         var written = await model.WriteAsync(new(WatchEventKind.Put, key), async () => kind switch
-        {
-            1 => (await client.Kv.Transaction().Then(Operation.Put(key, "1"), Operation.Get(key)).CommitAsync(token)).Revision,
-            2 => (await client.Kv.PutAsync(key, "refused", new PutOptions { Lease = new LeaseId(1) }, token)).Revision,
-            3 => (await client.Kv.PutAsync(key, new byte[20_000], cancellationToken: token)).Revision,
-            _ => (await client.Kv.PutAsync(key, "1", cancellationToken: token)).Revision,
-        });
+            {
+                1 => (
+                    await client.Kv.Transaction().Then(Operation.Put(key, "1"), Operation.Get(key)).CommitAsync(token)
+                ).Revision,
+                2 => (
+                    await client.Kv.PutAsync(key, "refused", new PutOptions { Lease = new LeaseId(1) }, token)
+                ).Revision,
+                3 => (await client.Kv.PutAsync(key, new byte[20_000], cancellationToken: token)).Revision,
+                _ => (await client.Kv.PutAsync(key, "1", cancellationToken: token)).Revision,
+            });
         if (written is not { } revision)
             return;
         (_acknowledged, _stored) = (revision, key);
@@ -105,7 +115,11 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
     public async Task WatchAsync()
     {
         var from = _random.Next(2) == 0 ? Revision.Zero : _acknowledged;
-        await using var watch = await client.Watch.StartAsync(KeyRange.Prefix(Data), new WatchOptions { From = from }, Limits.Patient());
+        await using var watch = await client.Watch.StartAsync(
+            KeyRange.Prefix(Data),
+            new WatchOptions { From = from },
+            Limits.Patient()
+        );
         var record = model.OnWatching(from == Revision.Zero ? watch.ConfirmedAt.Next : from);
         using var end = new CancellationTokenSource(_random.Next(1000));
         await watch.RequestProgressAsync();
@@ -138,8 +152,14 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
         {
             for (var checks = _random.Next(1, 4); checks > 0; checks--)
             {
-                var outcome = await client.Kv.Transaction().If(isHeld).Then(Operation.Get("any")).CommitAsync(CancellationToken.None);
-                (outcome.Succeeded || lost.IsCancellationRequested).Should().BeTrue($"the holder with the fence {fence} was not told of a loss");
+                var outcome = await client
+                    .Kv.Transaction()
+                    .If(isHeld)
+                    .Then(Operation.Get("any"))
+                    .CommitAsync(CancellationToken.None);
+                (outcome.Succeeded || lost.IsCancellationRequested)
+                    .Should()
+                    .BeTrue($"the holder with the fence {fence} was not told of a loss");
             }
         }
         finally

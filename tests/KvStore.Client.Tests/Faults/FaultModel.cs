@@ -33,7 +33,10 @@ internal sealed class FaultModel
         }
         catch (GrpcException failure)
         {
-            outcome = failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded && !failure.NeverSent ? Outcome.Unknown : Outcome.NotDone;
+            outcome =
+                failure.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded && !failure.NeverSent
+                    ? Outcome.Unknown
+                    : Outcome.NotDone;
         }
         catch (OperationCanceledException)
         {
@@ -50,7 +53,9 @@ internal sealed class FaultModel
         lock (_holders)
         {
             var before = _holders.GetValueOrDefault(name);
-            (before.Lost?.IsCancellationRequested ?? true).Should().BeTrue($"{name} is still held with the fence {before.Fence}");
+            (before.Lost?.IsCancellationRequested ?? true)
+                .Should()
+                .BeTrue($"{name} is still held with the fence {before.Fence}");
             fence.Should().BeGreaterThan(before.Fence);
             _holders[name] = (fence, lost);
         }
@@ -80,13 +85,18 @@ internal sealed class FaultModel
     {
         var applied = history.ToLookup(static entry => entry.Change, static entry => entry.At);
         applied.Where(group => !_writes.ContainsKey(group.Key)).Should().BeEmpty("nobody wrote them");
-        var wrong = _writes.Where(write => write.Value.Outcome switch
-        {
-            Outcome.Done => !applied[write.Key].SequenceEqual([write.Value.At]),
-            Outcome.NotDone => applied.Contains(write.Key),
-            _ => applied[write.Key].Count() > 1,
-        });
-        wrong.Select(write => $"{write.Key}: told {write.Value}, applied at [{string.Join(' ', applied[write.Key])}]").Should().BeEmpty();
+        var wrong = _writes.Where(write =>
+            write.Value.Outcome switch
+            {
+                Outcome.Done => !applied[write.Key].SequenceEqual([write.Value.At]),
+                Outcome.NotDone => applied.Contains(write.Key),
+                _ => applied[write.Key].Count() > 1,
+            }
+        );
+        wrong
+            .Select(write => $"{write.Key}: told {write.Value}, applied at [{string.Join(' ', applied[write.Key])}]")
+            .Should()
+            .BeEmpty();
 
         // Each write changes one watched key, so each revision is there once.
         var revisions = history.ConvertAll(static entry => entry.At.Value);
@@ -94,11 +104,18 @@ internal sealed class FaultModel
         {
             var first = revisions.BinarySearch(watch.From.Value) is var found && found >= 0 ? found : ~found;
             var expected = history.Skip(first).TakeWhile(entry => entry.At.Value <= watch.UpTo.Value);
-            expected.SequenceEqual(watch.Events).Should().BeTrue($"the watch from {watch.From} to {watch.UpTo} must have each change once");
+            expected
+                .SequenceEqual(watch.Events)
+                .Should()
+                .BeTrue($"the watch from {watch.From} to {watch.UpTo} must have each change once");
         }
     }
 
-    public override string ToString() => string.Join(", ", _counts.OrderBy(static count => count.Key).Select(static count => $"{count.Key} {count.Value}"));
+    public override string ToString() =>
+        string.Join(
+            ", ",
+            _counts.OrderBy(static count => count.Key).Select(static count => $"{count.Key} {count.Value}")
+        );
 }
 
 internal readonly record struct Change(WatchEventKind Kind, string Key);
@@ -114,7 +131,11 @@ internal sealed class WatchRecord(Revision from)
 
     public void Add(WatchBatch batch)
     {
-        Events.AddRange(batch.Events.Select(static change => (change.Entry.ModRevision, new Change(change.Kind, change.Key.ToString()))));
+        Events.AddRange(
+            batch.Events.Select(static change =>
+                (change.Entry.ModRevision, new Change(change.Kind, change.Key.ToString()))
+            )
+        );
         UpTo = new Revision(Math.Max(UpTo.Value, batch.Revision.Value));
     }
 }

@@ -12,8 +12,26 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class FaultyLinkTests(ITestOutputHelper output)
 {
-    private static readonly LinkFault[] Faults = [LinkFault.DropsRequests, LinkFault.DropsAnswers, LinkFault.Freezes, LinkFault.Resets, LinkFault.Delays];
-    private static readonly string[] MustHappen = ["Done", "NotDone", "Unknown", "reads", "leases", "locks", "leaderships", "batches", "progress"];
+    private static readonly LinkFault[] Faults =
+    [
+        LinkFault.DropsRequests,
+        LinkFault.DropsAnswers,
+        LinkFault.Freezes,
+        LinkFault.Resets,
+        LinkFault.Delays,
+    ];
+    private static readonly string[] MustHappen =
+    [
+        "Done",
+        "NotDone",
+        "Unknown",
+        "reads",
+        "leases",
+        "locks",
+        "leaderships",
+        "batches",
+        "progress",
+    ];
 
     private readonly int _seed = Number("KVSTORE_SEED") ?? 1;
     private readonly FaultModel _model = new();
@@ -28,18 +46,29 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
     {
         output.WriteLine($"seed {_seed}");
         using var cluster = await ThreeMembers.StartAsync(which);
-        await using FaultyLink first = new(cluster.All[0].ClientPort), second = new(cluster.All[1].ClientPort), third = new(cluster.All[2].ClientPort);
+        await using FaultyLink first = new(cluster.All[0].ClientPort),
+            second = new(cluster.All[1].ClientPort),
+            third = new(cluster.All[2].ClientPort);
         FaultyLink[] links = [first, second, third];
-        using var direct = new KvClient(new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Limits.Patience });
-        using var client = new KvClient(new KvClientOptions
-        {
-            Endpoints = [.. links.Select(static link => link.Endpoint)],
-            SilenceTimeout = TimeSpan.FromMilliseconds(450),
-            ConnectTimeout = TimeSpan.FromSeconds(1),
-            CallTimeout = TimeSpan.FromSeconds(10),
-        });
-        var sessions = await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => client.OpenSessionAsync(TimeSpan.FromMinutes(5))));
-        await using var watch = await client.Watch.StartAsync(KeyRange.Prefix(FaultCaller.Data), cancellationToken: Limits.Patient());
+        using var direct = new KvClient(
+            new KvClientOptions { Endpoints = cluster.Endpoints, CallTimeout = Limits.Patience }
+        );
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [.. links.Select(static link => link.Endpoint)],
+                SilenceTimeout = TimeSpan.FromMilliseconds(450),
+                ConnectTimeout = TimeSpan.FromSeconds(1),
+                CallTimeout = TimeSpan.FromSeconds(10),
+            }
+        );
+        var sessions = await Task.WhenAll(
+            Enumerable.Range(0, 4).Select(_ => client.OpenSessionAsync(TimeSpan.FromMinutes(5)))
+        );
+        await using var watch = await client.Watch.StartAsync(
+            KeyRange.Prefix(FaultCaller.Data),
+            cancellationToken: Limits.Patient()
+        );
         var followed = FollowAsync(watch, _model.OnWatching(watch.ConfirmedAt.Next));
 
         await DisturbAsync(links, client, sessions);
@@ -48,9 +77,18 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         await Until.TrueAsync(async () => await direct.Kv.CountAsync(KeyRange.Prefix(FaultCaller.Queues)) == 0);
         sessions.Should().OnlyContain(session => !session.Lost.IsCancellationRequested);
         const string End = FaultCaller.Data + "end";
-        (await _model.WriteAsync(new(WatchEventKind.Put, End), async () => (await direct.Kv.PutAsync(End, "")).Revision)).Should().NotBeNull();
+        (
+            await _model.WriteAsync(new(WatchEventKind.Put, End), async () =>
+                (await direct.Kv.PutAsync(End, "")).Revision
+            )
+        )
+            .Should()
+            .NotBeNull();
         await followed.WaitAsync(Limits.Patience);
-        await using var all = await direct.Watch.StartAsync(KeyRange.Prefix(FaultCaller.Data), new WatchOptions { From = new Revision(1) });
+        await using var all = await direct.Watch.StartAsync(
+            KeyRange.Prefix(FaultCaller.Data),
+            new WatchOptions { From = new Revision(1) }
+        );
         var history = new WatchRecord(new Revision(1));
         await FollowAsync(all, history).WaitAsync(Limits.Patience);
         output.WriteLine(_model.ToString());
@@ -68,14 +106,23 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
     {
         Func<FaultCaller, Task>[] steps =
         [
-            static caller => caller.WriteAsync(), static caller => caller.WriteAsync(), static caller => caller.WriteAsync(),
-            static caller => caller.LeaseAsync(), static caller => caller.WatchAsync(), static caller => caller.WatchAsync(),
-            caller => caller.LockAsync(sessions[0]), caller => caller.LockAsync(sessions[1]), caller => caller.LockAsync(sessions[2]),
-            caller => caller.LeadAsync(sessions[2]), caller => caller.LeadAsync(sessions[3]),
+            static caller => caller.WriteAsync(),
+            static caller => caller.WriteAsync(),
+            static caller => caller.WriteAsync(),
+            static caller => caller.LeaseAsync(),
+            static caller => caller.WatchAsync(),
+            static caller => caller.WatchAsync(),
+            caller => caller.LockAsync(sessions[0]),
+            caller => caller.LockAsync(sessions[1]),
+            caller => caller.LockAsync(sessions[2]),
+            caller => caller.LeadAsync(sessions[2]),
+            caller => caller.LeadAsync(sessions[3]),
         ];
         var random = new Random(_seed);
         using var stop = new CancellationTokenSource();
-        var callers = steps.Select((step, i) => new FaultCaller(client, _model, $"c{i}", random.Next()).RunAsync(step, stop.Token)).ToList();
+        var callers = steps
+            .Select((step, i) => new FaultCaller(client, _model, $"c{i}", random.Next()).RunAsync(step, stop.Token))
+            .ToList();
         var (clock, duration) = (Stopwatch.StartNew(), TimeSpan.FromMinutes(Number("KVSTORE_CLIENT_MINUTES") ?? 0));
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
         for (var round = 0; !callers.Exists(static caller => caller.IsCompleted) && !IsOver(round); round++)
@@ -83,7 +130,9 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
             // Mostly one link, sometimes two or all.
             random.Shuffle(links);
             var faulty = links[..(random.Next(4) == 0 ? random.Next(2, 4) : 1)];
-            Array.ForEach(faulty, link => link.Set(Faults[link == faulty[0] ? round % Faults.Length : random.Next(Faults.Length)]));
+            Array.ForEach(faulty, link =>
+                link.Set(Faults[link == faulty[0] ? round % Faults.Length : random.Next(Faults.Length)])
+            );
             for (var ticks = random.Next(1, 6); ticks > 0; ticks--)
                 await pace.WaitForNextTickAsync();
             Array.ForEach(faulty, static link => link.Set(LinkFault.None));
@@ -95,10 +144,14 @@ public sealed class FaultyLinkTests(ITestOutputHelper output)
         await Task.WhenAll(callers).WaitAsync(Limits.Patience);
         MustHappen.Should().OnlyContain(what => _model[what] > 0, _model.ToString());
 
-        bool IsOver(int round) => round >= 2 * Faults.Length && clock.Elapsed >= duration
+        bool IsOver(int round) =>
+            round >= 2 * Faults.Length
+            && clock.Elapsed >= duration
             && (Array.TrueForAll(MustHappen, what => _model[what] > 0) || clock.Elapsed > duration + Limits.Patience);
     }
 
     private static int? Number(string variable) =>
-        Environment.GetEnvironmentVariable(variable) is { Length: > 0 } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
+        Environment.GetEnvironmentVariable(variable) is { Length: > 0 } text
+            ? int.Parse(text, CultureInfo.InvariantCulture)
+            : null;
 }

@@ -26,7 +26,8 @@ public sealed class FrozenMemberTests(ITestOutputHelper output)
         leader.Process.Signal(ChildProcess.SignalStop);
         var clock = Stopwatch.StartNew();
         var reads = Enumerable.Range(0, 12).Select(_ => client.Kv.GetAsync("key")).ToList();
-        await Task.WhenAll([.. held.Select(static each => each.DisposeAsync().AsTask()), .. reads, .. waiting]).WaitAsync(Limits.Patience);
+        await Task.WhenAll([.. held.Select(static each => each.DisposeAsync().AsTask()), .. reads, .. waiting])
+            .WaitAsync(Limits.Patience);
 
         output.WriteLine($"went on after {clock.Elapsed}");
         clock.Elapsed.Should().BeLessThan(TimeSpan.FromSeconds(5));

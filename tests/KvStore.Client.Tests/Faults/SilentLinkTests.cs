@@ -19,11 +19,20 @@ public sealed class SilentLinkTests(Members members)
         using var scratch = new Scratch(members, Members.Ours);
         await using var link = new FaultyLink(members[Members.Ours].ClientPort);
         var second = TimeSpan.FromSeconds(1);
-        using var client = new KvClient(Options(link) with { SilenceTimeout = null, KeepAliveTime = second, KeepAliveTimeout = second });
+        using var client = new KvClient(
+            Options(link) with
+            {
+                SilenceTimeout = null,
+                KeepAliveTime = second,
+                KeepAliveTimeout = second,
+            }
+        );
         await client.Kv.GetAsync("key");
         link.Set(LinkFault.DropsAnswers);
 
-        var failed = await Awaiting(() => client.Kv.PutAsync(scratch.Prefix + "key", "1", null, Limits.Patient())).Should().ThrowExactlyAsync<GrpcException>();
+        var failed = await Awaiting(() => client.Kv.PutAsync(scratch.Prefix + "key", "1", null, Limits.Patient()))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
 
         (failed.Which.Code, failed.Which.NeverSent).Should().Be((StatusCode.Unavailable, false));
         await Until.TrueAsync(async () => await scratch.Client.Kv.GetAsync("key") is not null);
@@ -39,11 +48,23 @@ public sealed class SilentLinkTests(Members members)
     public async Task Call_OnASilentConnection_GoesOnOverANewOne(string call)
     {
         await using var link = new FaultyLink(members[Members.Ours].ClientPort);
-        using var client = new KvClient(Options(link) with { User = call == "log-in" ? "ada" : null, Password = "secret" });
+        using var client = new KvClient(
+            Options(link) with
+            {
+                User = call == "log-in" ? "ada" : null,
+                Password = "secret",
+            }
+        );
         using var direct = members.Connect(Members.Ours);
         var lease = await direct.Lease.GrantAsync(Hour);
         // The client logs in only before its first call, so the connection is made by a stream without a token.
-        using var opening = client.Sender.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser, null, false, default);
+        using var opening = client.Sender.Duplex<WatchRequest, WatchResponse>(
+            "/etcdserverpb.Watch/Watch",
+            WatchResponse.Parser,
+            null,
+            false,
+            default
+        );
         await opening.WriteAsync(new WatchRequest { CreateRequest = new() });
         await opening.MoveNextAsync();
         link.FreezeOpenConnections();
@@ -65,7 +86,13 @@ public sealed class SilentLinkTests(Members members)
     public async Task Write_AtTheOnlyMemberWhileItIsFrozen_WaitsForItsAnswer()
     {
         await using var link = new FaultyLink(members[Members.Ours].ClientPort);
-        using var client = new KvClient(Options(link) with { SilenceTimeout = TimeSpan.FromSeconds(3), ConnectTimeout = TimeSpan.FromSeconds(1) });
+        using var client = new KvClient(
+            Options(link) with
+            {
+                SilenceTimeout = TimeSpan.FromSeconds(3),
+                ConnectTimeout = TimeSpan.FromSeconds(1),
+            }
+        );
         await client.Kv.GetAsync("key");
         var before = link.Connections;
         link.Set(LinkFault.Freezes);
@@ -82,10 +109,21 @@ public sealed class SilentLinkTests(Members members)
         using var scratch = new Scratch(members, which);
         using var log = new KeptLog();
         await using var link = new FaultyLink(members[which].ClientPort);
-        using var whole = new KvClient(Options(link) with { LoggerFactory = log, CallTimeout = TimeSpan.FromSeconds(4) });
+        using var whole = new KvClient(
+            Options(link) with
+            {
+                LoggerFactory = log,
+                CallTimeout = TimeSpan.FromSeconds(4),
+            }
+        );
         var client = whole.WithPrefix(scratch.Prefix);
         await using var session = await client.OpenSessionAsync(Hour);
-        IAsyncDisposable[] held = [await session.LockAsync("shared"), await session.CampaignAsync("election", "me"), await client.LockAsync("own", Hour)];
+        IAsyncDisposable[] held =
+        [
+            await session.LockAsync("shared"),
+            await session.CampaignAsync("election", "me"),
+            await client.LockAsync("own", Hour),
+        ];
 
         link.Set(LinkFault.Resets);
         await Task.WhenAll(held.Select(static each => each.DisposeAsync().AsTask())).WaitAsync(Limits.Patience);
@@ -110,8 +148,13 @@ public sealed class SilentLinkTests(Members members)
 
         link.Set(LinkFault.None);
 
-        var kinds = changes.ReadAllAsync(Limits.Patient()).SelectMany(static batch => batch.Events).Select(static change => change.Kind);
-        (await kinds.Take(4).ToListAsync()).Should().Equal(WatchEventKind.Put, WatchEventKind.Delete, WatchEventKind.Put, WatchEventKind.Delete);
+        var kinds = changes
+            .ReadAllAsync(Limits.Patient())
+            .SelectMany(static batch => batch.Events)
+            .Select(static change => change.Kind);
+        (await kinds.Take(4).ToListAsync())
+            .Should()
+            .Equal(WatchEventKind.Put, WatchEventKind.Delete, WatchEventKind.Put, WatchEventKind.Delete);
     }
 
     [Fact]
@@ -133,7 +176,9 @@ public sealed class SilentLinkTests(Members members)
         link.Set(LinkFault.None);
         await Until.TrueAsync(() => Task.FromResult(link.Held == 0));
 
-        (await scratch.Client.Kv.Transaction().If(second.IsHeld).Then(Operation.Put("fenced", "")).CommitAsync()).Succeeded.Should().BeTrue();
+        (await scratch.Client.Kv.Transaction().If(second.IsHeld).Then(Operation.Put("fenced", "")).CommitAsync())
+            .Succeeded.Should()
+            .BeTrue();
         (await scratch.Client.LeaderAsync("election"))!.Value.ToString().Should().Be("2");
     }
 
@@ -144,8 +189,12 @@ public sealed class SilentLinkTests(Members members)
         return await call().WaitAsync(Limits.Patience);
     }
 
-    private static KvClientOptions Options(FaultyLink link) => new()
-    {
-        Endpoints = [link.Endpoint], KeepAliveTime = null, CallTimeout = null, SilenceTimeout = TimeSpan.FromMilliseconds(600),
-    };
+    private static KvClientOptions Options(FaultyLink link) =>
+        new()
+        {
+            Endpoints = [link.Endpoint],
+            KeepAliveTime = null,
+            CallTimeout = null,
+            SilenceTimeout = TimeSpan.FromMilliseconds(600),
+        };
 }

@@ -15,8 +15,12 @@ public sealed partial class JsonValueTests(Members members)
         (await kv.GetJsonAsync("user", Json.Default.User)).Should().BeNull();
         var put = await kv.PutJsonAsync("user", new User("Ada", 36), Json.Default.User);
         var (user, entry) = (await kv.GetJsonAsync("user", Json.Default.User))!;
-        (user, entry.ModRevision, entry.Value.ToString()).Should().Be((new User("Ada", 36), put.Revision, """{"Name":"Ada","Age":36}"""));
-        await Awaiting(() => kv.PutJsonAsync("user", null!, Json.Default.User)).Should().ThrowExactlyAsync<ArgumentNullException>();
+        (user, entry.ModRevision, entry.Value.ToString())
+            .Should()
+            .Be((new User("Ada", 36), put.Revision, """{"Name":"Ada","Age":36}"""));
+        await Awaiting(() => kv.PutJsonAsync("user", null!, Json.Default.User))
+            .Should()
+            .ThrowExactlyAsync<ArgumentNullException>();
     }
 
     [Theory]
@@ -28,7 +32,9 @@ public sealed partial class JsonValueTests(Members members)
     {
         using var scratch = new Scratch(members, Members.Ours);
         await scratch.Client.Kv.PutAsync("user", value);
-        await Awaiting(() => scratch.Client.Kv.GetJsonAsync("user", Json.Default.User)).Should().ThrowExactlyAsync<KvValueException>()
+        await Awaiting(() => scratch.Client.Kv.GetJsonAsync("user", Json.Default.User))
+            .Should()
+            .ThrowExactlyAsync<KvValueException>()
             .WithMessage("the value of key \"user\" is not valid JSON for User: *");
     }
 
@@ -37,7 +43,9 @@ public sealed partial class JsonValueTests(Members members)
     {
         using var scratch = new Scratch(members, Members.Ours);
         await scratch.Client.Kv.PutAsync("shape", "{}");
-        await Awaiting(() => scratch.Client.Kv.GetJsonAsync("shape", Json.Default.Shape)).Should().ThrowExactlyAsync<KvValueException>()
+        await Awaiting(() => scratch.Client.Kv.GetJsonAsync("shape", Json.Default.Shape))
+            .Should()
+            .ThrowExactlyAsync<KvValueException>()
             .WithMessage("the value of key \"shape\" is not valid JSON for Shape: *");
     }
 

@@ -22,7 +22,10 @@ public sealed class KvTests(Members members)
         var second = await kv.PutAsync("a", "2", new PutOptions { WithPrevious = true });
         second.Previous.Should().Be(new KvEntry("a", "1", first.Revision, first.Revision, 1, LeaseId.None));
         (await kv.GetAsync("a")).Should().Be(new KvEntry("a", "2", first.Revision, second.Revision, 2, LeaseId.None));
-        (await kv.GetAsync("a", new ReadOptions { AtRevision = first.Revision, IsSerializable = true }))!.Value.ToString().Should().Be("1");
+        (await kv.GetAsync("a", new ReadOptions { AtRevision = first.Revision, IsSerializable = true }))!
+            .Value.ToString()
+            .Should()
+            .Be("1");
 
         var deleted = await kv.DeleteAsync("a", withPrevious: true);
         (deleted.Deleted, deleted.Previous.Should().ContainSingle().Which.Value.ToString()).Should().Be((1L, "2"));
@@ -60,12 +63,27 @@ public sealed class KvTests(Members members)
         var kv = scratch.Client.Kv;
         foreach (var name in new[] { "b", "c", "a" })
             await kv.PutAsync(name, "of " + name);
-        var newest = await kv.GetRangeAsync(KeyRange.All, new RangeOptions { OrderBy = KeyOrder.CreateRevision, IsDescending = true, EntriesMax = 2, KeysOnly = true });
+        var newest = await kv.GetRangeAsync(
+            KeyRange.All,
+            new RangeOptions
+            {
+                OrderBy = KeyOrder.CreateRevision,
+                IsDescending = true,
+                EntriesMax = 2,
+                KeysOnly = true,
+            }
+        );
         newest.Entries.Select(entry => entry.Key.ToString()).Should().Equal("a", "c");
         Assert.All(newest.Entries, entry => entry.Value.IsEmpty.Should().BeTrue());
         (newest.Count, newest.HasMore).Should().Be((3L, true));
-        (await kv.GetRangeAsync(KeyRange.From("b"))).Entries.Select(entry => entry.Key.ToString()).Should().Equal("b", "c");
-        (await kv.GetRangeAsync(KeyRange.Between("", "c"))).Entries.Select(entry => entry.Key.ToString()).Should().Equal("a", "b");
+        (await kv.GetRangeAsync(KeyRange.From("b")))
+            .Entries.Select(entry => entry.Key.ToString())
+            .Should()
+            .Equal("b", "c");
+        (await kv.GetRangeAsync(KeyRange.Between("", "c")))
+            .Entries.Select(entry => entry.Key.ToString())
+            .Should()
+            .Equal("a", "b");
     }
 
     [Theory]
@@ -73,10 +91,14 @@ public sealed class KvTests(Members members)
     public async Task Refusal_IsEtcdsStatusAndText(string which)
     {
         using var client = members.Connect(which);
-        var refused = (await Awaiting(() => client.Kv.PutAsync("", "value")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => client.Kv.PutAsync("", "value")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Code, refused.Message).Should().Be((StatusCode.InvalidArgument, "etcdserver: key is not provided"));
         using var scratch = new Scratch(members, which);
-        var ours = (await Awaiting(() => scratch.Client.Kv.PutAsync("", "value")).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var ours = (
+            await Awaiting(() => scratch.Client.Kv.PutAsync("", "value")).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (ours.Code, ours.Message).Should().Be((refused.Code, refused.Message));
     }
 

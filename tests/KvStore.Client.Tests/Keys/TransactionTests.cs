@@ -15,11 +15,12 @@ public sealed class TransactionTests(Members members)
     {
         using var scratch = new Scratch(members, which);
         var kv = scratch.Client.Kv;
-        Task<TransactionOutcome> ClaimAsync(string owner) => kv.Transaction()
-            .If(Condition.Missing("owner"))
-            .Then(Operation.Put("owner", owner), Operation.Put("since", "now"))
-            .Else(Operation.Get("owner"), Operation.Delete("nothing"))
-            .CommitAsync();
+        Task<TransactionOutcome> ClaimAsync(string owner) =>
+            kv.Transaction()
+                .If(Condition.Missing("owner"))
+                .Then(Operation.Put("owner", owner), Operation.Put("since", "now"))
+                .Else(Operation.Get("owner"), Operation.Delete("nothing"))
+                .CommitAsync();
 
         var won = await ClaimAsync("first");
         won.Succeeded.Should().BeTrue();
@@ -41,19 +42,25 @@ public sealed class TransactionTests(Members members)
         var kv = scratch.Client.Kv;
         var created = (await kv.PutAsync("key", "b")).Revision;
         var changed = (await kv.PutAsync("key", "c")).Revision;
-        async Task<bool> HoldsAsync(params Condition[] conditions) => (await kv.Transaction().If(conditions).CommitAsync()).Succeeded;
+        async Task<bool> HoldsAsync(params Condition[] conditions) =>
+            (await kv.Transaction().If(conditions).CommitAsync()).Succeeded;
 
-        (await HoldsAsync(
-            Condition.Exists("key"),
-            Condition.Missing("other"),
-            Condition.Version("key").Is(2),
-            Condition.Version("other").Is(0),
-            Condition.CreateRevision("key").Is(created),
-            Condition.ModRevision("key").IsGreaterThan(created),
-            Condition.Value("key").IsNot("b"),
-            Condition.Value("key").IsLessThan("d"),
-            Condition.Lease("key").Is(LeaseId.None),
-            Condition.Version(KeyRange.Prefix("k")).IsGreaterThan(1))).Should().BeTrue();
+        (
+            await HoldsAsync(
+                Condition.Exists("key"),
+                Condition.Missing("other"),
+                Condition.Version("key").Is(2),
+                Condition.Version("other").Is(0),
+                Condition.CreateRevision("key").Is(created),
+                Condition.ModRevision("key").IsGreaterThan(created),
+                Condition.Value("key").IsNot("b"),
+                Condition.Value("key").IsLessThan("d"),
+                Condition.Lease("key").Is(LeaseId.None),
+                Condition.Version(KeyRange.Prefix("k")).IsGreaterThan(1)
+            )
+        )
+            .Should()
+            .BeTrue();
         (await HoldsAsync(Condition.ModRevision("key").IsLessThan(changed))).Should().BeFalse();
         (await HoldsAsync(Condition.Exists("key"), Condition.Missing("key"))).Should().BeFalse();
 
@@ -69,7 +76,10 @@ public sealed class TransactionTests(Members members)
     {
         using var scratch = new Scratch(members, which);
         var kv = scratch.Client.Kv;
-        var inner = kv.Transaction().If(Condition.Exists("missing")).Then(Operation.Put("yes", "1")).Else(Operation.Put("no", "1"), Operation.GetRange(KeyRange.All));
+        var inner = kv.Transaction()
+            .If(Condition.Exists("missing"))
+            .Then(Operation.Put("yes", "1"))
+            .Else(Operation.Put("no", "1"), Operation.GetRange(KeyRange.All));
         var outcome = await kv.Transaction().Then(Operation.Put("outer", "1"), Operation.Nested(inner)).CommitAsync();
         var nested = outcome.Results[1].Nested!;
         outcome.Succeeded.Should().BeTrue();

@@ -10,10 +10,16 @@ internal sealed class KeptLog : ILoggerFactory, ILoggerProvider, ILogger
 
     public IReadOnlyList<string> Lines => [.. _lines];
 
-    public Task UntilAsync(string part) => Until.TrueAsync(() => Task.FromResult(_lines.Any(line => line.Contains(part, StringComparison.Ordinal))));
+    public Task UntilAsync(string part) =>
+        Until.TrueAsync(() => Task.FromResult(_lines.Any(line => line.Contains(part, StringComparison.Ordinal))));
 
-    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-        _lines.Enqueue($"{logLevel}: {formatter(state, exception)}");
+    public void Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    ) => _lines.Enqueue($"{logLevel}: {formatter(state, exception)}");
 
     public ILogger CreateLogger(string categoryName) => this;
 
@@ -24,7 +30,5 @@ internal sealed class KeptLog : ILoggerFactory, ILoggerProvider, ILogger
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 }

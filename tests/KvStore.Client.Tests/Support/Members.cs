@@ -23,7 +23,8 @@ public sealed class Members : IAsyncLifetime
     public ServerProcess this[string which] => _running[which];
 
     /// <summary>A client of the whole key space.</summary>
-    public KvClient Connect(string which) => new(new KvClientOptions { Endpoints = [_running[which].Endpoint], CallTimeout = Limits.Patience });
+    public KvClient Connect(string which) =>
+        new(new KvClientOptions { Endpoints = [_running[which].Endpoint], CallTimeout = Limits.Patience });
 
     public async ValueTask InitializeAsync()
     {

@@ -16,21 +16,64 @@ namespace KvStore.Client.Tests;
 /// <summary>A member that answers what a test tells it to, call by call. Nothing in it is this project's server.</summary>
 internal sealed class ScriptedMember : IAsyncDisposable
 {
-    public static readonly Method<PutRequest, PutResponse> Put = MethodOf("KV", "Put", PutRequest.Parser, PutResponse.Parser);
-    public static readonly Method<RangeRequest, RangeResponse> Range = MethodOf("KV", "Range", RangeRequest.Parser, RangeResponse.Parser);
-    public static readonly Method<TxnRequest, TxnResponse> Txn = MethodOf("KV", "Txn", TxnRequest.Parser, TxnResponse.Parser);
-    public static readonly Method<WatchRequest, WatchResponse> Watch = MethodOf("Watch", "Watch", WatchRequest.Parser, WatchResponse.Parser);
-    public static readonly Method<LeaseGrantRequest, LeaseGrantResponse> Grant = MethodOf("Lease", "LeaseGrant", LeaseGrantRequest.Parser, LeaseGrantResponse.Parser);
-    public static readonly Method<LeaseRevokeRequest, LeaseRevokeResponse> Revoke = MethodOf("Lease", "LeaseRevoke", LeaseRevokeRequest.Parser, LeaseRevokeResponse.Parser);
-    public static readonly Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse> KeepAlive = MethodOf("Lease", "LeaseKeepAlive", LeaseKeepAliveRequest.Parser, LeaseKeepAliveResponse.Parser);
-    public static readonly Method<AuthenticateRequest, AuthenticateResponse> Authenticate = MethodOf("Auth", "Authenticate", AuthenticateRequest.Parser, AuthenticateResponse.Parser);
+    public static readonly Method<PutRequest, PutResponse> Put = MethodOf(
+        "KV",
+        "Put",
+        PutRequest.Parser,
+        PutResponse.Parser
+    );
+    public static readonly Method<RangeRequest, RangeResponse> Range = MethodOf(
+        "KV",
+        "Range",
+        RangeRequest.Parser,
+        RangeResponse.Parser
+    );
+    public static readonly Method<TxnRequest, TxnResponse> Txn = MethodOf(
+        "KV",
+        "Txn",
+        TxnRequest.Parser,
+        TxnResponse.Parser
+    );
+    public static readonly Method<WatchRequest, WatchResponse> Watch = MethodOf(
+        "Watch",
+        "Watch",
+        WatchRequest.Parser,
+        WatchResponse.Parser
+    );
+    public static readonly Method<LeaseGrantRequest, LeaseGrantResponse> Grant = MethodOf(
+        "Lease",
+        "LeaseGrant",
+        LeaseGrantRequest.Parser,
+        LeaseGrantResponse.Parser
+    );
+    public static readonly Method<LeaseRevokeRequest, LeaseRevokeResponse> Revoke = MethodOf(
+        "Lease",
+        "LeaseRevoke",
+        LeaseRevokeRequest.Parser,
+        LeaseRevokeResponse.Parser
+    );
+    public static readonly Method<LeaseKeepAliveRequest, LeaseKeepAliveResponse> KeepAlive = MethodOf(
+        "Lease",
+        "LeaseKeepAlive",
+        LeaseKeepAliveRequest.Parser,
+        LeaseKeepAliveResponse.Parser
+    );
+    public static readonly Method<AuthenticateRequest, AuthenticateResponse> Authenticate = MethodOf(
+        "Auth",
+        "Authenticate",
+        AuthenticateRequest.Parser,
+        AuthenticateResponse.Parser
+    );
 
     private readonly WebApplication _app;
 
     private ScriptedMember(WebApplication app)
     {
         _app = app;
-        Endpoint = app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single();
+        Endpoint = app
+            .Services.GetRequiredService<IServer>()
+            .Features.Get<IServerAddressesFeature>()!
+            .Addresses.Single();
     }
 
     public string Endpoint { get; }
@@ -40,8 +83,14 @@ internal sealed class ScriptedMember : IAsyncDisposable
         var service = ServerServiceDefinition.CreateBuilder();
         script(service);
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(options => options.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
-        builder.Services.Configure<Microsoft.Extensions.Hosting.HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromSeconds(1));
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(options =>
+                options.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)
+            );
+        builder.Services.Configure<Microsoft.Extensions.Hosting.HostOptions>(options =>
+            options.ShutdownTimeout = TimeSpan.FromSeconds(1)
+        );
         builder.Services.AddGrpc();
         var app = builder.Build();
         app.MapGrpcService(service.Build());
@@ -49,7 +98,8 @@ internal sealed class ScriptedMember : IAsyncDisposable
         return new ScriptedMember(app);
     }
 
-    public static RpcException Refusal(GrpcStatus status) => new(new Status((CoreCode)(int)status.Code, status.Message));
+    public static RpcException Refusal(GrpcStatus status) =>
+        new(new Status((CoreCode)(int)status.Code, status.Message));
 
     public async ValueTask DisposeAsync()
     {
@@ -57,7 +107,12 @@ internal sealed class ScriptedMember : IAsyncDisposable
         await _app.DisposeAsync();
     }
 
-    private static Method<TRequest, TResponse> MethodOf<TRequest, TResponse>(string service, string name, MessageParser<TRequest> requests, MessageParser<TResponse> responses)
+    private static Method<TRequest, TResponse> MethodOf<TRequest, TResponse>(
+        string service,
+        string name,
+        MessageParser<TRequest> requests,
+        MessageParser<TResponse> responses
+    )
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse>
     {
@@ -74,14 +129,22 @@ internal sealed class ScriptedMember : IAsyncDisposable
 internal static class MemberScript
 {
     public static ServerServiceDefinition.Builder Unary<TRequest, TResponse>(
-        this ServerServiceDefinition.Builder service, Method<TRequest, TResponse> method, Func<TRequest, ServerCallContext, TResponse> answer)
+        this ServerServiceDefinition.Builder service,
+        Method<TRequest, TResponse> method,
+        Func<TRequest, ServerCallContext, TResponse> answer
+    )
         where TRequest : class
         where TResponse : class =>
-        service.AddMethod(method, new UnaryServerMethod<TRequest, TResponse>((request, call) => Task.FromResult(answer(request, call))));
+        service.AddMethod(
+            method,
+            new UnaryServerMethod<TRequest, TResponse>((request, call) => Task.FromResult(answer(request, call)))
+        );
 
     public static ServerServiceDefinition.Builder Duplex<TRequest, TResponse>(
-        this ServerServiceDefinition.Builder service, Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse> answer)
+        this ServerServiceDefinition.Builder service,
+        Method<TRequest, TResponse> method,
+        DuplexStreamingServerMethod<TRequest, TResponse> answer
+    )
         where TRequest : class
-        where TResponse : class =>
-        service.AddMethod(method, answer);
+        where TResponse : class => service.AddMethod(method, answer);
 }

@@ -20,6 +20,11 @@ internal sealed class SkippedPauses : TimeProvider
         var isLimit = state is CancellationTokenSource;
         if (!isLimit)
             _pauses.Enqueue(dueTime);
-        return System.CreateTimer(callback, state, isLimit ? Timeout.InfiniteTimeSpan : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        return System.CreateTimer(
+            callback,
+            state,
+            isLimit ? Timeout.InfiniteTimeSpan : TimeSpan.Zero,
+            Timeout.InfiniteTimeSpan
+        );
     }
 }

@@ -8,7 +8,13 @@ internal sealed class ThreeMembers : IDisposable
     private readonly TestFolder _folder = new();
 
     private ThreeMembers(string which) =>
-        All = ServerProcess.Cluster(which == Members.Ours ? Checkout.Server : Checkout.Etcd, _folder.Path, 3, "http", _ => ["--unsafe-no-fsync"]);
+        All = ServerProcess.Cluster(
+            which == Members.Ours ? Checkout.Server : Checkout.Etcd,
+            _folder.Path,
+            3,
+            "http",
+            _ => ["--unsafe-no-fsync"]
+        );
 
     public ServerProcess[] All { get; }
 

@@ -10,7 +10,13 @@ public sealed class TlsMembers : IAsyncLifetime
     private readonly Dictionary<string, ServerProcess> _running = new(StringComparer.Ordinal);
 
     /// <summary>Settings that both members accept.</summary>
-    public TlsClientOptions Accepted => new() { CaFile = File("own/ca.crt"), CertificateFile = File("own/client.crt"), KeyFile = File("own/client.key") };
+    public TlsClientOptions Accepted =>
+        new()
+        {
+            CaFile = File("own/ca.crt"),
+            CertificateFile = File("own/client.crt"),
+            KeyFile = File("own/client.key"),
+        };
 
     public string this[string which] => _running[which].Endpoint;
 
@@ -29,15 +35,32 @@ public sealed class TlsMembers : IAsyncLifetime
         {
             var clear = Members.Make(which, File(which));
             _running[which] = clear.With(
-                "--listen-client-urls", "https://" + clear.Endpoint, "--advertise-client-urls", "https://" + clear.Endpoint,
-                "--cert-file", File("own/m1.crt"), "--key-file", File("own/m1.key"), "--client-cert-auth", "--trusted-ca-file", File("own/ca.crt"));
+                "--listen-client-urls",
+                "https://" + clear.Endpoint,
+                "--advertise-client-urls",
+                "https://" + clear.Endpoint,
+                "--cert-file",
+                File("own/m1.crt"),
+                "--key-file",
+                File("own/m1.key"),
+                "--client-cert-auth",
+                "--trusted-ca-file",
+                File("own/ca.crt")
+            );
             _running[which].Start();
         }
 
         foreach (var member in _running.Values)
         {
             await member.UntilReadyAsync();
-            using var client = new KvClient(new KvClientOptions { Endpoints = ["https://" + member.Endpoint], Tls = Accepted, CallTimeout = Limits.Patience });
+            using var client = new KvClient(
+                new KvClientOptions
+                {
+                    Endpoints = ["https://" + member.Endpoint],
+                    Tls = Accepted,
+                    CallTimeout = Limits.Patience,
+                }
+            );
             await client.Kv.GetAsync("key");
         }
     }

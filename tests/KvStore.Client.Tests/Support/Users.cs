@@ -14,11 +14,18 @@ internal static class Users
         await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "user", Password = "secret" });
         await client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "owner" });
         var own = KeyRange.Prefix("own/");
-        await client.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest
-        {
-            Name = "owner",
-            Perm = new Permission { Key = own.Key, RangeEnd = own.End, PermType = Permission.Types.Type.Readwrite },
-        });
+        await client.Auth.RoleGrantPermissionAsync(
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = "owner",
+                Perm = new Permission
+                {
+                    Key = own.Key,
+                    RangeEnd = own.End,
+                    PermType = Permission.Types.Type.Readwrite,
+                },
+            }
+        );
         await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "user", Role = "owner" });
         await client.Auth.EnableAsync(new AuthEnableRequest());
     }

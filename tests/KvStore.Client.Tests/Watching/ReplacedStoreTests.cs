@@ -21,11 +21,23 @@ public sealed class ReplacedStoreTests
         member.Start();
         await member.UntilReadyAsync();
         using var log = new KeptLog();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Limits.Patience, LoggerFactory = log });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                CallTimeout = Limits.Patience,
+                LoggerFactory = log,
+            }
+        );
         for (var i = 0; i < 5; i++)
             await client.Kv.PutAsync("app/Old", "old");
         var failures = new ConcurrentQueue<Exception>();
-        var options = new KvStoreConfigurationOptions { Client = client.Options, Prefix = "app/", OnFailure = failures.Enqueue };
+        var options = new KvStoreConfigurationOptions
+        {
+            Client = client.Options,
+            Prefix = "app/",
+            OnFailure = failures.Enqueue,
+        };
         using var root = (ConfigurationRoot)new ConfigurationBuilder().AddKvStore(options).Build();
         await using var watch = await client.Watch.StartAsync("quiet");
         await using var session = await Session.OpenAsync(client, TimeSpan.FromHours(1));
@@ -35,11 +47,19 @@ public sealed class ReplacedStoreTests
         Directory.Delete(folder.Combine("data"), recursive: true);
         member.Start();
 
-        var ended = (await Awaiting(() => watch.ReadAsync(Limits.Patient()).AsTask()).Should().ThrowExactlyAsync<CompactedException>()).Which;
-        (ended.IsStoreReplaced, ended.Message).Should().Be((true, "kvstore: the store was restored or emptied: its revision went back from 6 to 1"));
+        var ended = (
+            await Awaiting(() => watch.ReadAsync(Limits.Patient()).AsTask())
+                .Should()
+                .ThrowExactlyAsync<CompactedException>()
+        ).Which;
+        (ended.IsStoreReplaced, ended.Message)
+            .Should()
+            .Be((true, "kvstore: the store was restored or emptied: its revision went back from 6 to 1"));
         await log.UntilAsync($"Warning: Ending the watches: {ended.Message}");
         (await session.Ended.WaitAsync(Limits.Patience)).Should().Be(SessionEnd.LeaseGone);
-        await Awaiting(() => client.Watch.WatchAsync("late", outdated, Limits.Patient()).FirstAsync().AsTask()).Should().ThrowExactlyAsync<CompactedException>();
+        await Awaiting(() => client.Watch.WatchAsync("late", outdated, Limits.Patient()).FirstAsync().AsTask())
+            .Should()
+            .ThrowExactlyAsync<CompactedException>();
         await watch.DisposeAsync();
         await Until.TrueAsync(() => Task.FromResult(root["Old"] is null));
         failures.OfType<CompactedException>().Should().ContainSingle().Which.IsStoreReplaced.Should().BeTrue();
@@ -50,17 +70,31 @@ public sealed class ReplacedStoreTests
     [Fact]
     public async Task Cancellation_ByAProxy_IsLogged()
     {
-        await using var member = await ScriptedMember.StartAsync(service => service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-        {
-            await requests.MoveNext(call.CancellationToken);
-            await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 9 }, Created = true });
-            await responses.WriteAsync(Protocol.ReplacedStore.Cancellation(new ResponseHeader { Revision = 3 }, seen: 9));
-            await requests.MoveNext(call.CancellationToken);
-        }));
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                await requests.MoveNext(call.CancellationToken);
+                await responses.WriteAsync(
+                    new WatchResponse
+                    {
+                        Header = new ResponseHeader { Revision = 9 },
+                        Created = true,
+                    }
+                );
+                await responses.WriteAsync(
+                    Protocol.ReplacedStore.Cancellation(new ResponseHeader { Revision = 3 }, seen: 9)
+                );
+                await requests.MoveNext(call.CancellationToken);
+            })
+        );
         using var log = new KeptLog();
         using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], LoggerFactory = log });
-        await Awaiting(() => client.Watch.WatchAsync("key", null, Limits.Patient()).FirstAsync().AsTask()).Should().ThrowExactlyAsync<CompactedException>();
-        await log.UntilAsync("Warning: Ending the watches: kvstore: the store was restored or emptied: its revision went back from 9 to 3");
+        await Awaiting(() => client.Watch.WatchAsync("key", null, Limits.Patient()).FirstAsync().AsTask())
+            .Should()
+            .ThrowExactlyAsync<CompactedException>();
+        await log.UntilAsync(
+            "Warning: Ending the watches: kvstore: the store was restored or emptied: its revision went back from 9 to 3"
+        );
     }
 
     /// <summary>Method: the member confirms each watch at revision 3. Reads say 9, and after the first one the given revision.</summary>
@@ -71,26 +105,43 @@ public sealed class ReplacedStoreTests
     {
         var reads = 0;
         var asked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Range, (_, _) =>
-            {
-                var revision = ++reads == 1 ? 9 : current;
-                if (reads > 1 && !isReplaced)
-                    asked.TrySetResult();
-                return new RangeResponse { Header = new ResponseHeader { Revision = revision } };
-            })
-            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-            {
-                await requests.MoveNext(call.CancellationToken);
-                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 3 }, Created = true });
-                await asked.Task.WaitAsync(call.CancellationToken);
-                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 10 }, Events = { new Protocol.Mvcc.Event { Kv = new() { ModRevision = 10 } } } });
-                await requests.MoveNext(call.CancellationToken);
-            }));
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Range, (_, _) =>
+                {
+                    var revision = ++reads == 1 ? 9 : current;
+                    if (reads > 1 && !isReplaced)
+                        asked.TrySetResult();
+                    return new RangeResponse { Header = new ResponseHeader { Revision = revision } };
+                })
+                .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+                {
+                    await requests.MoveNext(call.CancellationToken);
+                    await responses.WriteAsync(
+                        new WatchResponse
+                        {
+                            Header = new ResponseHeader { Revision = 3 },
+                            Created = true,
+                        }
+                    );
+                    await asked.Task.WaitAsync(call.CancellationToken);
+                    await responses.WriteAsync(
+                        new WatchResponse
+                        {
+                            Header = new ResponseHeader { Revision = 10 },
+                            Events = { new Protocol.Mvcc.Event { Kv = new() { ModRevision = 10 } } },
+                        }
+                    );
+                    await requests.MoveNext(call.CancellationToken);
+                })
+        );
         using var client = new KvClient(member.Endpoint);
         var read = await client.Kv.GetRangeAsync("key");
 
-        var first = client.Watch.WatchAsync("key", new WatchOptions { From = read.Revision.Next }, Limits.Patient()).FirstAsync().AsTask();
+        var first = client
+            .Watch.WatchAsync("key", new WatchOptions { From = read.Revision.Next }, Limits.Patient())
+            .FirstAsync()
+            .AsTask();
 
         if (isReplaced)
             await Awaiting(() => first).Should().ThrowExactlyAsync<CompactedException>();

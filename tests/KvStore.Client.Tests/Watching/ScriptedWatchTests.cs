@@ -18,21 +18,23 @@ public sealed class ScriptedWatchTests
     public async Task Fragments_AreJoined_AndAHalfOneIsAskedForAgain()
     {
         var asked = new List<WatchCreateRequest>();
-        await using var member = await ScriptedMember.StartAsync(service => service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-        {
-            asked.Add(await CreateAsync(requests, responses, revision: 4));
-            if (asked.Count == 1)
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
             {
-                await responses.WriteAsync(Events(isFragment: false, 5));
-                await responses.WriteAsync(Events(isFragment: true, 6));
-                throw ScriptedMember.Refusal(Stopped);
-            }
+                asked.Add(await CreateAsync(requests, responses, revision: 4));
+                if (asked.Count == 1)
+                {
+                    await responses.WriteAsync(Events(isFragment: false, 5));
+                    await responses.WriteAsync(Events(isFragment: true, 6));
+                    throw ScriptedMember.Refusal(Stopped);
+                }
 
-            await responses.WriteAsync(Events(isFragment: true, 6));
-            await responses.WriteAsync(Events(isFragment: true, 6, 6));
-            await responses.WriteAsync(Events(isFragment: false, 7));
-            await Forever(call);
-        }));
+                await responses.WriteAsync(Events(isFragment: true, 6));
+                await responses.WriteAsync(Events(isFragment: true, 6, 6));
+                await responses.WriteAsync(Events(isFragment: false, 7));
+                await Forever(call);
+            })
+        );
         using var client = new KvClient(member.Endpoint);
         await using var watch = await client.Watch.StartAsync("key", cancellationToken: Limits.Patient());
         watch.ConfirmedAt.Value.Should().Be(4);
@@ -47,27 +49,29 @@ public sealed class ScriptedWatchTests
     public async Task Resumption_BeginsBehindWhatWasSeenOrPromised()
     {
         var starts = new List<long>();
-        await using var member = await ScriptedMember.StartAsync(service => service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-        {
-            // Only with it does a member that lost its leader end the stream, as the third does here.
-            call.RequestHeaders.GetValue("hasleader").Should().Be("true");
-            starts.Add((await CreateAsync(requests, responses, revision: 10)).StartRevision);
-            switch (starts.Count)
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
             {
-                case 1:
-                    break; // ends with OK: nothing was seen but the confirmation
-                case 2:
-                    await responses.WriteAsync(Events(isFragment: false, 11, 12));
-                    throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Internal, "stream cut off"));
-                case 3:
-                    await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 20 } });
-                    throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"));
-                default:
-                    await responses.WriteAsync(Events(isFragment: false, 21));
-                    await Forever(call);
-                    break;
-            }
-        }));
+                // Only with it does a member that lost its leader end the stream, as the third does here.
+                call.RequestHeaders.GetValue("hasleader").Should().Be("true");
+                starts.Add((await CreateAsync(requests, responses, revision: 10)).StartRevision);
+                switch (starts.Count)
+                {
+                    case 1:
+                        break; // ends with OK: nothing was seen but the confirmation
+                    case 2:
+                        await responses.WriteAsync(Events(isFragment: false, 11, 12));
+                        throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Internal, "stream cut off"));
+                    case 3:
+                        await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 20 } });
+                        throw ScriptedMember.Refusal(new GrpcStatus(StatusCode.Unavailable, "etcdserver: no leader"));
+                    default:
+                        await responses.WriteAsync(Events(isFragment: false, 21));
+                        await Forever(call);
+                        break;
+                }
+            })
+        );
         using var client = new KvClient(member.Endpoint);
         await using var watch = await client.Watch.StartAsync("key", cancellationToken: Limits.Patient());
         (await NextAsync(watch)).Should().Equal(11, 12);
@@ -81,21 +85,34 @@ public sealed class ScriptedWatchTests
     public async Task Compaction_WhileTheStreamWasBroken_IsAnExceptionWithTheRevision()
     {
         var streams = 0;
-        await using var member = await ScriptedMember.StartAsync(service => service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-        {
-            await CreateAsync(requests, responses, revision: 4);
-            if (++streams == 1)
-                await responses.WriteAsync(Events(isFragment: false, 5));
-            else
-                await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 40 }, Canceled = true, CompactRevision = 30 });
-            if (streams == 1)
-                throw ScriptedMember.Refusal(Stopped);
-            await Forever(call);
-        }));
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                await CreateAsync(requests, responses, revision: 4);
+                if (++streams == 1)
+                    await responses.WriteAsync(Events(isFragment: false, 5));
+                else
+                    await responses.WriteAsync(
+                        new WatchResponse
+                        {
+                            Header = new ResponseHeader { Revision = 40 },
+                            Canceled = true,
+                            CompactRevision = 30,
+                        }
+                    );
+                if (streams == 1)
+                    throw ScriptedMember.Refusal(Stopped);
+                await Forever(call);
+            })
+        );
         using var client = new KvClient(member.Endpoint);
         await using var watch = await client.Watch.StartAsync("key", cancellationToken: Limits.Patient());
         (await NextAsync(watch)).Should().Equal(5);
-        var compacted = (await Awaiting(async () => await watch.ReadAsync(Limits.Patient())).Should().ThrowExactlyAsync<CompactedException>()).Which;
+        var compacted = (
+            await Awaiting(async () => await watch.ReadAsync(Limits.Patient()))
+                .Should()
+                .ThrowExactlyAsync<CompactedException>()
+        ).Which;
         compacted.CompactRevision.Should().Be(new Revision(30));
     }
 
@@ -103,18 +120,40 @@ public sealed class ScriptedWatchTests
     public async Task Watch_RefusedForItsToken_IsOpenedWithANewOne_AndOtherwiseNot()
     {
         var (tokens, refusal) = (0, "etcdserver: invalid auth token");
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = $"token-{++tokens}" })
-            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-            {
-                await requests.MoveNext(CancellationToken.None);
-                if (call.RequestHeaders.GetValue("token") == "token-2")
-                    await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = 4 }, Created = true });
-                else
-                    await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader(), Created = true, Canceled = true, CancelReason = refusal, WatchId = -1 });
-                await Forever(call);
-            }));
-        var options = new KvClientOptions { Endpoints = [member.Endpoint], User = "root", Password = "secret" };
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = $"token-{++tokens}" })
+                .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+                {
+                    await requests.MoveNext(CancellationToken.None);
+                    if (call.RequestHeaders.GetValue("token") == "token-2")
+                        await responses.WriteAsync(
+                            new WatchResponse
+                            {
+                                Header = new ResponseHeader { Revision = 4 },
+                                Created = true,
+                            }
+                        );
+                    else
+                        await responses.WriteAsync(
+                            new WatchResponse
+                            {
+                                Header = new ResponseHeader(),
+                                Created = true,
+                                Canceled = true,
+                                CancelReason = refusal,
+                                WatchId = -1,
+                            }
+                        );
+                    await Forever(call);
+                })
+        );
+        var options = new KvClientOptions
+        {
+            Endpoints = [member.Endpoint],
+            User = "root",
+            Password = "secret",
+        };
         using (var client = new KvClient(options))
         {
             await using var watch = await client.Watch.StartAsync("key", cancellationToken: Limits.Patient());
@@ -123,7 +162,11 @@ public sealed class ScriptedWatchTests
 
         refusal = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
         using var other = new KvClient(options);
-        var refused = (await Awaiting(() => other.Watch.StartAsync("key", cancellationToken: Limits.Patient())).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => other.Watch.StartAsync("key", cancellationToken: Limits.Patient()))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (refused.Code, tokens).Should().Be((StatusCode.PermissionDenied, 3));
     }
 
@@ -131,13 +174,15 @@ public sealed class ScriptedWatchTests
     public async Task Read_GivenUp_LosesNothing()
     {
         var go = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var member = await ScriptedMember.StartAsync(service => service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-        {
-            await CreateAsync(requests, responses, revision: 4);
-            await go.Task;
-            await responses.WriteAsync(Events(isFragment: false, 5));
-            await Forever(call);
-        }));
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
+            {
+                await CreateAsync(requests, responses, revision: 4);
+                await go.Task;
+                await responses.WriteAsync(Events(isFragment: false, 5));
+                await Forever(call);
+            })
+        );
         using var client = new KvClient(member.Endpoint);
         await using var watch = await client.Watch.StartAsync("key", cancellationToken: Limits.Patient());
         using var impatient = new CancellationTokenSource();
@@ -151,19 +196,36 @@ public sealed class ScriptedWatchTests
     private static async Task<List<long>> NextAsync(KeyWatch watch) =>
         [.. (await watch.ReadAsync(Limits.Patient())).Events.Select(change => change.Entry.ModRevision.Value)];
 
-    private static async Task<WatchCreateRequest> CreateAsync(IAsyncStreamReader<WatchRequest> requests, IAsyncStreamWriter<WatchResponse> responses, long revision)
+    private static async Task<WatchCreateRequest> CreateAsync(
+        IAsyncStreamReader<WatchRequest> requests,
+        IAsyncStreamWriter<WatchResponse> responses,
+        long revision
+    )
     {
         await requests.MoveNext(CancellationToken.None);
-        await responses.WriteAsync(new WatchResponse { Header = new ResponseHeader { Revision = revision }, Created = true });
+        await responses.WriteAsync(
+            new WatchResponse
+            {
+                Header = new ResponseHeader { Revision = revision },
+                Created = true,
+            }
+        );
         return requests.Current.CreateRequest;
     }
 
-    private static WatchResponse Events(bool isFragment, params long[] revisions) => new()
-    {
-        Header = new ResponseHeader { Revision = revisions[^1] },
-        Fragment = isFragment,
-        Events = { revisions.Select(revision => new Event { Kv = new KeyValue { Key = ByteString.CopyFromUtf8("key"), ModRevision = revision } }) },
-    };
+    private static WatchResponse Events(bool isFragment, params long[] revisions) =>
+        new()
+        {
+            Header = new ResponseHeader { Revision = revisions[^1] },
+            Fragment = isFragment,
+            Events =
+            {
+                revisions.Select(revision => new Event
+                {
+                    Kv = new KeyValue { Key = ByteString.CopyFromUtf8("key"), ModRevision = revision },
+                }),
+            },
+        };
 
     private static Task Forever(ServerCallContext call)
     {

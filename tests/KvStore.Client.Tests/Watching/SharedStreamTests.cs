@@ -22,17 +22,25 @@ public sealed class SharedStreamTests(Members members)
     public async Task ManyWatches_AtAMemberWithFewStreams_AllWork_BesideOtherCalls(string which, int count)
     {
         using var folder = new TestFolder();
-        using var member = Members.Make(which, folder.Combine("data"), "--max-concurrent-streams=100", "--unsafe-no-fsync");
+        using var member = Members.Make(
+            which,
+            folder.Combine("data"),
+            "--max-concurrent-streams=100",
+            "--unsafe-no-fsync"
+        );
         member.Start();
         await member.UntilReadyAsync();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Limits.Patience });
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Limits.Patience }
+        );
         var watches = await StartAsync(client, count, "key");
 
         await using var session = await client.OpenSessionAsync(TimeSpan.FromMinutes(1));
         (await client.Lease.KeepAliveOnceAsync(session.Lease.Value)).TTL.Should().Be(60);
         var put = await client.Kv.PutAsync("key", "1");
 
-        var batches = await Task.WhenAll(watches.Select(static watch => watch.ReadAsync().AsTask())).WaitAsync(Limits.Patience);
+        var batches = await Task.WhenAll(watches.Select(static watch => watch.ReadAsync().AsTask()))
+            .WaitAsync(Limits.Patience);
         batches.Count(batch => batch.Revision == put.Revision).Should().Be(count);
     }
 
@@ -52,7 +60,9 @@ public sealed class SharedStreamTests(Members members)
             (await other.ReadAsync(Limits.Patient())).Revision.Should().Be(last.Revision);
         scratch.Whole.Sender.Watches.WaitingBytes.Should().BeLessThan(8_000_000);
         var events = slow.ReadAllAsync(Limits.Patient()).SelectMany(static batch => batch.Events);
-        (await events.Take(written.Count).Select(static change => change.Entry.ModRevision).ToListAsync()).Should().Equal(written);
+        (await events.Take(written.Count).Select(static change => change.Entry.ModRevision).ToListAsync())
+            .Should()
+            .Equal(written);
     }
 
     [Theory]
@@ -61,7 +71,12 @@ public sealed class SharedStreamTests(Members members)
     {
         using var scratch = new Scratch(members, which);
         await using var asking = await scratch.Client.Watch.StartAsync("key");
-        await StartAsync(scratch.Client, Neighbours, "key", new WatchOptions { From = new Revision(long.MaxValue / 2) });
+        await StartAsync(
+            scratch.Client,
+            Neighbours,
+            "key",
+            new WatchOptions { From = new Revision(long.MaxValue / 2) }
+        );
         var others = await StartAsync(scratch.Client, Neighbours, "key");
         var before = await scratch.Client.Kv.PutAsync("other", "1");
 
@@ -85,8 +100,16 @@ public sealed class SharedStreamTests(Members members)
 
         await scratch.Client.Kv.PutAsync("large", new byte[2000]);
 
-        foreach (var failing in new Task[] { large.ReadAsync(Limits.Patient()).AsTask(), client.Watch.StartAsync(new string('k', 2000), null, Limits.Patient()) })
-            (await Awaiting(() => failing).Should().ThrowExactlyAsync<GrpcException>()).Which.Code.Should().Be(StatusCode.ResourceExhausted);
+        foreach (
+            var failing in new Task[]
+            {
+                large.ReadAsync(Limits.Patient()).AsTask(),
+                client.Watch.StartAsync(new string('k', 2000), null, Limits.Patient()),
+            }
+        )
+            (await Awaiting(() => failing).Should().ThrowExactlyAsync<GrpcException>())
+                .Which.Code.Should()
+                .Be(StatusCode.ResourceExhausted);
         var put = await scratch.Client.Kv.PutAsync("small", "1");
         foreach (var other in others)
             (await other.ReadAsync(Limits.Patient())).Revision.Should().Be(put.Revision);
@@ -98,12 +121,21 @@ public sealed class SharedStreamTests(Members members)
         await using var server = await TestServer.KvStoreTestServer.StartAsync();
         using (var setUp = new KvClient(server.Endpoint))
             await Users.EnableAsync(setUp);
-        using var client = new KvClient(new KvClientOptions { Endpoints = [server.Endpoint], User = "user", Password = "secret" });
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [server.Endpoint],
+                User = "user",
+                Password = "secret",
+            }
+        );
         var old = await StartAsync(client, Neighbours, "own/key");
         await server.AdvanceAsync(TimeSpan.FromHours(1));
 
         var fresh = await StartAsync(client, Neighbours, "own/key");
-        (await Awaiting(() => client.Watch.StartAsync("foreign")).Should().ThrowAsync<GrpcException>()).Which.Code.Should().Be(StatusCode.PermissionDenied);
+        (await Awaiting(() => client.Watch.StartAsync("foreign")).Should().ThrowAsync<GrpcException>())
+            .Which.Code.Should()
+            .Be(StatusCode.PermissionDenied);
 
         var put = await client.Kv.PutAsync("own/key", "1");
         foreach (var watch in old.Concat(fresh))
@@ -119,27 +151,40 @@ public sealed class SharedStreamTests(Members members)
     {
         var (tokens, valid, streams) = (0, 1, 0);
         var starts = new ConcurrentBag<long>();
-        await using var member = await ScriptedMember.StartAsync(service => service
-            .Unary(ScriptedMember.Authenticate, (_, _) => new AuthenticateResponse { Token = $"{valid}-{Interlocked.Increment(ref tokens)}" })
-            .Unary(ScriptedMember.Range, (_, _) => new RangeResponse { Header = new() { Revision = 51 } })
-            .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-            {
-                Interlocked.Increment(ref streams);
-                try
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service
+                .Unary(ScriptedMember.Authenticate, (_, _) =>
+                    new AuthenticateResponse { Token = $"{valid}-{Interlocked.Increment(ref tokens)}" }
+                )
+                .Unary(ScriptedMember.Range, (_, _) => new RangeResponse { Header = new() { Revision = 51 } })
+                .Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
                 {
-                    while (await requests.MoveNext(call.CancellationToken))
+                    Interlocked.Increment(ref streams);
+                    try
                     {
-                        var isValid = call.RequestHeaders.GetValue("token")!.StartsWith($"{valid}-", StringComparison.Ordinal);
-                        foreach (var answer in AnswersTo(requests.Current, isValid))
-                            await responses.WriteAsync(answer);
+                        while (await requests.MoveNext(call.CancellationToken))
+                        {
+                            var isValid = call
+                                .RequestHeaders.GetValue("token")!
+                                .StartsWith($"{valid}-", StringComparison.Ordinal);
+                            foreach (var answer in AnswersTo(requests.Current, isValid))
+                                await responses.WriteAsync(answer);
+                        }
                     }
-                }
-                finally
-                {
-                    Interlocked.Decrement(ref streams);
-                }
-            }));
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], User = "user", Password = "secret" });
+                    finally
+                    {
+                        Interlocked.Decrement(ref streams);
+                    }
+                })
+        );
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                User = "user",
+                Password = "secret",
+            }
+        );
         var oldest = await client.Watch.StartAsync("key", null, Limits.Patient());
 
         for (; valid < 12; valid++)
@@ -152,21 +197,53 @@ public sealed class SharedStreamTests(Members members)
         IEnumerable<WatchResponse> AnswersTo(WatchRequest request, bool isValid)
         {
             if (request.ProgressRequest is not null)
-                return [new() { Header = new() { Revision = 50 }, WatchId = -1 }];
+                return
+                [
+                    new()
+                    {
+                        Header = new() { Revision = 50 },
+                        WatchId = -1,
+                    },
+                ];
             if (request.CreateRequest is not { } create)
                 return [];
             if (!isValid)
-                return [new() { Header = new(), WatchId = -1, Created = true, Canceled = true, CancelReason = "etcdserver: invalid auth token" }];
+                return
+                [
+                    new()
+                    {
+                        Header = new(),
+                        WatchId = -1,
+                        Created = true,
+                        Canceled = true,
+                        CancelReason = "etcdserver: invalid auth token",
+                    },
+                ];
             starts.Add(create.StartRevision);
-            var confirmation = new WatchResponse { Header = new() { Revision = 5 }, WatchId = create.WatchId, Created = true };
+            var confirmation = new WatchResponse
+            {
+                Header = new() { Revision = 5 },
+                WatchId = create.WatchId,
+                Created = true,
+            };
             var change = new Protocol.Mvcc.Event { Kv = new() { ModRevision = 51 } };
             return create.StartRevision == 51
-                ? [confirmation, new() { Header = new() { Revision = 51 }, WatchId = create.WatchId, Events = { change } }]
+                ?
+                [
+                    confirmation,
+                    new()
+                    {
+                        Header = new() { Revision = 51 },
+                        WatchId = create.WatchId,
+                        Events = { change },
+                    },
+                ]
                 : [confirmation];
         }
     }
 
     /// <summary>The watches end with their client.</summary>
     private static Task<KeyWatch[]> StartAsync(KvClient client, int count, string key, WatchOptions? options = null) =>
-        Task.WhenAll(Enumerable.Range(0, count).Select(_ => client.Watch.StartAsync(key, options))).WaitAsync(Limits.Patience);
+        Task.WhenAll(Enumerable.Range(0, count).Select(_ => client.Watch.StartAsync(key, options)))
+            .WaitAsync(Limits.Patience);
 }

@@ -18,12 +18,19 @@ public sealed class WatchConfirmationTests(Members members)
         using var scratch = new Scratch(members, Members.Etcd);
         using var folder = new TestFolder();
         var address = $"127.0.0.1:{FreePorts.Take(1)[0]}";
-        using var proxy = ChildProcess.Start(Checkout.Etcd,
-        [
-            "grpc-proxy", "start", $"--listen-addr={address}", $"--advertise-client-url={address}",
-            $"--endpoints={members[Members.Etcd].Endpoint}", $"--data-dir={folder.Combine("proxy")}",
-        ]);
-        using KvClient other = new(address), client = new(address);
+        using var proxy = ChildProcess.Start(
+            Checkout.Etcd,
+            [
+                "grpc-proxy",
+                "start",
+                $"--listen-addr={address}",
+                $"--advertise-client-url={address}",
+                $"--endpoints={members[Members.Etcd].Endpoint}",
+                $"--data-dir={folder.Combine("proxy")}",
+            ]
+        );
+        using KvClient other = new(address),
+            client = new(address);
         var keys = Enumerable.Range(0, 60).Select(i => scratch.Prefix + i).ToList();
         var options = new WatchOptions { From = (await scratch.Client.Kv.PutAsync("start", "")).Revision.Next };
         foreach (var key in keys.Where(static (_, i) => i % 3 == 2))
@@ -44,41 +51,65 @@ public sealed class WatchConfirmationTests(Members members)
     public async Task Refusals_BeforeAnEarlierConfirmation_EndTheirOwnWatches()
     {
         var refused = new ConcurrentBag<string>();
-        await using var member = await ScriptedMember.StartAsync(service => service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
-        {
-            await responses.WriteAsync(Confirmation(await NextAsync()));
-            WatchCreateRequest[] waiting = [await NextAsync(), await NextAsync(), await NextAsync()];
-            foreach (var key in waiting[1..].Select(static request => request.Key.ToStringUtf8()))
+        await using var member = await ScriptedMember.StartAsync(service =>
+            service.Duplex(ScriptedMember.Watch, async (requests, responses, call) =>
             {
-                refused.Add(key);
-                await responses.WriteAsync(new WatchResponse { Header = new(), WatchId = -1, Created = true, Canceled = true, CancelReason = key });
-            }
+                await responses.WriteAsync(Confirmation(await NextAsync()));
+                WatchCreateRequest[] waiting = [await NextAsync(), await NextAsync(), await NextAsync()];
+                foreach (var key in waiting[1..].Select(static request => request.Key.ToStringUtf8()))
+                {
+                    refused.Add(key);
+                    await responses.WriteAsync(
+                        new WatchResponse
+                        {
+                            Header = new(),
+                            WatchId = -1,
+                            Created = true,
+                            Canceled = true,
+                            CancelReason = key,
+                        }
+                    );
+                }
 
-            await responses.WriteAsync(Confirmation(waiting[0]));
-            await requests.MoveNext(call.CancellationToken);
+                await responses.WriteAsync(Confirmation(waiting[0]));
+                await requests.MoveNext(call.CancellationToken);
 
-            async Task<WatchCreateRequest> NextAsync() => await requests.MoveNext(call.CancellationToken) ? requests.Current.CreateRequest : new();
-        }));
+                async Task<WatchCreateRequest> NextAsync() =>
+                    await requests.MoveNext(call.CancellationToken) ? requests.Current.CreateRequest : new();
+            })
+        );
         using var client = new KvClient(member.Endpoint);
 
-        var ends = await Task.WhenAll(Enumerable.Range(1, 16).Select(async key =>
-        {
-            try
-            {
-                return $"confirmed {(await client.Watch.StartAsync($"{key}", null, Limits.Patient())).ConfirmedAt.Value}";
-            }
-            catch (GrpcException refusal)
-            {
-                return $"refused {refusal.Status.Message}";
-            }
-        }));
+        var ends = await Task.WhenAll(
+            Enumerable
+                .Range(1, 16)
+                .Select(async key =>
+                {
+                    try
+                    {
+                        return $"confirmed {(await client.Watch.StartAsync($"{key}", null, Limits.Patient())).ConfirmedAt.Value}";
+                    }
+                    catch (GrpcException refusal)
+                    {
+                        return $"refused {refusal.Status.Message}";
+                    }
+                })
+        );
 
-        ends.Should().Equal(Enumerable.Range(1, 16).Select(key => refused.Contains($"{key}") ? $"refused {key}" : $"confirmed {key}"));
+        ends.Should()
+            .Equal(
+                Enumerable
+                    .Range(1, 16)
+                    .Select(key => refused.Contains($"{key}") ? $"refused {key}" : $"confirmed {key}")
+            );
 
-        static WatchResponse Confirmation(WatchCreateRequest request) => new()
-        {
-            Header = new() { Revision = long.Parse(request.Key.Span, provider: null) }, WatchId = request.WatchId, Created = true,
-        };
+        static WatchResponse Confirmation(WatchCreateRequest request) =>
+            new()
+            {
+                Header = new() { Revision = long.Parse(request.Key.Span, provider: null) },
+                WatchId = request.WatchId,
+                Created = true,
+            };
     }
 
     /// <summary>etcd's proxy does that. The next member would otherwise seem to have gone back.</summary>
@@ -87,7 +118,13 @@ public sealed class WatchConfirmationTests(Members members)
     {
         var request = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key"), StartRevision = 10 };
         var watch = new Subscription(request, requiresLeader: true, outageTimeout: null) { Seen = 9 };
-        watch.Follow(new WatchResponse { Header = new() { Revision = 10 }, Created = true });
+        watch.Follow(
+            new WatchResponse
+            {
+                Header = new() { Revision = 10 },
+                Created = true,
+            }
+        );
         watch.Seen.Should().Be(9);
     }
 }

@@ -17,11 +17,21 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
         await client.Kv.PutAsync("key", "1");
         var last = (await client.Kv.PutAsync("key", "2")).Revision;
         await client.Kv.CompactAsync(last);
-        var compacted = (await Awaiting(async () =>
-        {
-            await foreach (var batch in client.Watch.WatchAsync("key", new WatchOptions { From = new Revision(1) }, Limits.Patient()))
-                batch.IsProgress.Should().BeTrue();
-        }).Should().ThrowExactlyAsync<CompactedException>()).Which;
+        var compacted = (
+            await Awaiting(async () =>
+                {
+                    await foreach (
+                        var batch in client.Watch.WatchAsync(
+                            "key",
+                            new WatchOptions { From = new Revision(1) },
+                            Limits.Patient()
+                        )
+                    )
+                        batch.IsProgress.Should().BeTrue();
+                })
+                .Should()
+                .ThrowExactlyAsync<CompactedException>()
+        ).Which;
         compacted.CompactRevision.Should().Be(last);
     }
 
@@ -31,7 +41,9 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
     public async Task Watch_OverKilledAndRestartedServers_HasNoGapAndNoDuplicate(string which)
     {
         var server = own[which];
-        using var client = new KvClient(new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience });
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = Limits.Patience }
+        );
         await using var watch = await client.Watch.StartAsync(KeyRange.All, cancellationToken: Limits.Patient());
         var written = new List<Revision>();
         var seen = new List<Revision>();

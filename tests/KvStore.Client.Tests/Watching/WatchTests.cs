@@ -20,7 +20,9 @@ public sealed class WatchTests(Members members)
         await Awaiting(() => waiting.WaitAsync(Limits.Patience)).Should().ThrowAsync<OperationCanceledException>();
 
         await scratch.Client.Kv.CompactAsync((await scratch.Client.Kv.PutAsync("key", "2")).Revision);
-        await Awaiting(() => scratch.Client.Watch.WatchAsync("key", from, Limits.Patient()).FirstAsync().AsTask()).Should().ThrowExactlyAsync<CompactedException>();
+        await Awaiting(() => scratch.Client.Watch.WatchAsync("key", from, Limits.Patient()).FirstAsync().AsTask())
+            .Should()
+            .ThrowExactlyAsync<CompactedException>();
     }
 
     [Theory]
@@ -28,16 +30,27 @@ public sealed class WatchTests(Members members)
     public async Task Watch_Started_MissesNothingThatFollows(string which)
     {
         using var scratch = new Scratch(members, which);
-        await using var watch = await scratch.Client.Watch.StartAsync(KeyRange.All, new WatchOptions { WithPrevious = true }, Limits.Patient());
+        await using var watch = await scratch.Client.Watch.StartAsync(
+            KeyRange.All,
+            new WatchOptions { WithPrevious = true },
+            Limits.Patient()
+        );
         var put = await scratch.Client.Kv.PutAsync("a", "1");
         watch.ConfirmedAt.Should().BeLessThan(put.Revision);
         var created = (await watch.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which;
-        (created.Kind, created.IsCreation, created.Entry.Value.ToString(), created.Previous).Should().Be((WatchEventKind.Put, true, "1", null));
+        (created.Kind, created.IsCreation, created.Entry.Value.ToString(), created.Previous)
+            .Should()
+            .Be((WatchEventKind.Put, true, "1", null));
 
-        var outcome = await scratch.Client.Kv.Transaction().Then(Operation.Put("a", "2"), Operation.Put("b", "2")).CommitAsync();
+        var outcome = await scratch
+            .Client.Kv.Transaction()
+            .Then(Operation.Put("a", "2"), Operation.Put("b", "2"))
+            .CommitAsync();
         var both = await watch.ReadAsync(Limits.Patient());
         (both.Revision, both.Events.Count).Should().Be((outcome.Revision, 2));
-        both.Events.Select(change => (change.Key.ToString(), change.IsCreation, change.Previous?.Value.ToString())).Should().Equal(("a", false, "1"), ("b", true, null));
+        both.Events.Select(change => (change.Key.ToString(), change.IsCreation, change.Previous?.Value.ToString()))
+            .Should()
+            .Equal(("a", false, "1"), ("b", true, null));
 
         await watch.RequestProgressAsync();
         (await watch.ReadAsync(Limits.Patient())).IsProgress.Should().BeTrue();
@@ -51,10 +64,25 @@ public sealed class WatchTests(Members members)
         var before = (await scratch.Client.Kv.PutAsync("a", "1")).Revision;
         await scratch.Client.Kv.DeleteAsync("a");
         await scratch.Client.Kv.PutAsync("a", "2");
-        await using var deletions = await scratch.Client.Watch.StartAsync("a", new WatchOptions { From = before, IgnoresPuts = true }, Limits.Patient());
-        (await deletions.ReadAsync(Limits.Patient())).Events.Should().ContainSingle().Which.Kind.Should().Be(WatchEventKind.Delete);
-        await using var puts = await scratch.Client.Watch.StartAsync("a", new WatchOptions { From = before, IgnoresDeletes = true }, Limits.Patient());
-        (await puts.ReadAsync(Limits.Patient())).Events.Select(change => change.Entry.Value.ToString()).Should().Equal("1", "2");
+        await using var deletions = await scratch.Client.Watch.StartAsync(
+            "a",
+            new WatchOptions { From = before, IgnoresPuts = true },
+            Limits.Patient()
+        );
+        (await deletions.ReadAsync(Limits.Patient()))
+            .Events.Should()
+            .ContainSingle()
+            .Which.Kind.Should()
+            .Be(WatchEventKind.Delete);
+        await using var puts = await scratch.Client.Watch.StartAsync(
+            "a",
+            new WatchOptions { From = before, IgnoresDeletes = true },
+            Limits.Patient()
+        );
+        (await puts.ReadAsync(Limits.Patient()))
+            .Events.Select(change => change.Entry.Value.ToString())
+            .Should()
+            .Equal("1", "2");
     }
 
     [Theory]
@@ -67,7 +95,11 @@ public sealed class WatchTests(Members members)
         var first = (await scratch.Client.Kv.PutAsync("large", large)).Revision;
         await scratch.Client.Kv.PutAsync("large", large);
         await scratch.Client.Kv.PutAsync("large", large);
-        await using var watch = await scratch.Client.Watch.StartAsync("large", new WatchOptions { From = first }, Limits.Patient());
+        await using var watch = await scratch.Client.Watch.StartAsync(
+            "large",
+            new WatchOptions { From = first },
+            Limits.Patient()
+        );
         var versions = new List<long>();
         while (versions.Count < 3)
             versions.AddRange((await watch.ReadAsync(Limits.Patient())).Events.Select(change => change.Entry.Version));

@@ -11,7 +11,8 @@ public sealed class BytesTests(OneMember member)
     [InlineData("put k voil\u00c3\u00a0", "put", "k", "voil\u00c3\u00a0")]
     [InlineData("put \u0085k\u00a0 \u00a0", "put", "\u0085k\u00a0", "\u00a0")]
     [InlineData(" put\tk \"a\rb\" ", "put", "k", "a\rb")]
-    public void Words_AreSplitAtAsciiBlanksAlone(string line, params string[] words) => GoWords.Split(GoText.Trim(line)).Should().Equal(words);
+    public void Words_AreSplitAtAsciiBlanksAlone(string line, params string[] words) =>
+        GoWords.Split(GoText.Trim(line)).Should().Equal(words);
 
     [Fact]
     public void Line_EndsWithALineFeedAlone()

@@ -13,9 +13,28 @@ public sealed class CertificateFlagsTests
         string File(string name) => Path.Combine(folder.Combine("certs"), name);
         foreach (var words in new[] { new[] { "ca" }, ["client", "client"], ["member", "m1", "127.0.0.1,localhost"] })
             await TestCertificates.MakeAsync(folder.Combine("certs"), words);
-        string[] flags = ["--cert-file", File("m1.crt"), "--key-file", File("m1.key"), "--client-cert-auth", "--trusted-ca-file", File("ca.crt")];
+        string[] flags =
+        [
+            "--cert-file",
+            File("m1.crt"),
+            "--key-file",
+            File("m1.key"),
+            "--client-cert-auth",
+            "--trusted-ca-file",
+            File("ca.crt"),
+        ];
         using var server = ServerProcess.Cluster(Checkout.Server, folder.Path, 1, "https", _ =>
-            [.. flags, "--peer-cert-file", File("m1.crt"), "--peer-key-file", File("m1.key"), "--peer-client-cert-auth", "--peer-trusted-ca-file", File("ca.crt")])[0];
+            [
+                .. flags,
+                "--peer-cert-file",
+                File("m1.crt"),
+                "--peer-key-file",
+                File("m1.key"),
+                "--peer-client-cert-auth",
+                "--peer-trusted-ca-file",
+                File("ca.crt"),
+            ]
+        )[0];
         server.Start();
         await server.UntilReadyAsync();
 
@@ -28,7 +47,19 @@ public sealed class CertificateFlagsTests
         async Task<(int Code, string Output)> PutAsync(params string[] tls)
         {
             var run = new CtlRun();
-            return (await run.RunAsync(["--endpoints", server.Endpoint, "--command-timeout", tls.Length > 4 ? "20s" : "500ms", .. tls, "put", "a", "b"]), run.Output);
+            return (
+                await run.RunAsync([
+                    "--endpoints",
+                    server.Endpoint,
+                    "--command-timeout",
+                    tls.Length > 4 ? "20s" : "500ms",
+                    .. tls,
+                    "put",
+                    "a",
+                    "b",
+                ]),
+                run.Output
+            );
         }
     }
 }

@@ -18,10 +18,14 @@ public sealed class ClusterFlagTests
             foreach (var member in members)
                 await member.UntilReadyAsync();
             var urls = members.Select(member => "http://" + member.Endpoint).Order(StringComparer.Ordinal).ToArray();
-            (await LinesAsync(": ", "endpoint", "health", "--cluster")).Should().Equal(urls.Select(url => url + " is healthy"));
+            (await LinesAsync(": ", "endpoint", "health", "--cluster"))
+                .Should()
+                .Equal(urls.Select(url => url + " is healthy"));
             (await LinesAsync(", ", "endpoint", "status", "--cluster")).Should().Equal(urls);
             (await LinesAsync(", ", "endpoint", "hashkv", "--cluster")).Should().Equal(urls);
-            (await LinesAsync(". ", "defrag", "--cluster")).Should().Equal(urls.Select(url => $"Finished defragmenting etcd member[{url}]"));
+            (await LinesAsync(". ", "defrag", "--cluster"))
+                .Should()
+                .Equal(urls.Select(url => $"Finished defragmenting etcd member[{url}]"));
         }
         finally
         {
@@ -33,8 +37,13 @@ public sealed class ClusterFlagTests
         async Task<IEnumerable<string>> LinesAsync(string separator, params string[] words)
         {
             var run = new CtlRun();
-            (await run.RunAsync(["--endpoints", members[0].Endpoint, "--command-timeout", "20s", .. words]), run.Errors).Should().Be((0, ""));
-            return run.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(separator)[0]).Order(StringComparer.Ordinal);
+            (await run.RunAsync(["--endpoints", members[0].Endpoint, "--command-timeout", "20s", .. words]), run.Errors)
+                .Should()
+                .Be((0, ""));
+            return run
+                .Output.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => line.Split(separator)[0])
+                .Order(StringComparer.Ordinal);
         }
     }
 }

@@ -17,15 +17,44 @@ public sealed class CommandLineTests
     [Fact]
     public void Word_ThatIsNoFlag_IsAnArgumentAsItIs()
     {
-        var call = new CtlRun().Parse("get", "--prefix", "true", "@file", "[a]", "get", "--hex=F", "limit=x", "", "--", "--limit=1");
+        var call = new CtlRun().Parse(
+            "get",
+            "--prefix",
+            "true",
+            "@file",
+            "[a]",
+            "get",
+            "--hex=F",
+            "limit=x",
+            "",
+            "--",
+            "--limit=1"
+        );
         call.Arguments.Should().Equal("true", "@file", "[a]", "get", "limit=x", "", "--limit=1");
-        (call.Line.GetValue<bool>("--prefix"), call.Line.GetValue<bool>("--hex"), call.Line.GetValue<long>("--limit")).Should().Be((true, false, 0L));
+        (call.Line.GetValue<bool>("--prefix"), call.Line.GetValue<bool>("--hex"), call.Line.GetValue<long>("--limit"))
+            .Should()
+            .Be((true, false, 0L));
     }
 
     [Theory]
-    [InlineData("invalid argument \"x\" for \"--limit\" flag: strconv.ParseInt: parsing \"x\": invalid syntax", "get", "--limit=x", "--dial-timeout=y", "--nope")]
-    [InlineData("invalid argument \"y\" for \"--dial-timeout\" flag: time: invalid duration \"y\"", "get", "--dial-timeout=y", "--limit=x")]
-    [InlineData("invalid argument \"z\" for \"-l, --listen\" flag: strconv.ParseBool: parsing \"z\": invalid syntax", "elect", "--listen=z")]
+    [InlineData(
+        "invalid argument \"x\" for \"--limit\" flag: strconv.ParseInt: parsing \"x\": invalid syntax",
+        "get",
+        "--limit=x",
+        "--dial-timeout=y",
+        "--nope"
+    )]
+    [InlineData(
+        "invalid argument \"y\" for \"--dial-timeout\" flag: time: invalid duration \"y\"",
+        "get",
+        "--dial-timeout=y",
+        "--limit=x"
+    )]
+    [InlineData(
+        "invalid argument \"z\" for \"-l, --listen\" flag: strconv.ParseBool: parsing \"z\": invalid syntax",
+        "elect",
+        "--listen=z"
+    )]
     [InlineData("flag needs an argument: 'w' in -w", "get", "-w")]
     [InlineData("unknown flag: --write-out:json", "get", "--write-out:json")]
     public async Task FirstMistake_IsToldInPflagsWords(string expected, params string[] words)
@@ -42,7 +71,10 @@ public sealed class CommandLineTests
     {
         var run = new CtlRun();
         (await run.RunAsync(word)).Should().Be(1);
-        run.Errors.Should().Be($"Error: unknown command \"{word}\" for \"kvctl\"\n{meant}Run 'kvctl --help' for usage.\nError: unknown command \"{word}\" for \"kvctl\"\n");
+        run.Errors.Should()
+            .Be(
+                $"Error: unknown command \"{word}\" for \"kvctl\"\n{meant}Run 'kvctl --help' for usage.\nError: unknown command \"{word}\" for \"kvctl\"\n"
+            );
     }
 
     [Theory]
@@ -64,12 +96,19 @@ public sealed class CommandLineTests
 
     [Fact]
     public void UnsignedInteger_InAFormOfGo_HasGosValue() =>
-        new CtlRun().Parse("snapshot", "restore", "--bump-revision=1_000_000").Line.GetValue<long>("--bump-revision").Should().Be(1_000_000);
+        new CtlRun()
+            .Parse("snapshot", "restore", "--bump-revision=1_000_000")
+            .Line.GetValue<long>("--bump-revision")
+            .Should()
+            .Be(1_000_000);
 
     [Fact]
     public void Integer_ThatGoRefuses_IsRefused()
     {
         foreach (var text in new[] { "0x", "0x_", "0b2", "_1", "1_", "1__0", "0_x1", "-_1", "0x-1", "1e3" })
-            Invoking(() => new CtlRun().Parse("get", "--limit=" + text)).Should().Throw<CtlException>().WithMessage($"*parsing \"{text}\": invalid syntax");
+            Invoking(() => new CtlRun().Parse("get", "--limit=" + text))
+                .Should()
+                .Throw<CtlException>()
+                .WithMessage($"*parsing \"{text}\": invalid syntax");
     }
 }

@@ -11,9 +11,23 @@ public sealed class ConnectionFlagsTests(OneMember member)
     [InlineData("0s", "0s", null, 20)]
     [InlineData("2s", "6s", 10, 6)]
     [InlineData("30s", "1m", 30, 60)]
-    public void KeepAlive_IsNeverMoreOftenThanServersTake_AndNoneForZero(string time, string timeout, int? expectedTime, int expectedTimeout)
+    public void KeepAlive_IsNeverMoreOftenThanServersTake_AndNoneForZero(
+        string time,
+        string timeout,
+        int? expectedTime,
+        int expectedTimeout
+    )
     {
-        var options = OptionsOf("--keepalive-time", time, "--keepalive-timeout", timeout, "--dial-timeout", "3s", "--command-timeout", "4s");
+        var options = OptionsOf(
+            "--keepalive-time",
+            time,
+            "--keepalive-timeout",
+            timeout,
+            "--dial-timeout",
+            "3s",
+            "--command-timeout",
+            "4s"
+        );
         (options.KeepAliveTime?.TotalSeconds).Should().Be(expectedTime);
         options.KeepAliveTimeout.TotalSeconds.Should().Be(expectedTimeout);
         (options.ConnectTimeout.TotalSeconds, options.CallTimeout!.Value.TotalSeconds).Should().Be((3, 4));
@@ -32,8 +46,13 @@ public sealed class ConnectionFlagsTests(OneMember member)
     public async Task MaxRequestBytes_RefusesWhatIsLarger_BeforeItIsSent()
     {
         var run = new CtlRun();
-        (await run.RunAtAsync(member.Endpoint, "--max-request-bytes", "20", "put", "larger", new string('v', 30))).Should().Be(1);
-        run.Errors.Should().Be("Error: rpc error: code = ResourceExhausted desc = trying to send message larger than max (40 vs. 20)\n");
+        (await run.RunAtAsync(member.Endpoint, "--max-request-bytes", "20", "put", "larger", new string('v', 30)))
+            .Should()
+            .Be(1);
+        run.Errors.Should()
+            .Be(
+                "Error: rpc error: code = ResourceExhausted desc = trying to send message larger than max (40 vs. 20)\n"
+            );
         (await run.RunAtAsync(member.Endpoint, "get", "larger")).Should().Be(0);
         run.Output.Should().Be("");
         OptionsOf().SendBytesMax.Should().Be(2 * 1024 * 1024);
@@ -54,17 +73,26 @@ public sealed class ConnectionFlagsTests(OneMember member)
     {
         var run = new CtlRun();
         for (var number = 0; number < 30; number++)
-            (await run.RunAtAsync(member.Endpoint, "put", $"streamed/{number:d2}", new string('v', 100))).Should().Be(0);
+            (await run.RunAtAsync(member.Endpoint, "put", $"streamed/{number:d2}", new string('v', 100)))
+                .Should()
+                .Be(0);
         foreach (var format in new[] { "simple", "json", "fields", "protobuf" })
         {
             string[] words = ["--endpoints", member.Endpoint, "get", "streamed/", "--prefix", "-w", format];
-            CtlRun plain, streamed, again;
+            CtlRun plain,
+                streamed,
+                again;
             do
             {
                 (plain, streamed, again) = (new CtlRun(), new CtlRun(), new CtlRun());
-                (await plain.RunAsync(words), await streamed.RunAsync([.. words, "--stream"]), await again.RunAsync(words)).Should().Be((0, 0, 0));
-            }
-            while (plain.Output != again.Output); // somebody else has written meanwhile, which the header's revision shows
+                (
+                    await plain.RunAsync(words),
+                    await streamed.RunAsync([.. words, "--stream"]),
+                    await again.RunAsync(words)
+                )
+                    .Should()
+                    .Be((0, 0, 0));
+            } while (plain.Output != again.Output); // somebody else has written meanwhile, which the header's revision shows
 
             plain.Output.Should().NotBe("");
             streamed.Output.Should().Be(plain.Output);
@@ -87,7 +115,21 @@ public sealed class ConnectionFlagsTests(OneMember member)
         var port = int.Parse(member.Endpoint.Split(':')[1], System.Globalization.CultureInfo.InvariantCulture);
         names.Add("_etcd-client-blue._tcp.example.com", ("127.0.0.1", port));
         var run = new CtlRun { Names = names };
-        (await run.RunAsync("--discovery-srv", "example.com", "--discovery-srv-name", "blue", "--endpoints", "127.0.0.1:1", "put", "found", "v")).Should().Be(0);
+        (
+            await run.RunAsync(
+                "--discovery-srv",
+                "example.com",
+                "--discovery-srv-name",
+                "blue",
+                "--endpoints",
+                "127.0.0.1:1",
+                "put",
+                "found",
+                "v"
+            )
+        )
+            .Should()
+            .Be(0);
         (run.Output, run.Errors).Should().Be(("OK\n", ""));
     }
 
@@ -97,8 +139,10 @@ public sealed class ConnectionFlagsTests(OneMember member)
         using var names = new NameServer();
         var run = new CtlRun { Names = names };
         (await run.RunAsync("-d", "example.com", "get", "a")).Should().Be(1);
-        run.Errors.Should().Be(
-            "Error: dns lookup errors: lookup _etcd-client-ssl._tcp.example.com: no such host and lookup _etcd-client._tcp.example.com: no such host\n");
+        run.Errors.Should()
+            .Be(
+                "Error: dns lookup errors: lookup _etcd-client-ssl._tcp.example.com: no such host and lookup _etcd-client._tcp.example.com: no such host\n"
+            );
     }
 
     [Fact]
@@ -109,12 +153,24 @@ public sealed class ConnectionFlagsTests(OneMember member)
         names.Add("_etcd-client-ssl._tcp.example.com", ("b.example.com", 2));
         var run = new CtlRun { Names = names };
         var line = run.Parse("get", "a", "--discovery-srv=example.com", "--insecure-discovery=false").Line;
-        var found = await DiscoveredEndpoints.FindAsync(line, run.Environment.Names, run.Environment.Errors, CancellationToken.None);
-        var call = new Invocation { Line = line, Environment = run.Environment, Stopping = CancellationToken.None, Discovered = found };
+        var found = await DiscoveredEndpoints.FindAsync(
+            line,
+            run.Environment.Names,
+            run.Environment.Errors,
+            CancellationToken.None
+        );
+        var call = new Invocation
+        {
+            Line = line,
+            Environment = run.Environment,
+            Stopping = CancellationToken.None,
+            Discovered = found,
+        };
         run.Errors.Should().Be("ignoring discovered insecure endpoint \"http://a.example.com:1\"\n");
         call.ClientOptions.Endpoints.Should().Equal("https://b.example.com:2");
         call.ClientOptions.Tls!.ServerName.Should().Be("example.com");
     }
 
-    private static KvClientOptions OptionsOf(params string[] flags) => new CtlRun().Parse([.. flags, "get", "a"]).ClientOptions;
+    private static KvClientOptions OptionsOf(params string[] flags) =>
+        new CtlRun().Parse([.. flags, "get", "a"]).ClientOptions;
 }

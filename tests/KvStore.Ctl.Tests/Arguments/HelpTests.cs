@@ -56,10 +56,12 @@ public sealed partial class HelpTests
 
     private static List<string> OptionsIn(string help) => Names(Section(help, "OPTIONS"), FlagName());
 
-    private static List<string> Names(string section, Regex name) => [.. name.Matches(section).Select(match => match.Value)];
+    private static List<string> Names(string section, Regex name) =>
+        [.. name.Matches(section).Select(match => match.Value)];
 
     /// <summary>From its title to the empty line behind it.</summary>
-    private static string Section(string help, string title) => Regex.Match(help, $@"(?s)(?<=\n{title}:\n).*?\n(?=\n)").Value;
+    private static string Section(string help, string title) =>
+        Regex.Match(help, $@"(?s)(?<=\n{title}:\n).*?\n(?=\n)").Value;
 
     [GeneratedRegex(@"(?m)(?<=^\t)[a-z- ]+(?=\t)")]
     private static partial Regex CommandName();

@@ -6,7 +6,8 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class HugeInputTests(OneMember member)
 {
-    private const string TooLarge = "Error: rpc error: code = ResourceExhausted desc = trying to send message larger than max";
+    private const string TooLarge =
+        "Error: rpc error: code = ResourceExhausted desc = trying to send message larger than max";
     private const string LongLine = "Error: a line of standard input is longer than 16777216 bytes\n";
 
     [Theory]
@@ -15,7 +16,12 @@ public sealed class HugeInputTests(OneMember member)
     [InlineData("txn --max-request-bytes 100", "mod(\"a\") > \"0\"\n", 1, TooLarge + " (more than 110 vs. 100)\n")]
     [InlineData("watch -i", "x", 3, LongLine)]
     [InlineData("user add somebody --interactive=false", "x", 3, LongLine)]
-    [InlineData("get a --cacert /dev/zero", "x", 128, "Error: read /dev/zero: file too large for certificates or a key\n")]
+    [InlineData(
+        "get a --cacert /dev/zero",
+        "x",
+        128,
+        "Error: read /dev/zero: file too large for certificates or a key\n"
+    )]
     public async Task EndlessInput_IsRefused(string command, string repeated, int exitCode, string error)
     {
         using var input = new EndlessText(repeated);
@@ -38,6 +44,8 @@ public sealed class HugeInputTests(OneMember member)
         private int _read;
 
         public override int Read() =>
-            _read < 2 * InputLimit.BytesMin ? repeated[_read++ % repeated.Length] : throw new InvalidOperationException("the reading does not end");
+            _read < 2 * InputLimit.BytesMin
+                ? repeated[_read++ % repeated.Length]
+                : throw new InvalidOperationException("the reading does not end");
     }
 }

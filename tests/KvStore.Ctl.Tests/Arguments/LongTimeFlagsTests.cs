@@ -31,7 +31,9 @@ public sealed class LongTimeFlagsTests(OneMember member)
     {
         var run = new CtlRun();
         (await run.RunAsync("--endpoints", member.Endpoint, "--command-timeout", limit, "get", "long")).Should().Be(1);
-        (await run.RunAsync("--endpoints", member.Endpoint, "--command-timeout", limit, "get", "long", "--stream")).Should().Be(1);
+        (await run.RunAsync("--endpoints", member.Endpoint, "--command-timeout", limit, "get", "long", "--stream"))
+            .Should()
+            .Be(1);
         run.Errors.Should().Be("Error: context deadline exceeded\nError: context deadline exceeded\n");
     }
 
@@ -46,7 +48,9 @@ public sealed class LongTimeFlagsTests(OneMember member)
         {
             var (one, other) = (new CtlRun(), new CtlRun());
             (await one.RunAtAsync(member.Endpoint, "get", "--prefix", "sorted/", "--sort-by", target)).Should().Be(0);
-            (await other.RunAtAsync(member.Endpoint, "get", "--prefix", "sorted/", "--sort-by", target, "--stream")).Should().Be(0);
+            (await other.RunAtAsync(member.Endpoint, "get", "--prefix", "sorted/", "--sort-by", target, "--stream"))
+                .Should()
+                .Be(0);
             other.Output.Should().Be(one.Output);
         }
     }

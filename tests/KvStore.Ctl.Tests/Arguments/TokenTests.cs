@@ -18,22 +18,40 @@ public sealed class TokenTests
         server.Start();
         await server.UntilReadyAsync();
         using var client = new KvClient(server.Endpoint);
-        await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret", Options = new UserAddOptions() });
+        await client.Auth.UserAddAsync(
+            new AuthUserAddRequest
+            {
+                Name = "root",
+                Password = "secret",
+                Options = new UserAddOptions(),
+            }
+        );
         await client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" });
         await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await client.Auth.EnableAsync(new AuthEnableRequest());
         using var channel = new GrpcChannel(server.Endpoint);
         var request = new AuthenticateRequest { Name = "root", Password = "secret" };
-        var token = (await channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser)).Token;
+        var token = (
+            await channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser)
+        ).Token;
 
         (await RunAsync(server, "--auth-jwt-token", token)).Should().Be((0, "OK\n", ""));
-        (await RunAsync(server, "--auth-jwt-token", "wrong")).Should().Be((1, "", "Error: etcdserver: invalid auth token\n"));
+        (await RunAsync(server, "--auth-jwt-token", "wrong"))
+            .Should()
+            .Be((1, "", "Error: etcdserver: invalid auth token\n"));
         (await RunAsync(server)).Should().Be((1, "", "Error: etcdserver: user name is empty\n"));
     }
 
-    private static async Task<(int Code, string Output, string Errors)> RunAsync(ServerProcess server, params string[] flags)
+    private static async Task<(int Code, string Output, string Errors)> RunAsync(
+        ServerProcess server,
+        params string[] flags
+    )
     {
         var run = new CtlRun();
-        return (await run.RunAsync([.. CtlWords.At(server.Endpoint), .. flags, "put", "a", "b"]), run.Output, run.Errors);
+        return (
+            await run.RunAsync([.. CtlWords.At(server.Endpoint), .. flags, "put", "a", "b"]),
+            run.Output,
+            run.Errors
+        );
     }
 }

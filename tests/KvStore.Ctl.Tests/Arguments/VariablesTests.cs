@@ -11,7 +11,18 @@ public sealed class VariablesTests
     [Fact]
     public async Task UnknownVariables_AreWarnedOf_EachWithALine()
     {
-        var run = new CtlRun { Variables = { ["ETCDCTL_NOPE"] = "1\"", ["KVCTL_NOPE"] = "2", ["ETCDCTL_WRITE_OUT"] = "json", ["ETCDCTL_API"] = "3", ["ETCDCTL_WATCH_KEY"] = "k", ["OTHER"] = "x" } };
+        var run = new CtlRun
+        {
+            Variables =
+            {
+                ["ETCDCTL_NOPE"] = "1\"",
+                ["KVCTL_NOPE"] = "2",
+                ["ETCDCTL_WRITE_OUT"] = "json",
+                ["ETCDCTL_API"] = "3",
+                ["ETCDCTL_WATCH_KEY"] = "k",
+                ["OTHER"] = "x",
+            },
+        };
         (await run.RunAsync(AnyCommand)).Should().Be(2);
         var lines = run.Errors.Split('\n');
         Warned(lines[0]).Should().Be("ETCDCTL_NOPE=1\"");
@@ -32,7 +43,15 @@ public sealed class VariablesTests
     [Fact]
     public async Task Debug_ShowsEveryGlobalFlag_WithoutItsSecrets()
     {
-        var run = new CtlRun { Variables = { ["ETCDCTL_DIAL_TIMEOUT"] = "7s", ["KVCTL_DIAL_TIMEOUT"] = "8s", ["KVCTL_PASSWORD"] = "secret" } };
+        var run = new CtlRun
+        {
+            Variables =
+            {
+                ["ETCDCTL_DIAL_TIMEOUT"] = "7s",
+                ["KVCTL_DIAL_TIMEOUT"] = "8s",
+                ["KVCTL_PASSWORD"] = "secret",
+            },
+        };
         await run.RunAsync([.. AnyCommand, "--debug"]);
         var lines = run.Errors.Split('\n');
         lines.Should().Contain("KVCTL_DIAL_TIMEOUT=8s");
@@ -47,22 +66,31 @@ public sealed class VariablesTests
     [InlineData("\"a:1\",\"b:2\"", "a:1|b:2")]
     [InlineData("\"\"\r", "127.0.0.1:2379")]
     public void Endpoints_FromAnEnvFile_AreCleaned(string written, string expected) =>
-        string.Join('|', Read("ETCDCTL_ENDPOINTS", written, TextWriter.Null).GetRequiredValue(GlobalFlags.Endpoints)).Should().Be(expected);
+        string.Join('|', Read("ETCDCTL_ENDPOINTS", written, TextWriter.Null).GetRequiredValue(GlobalFlags.Endpoints))
+            .Should()
+            .Be(expected);
 
     [Theory]
     [InlineData("KVCTL_WRITE_OUT", "--write-out", "\"json\"\r", "json")]
     [InlineData("KVCTL_CACERT", "--cacert", "voil\u00c3\u00a0\r", "voil\u00c3\u00a0")]
     [InlineData("KVCTL_USER", "--user", "'a:b'\r", "'a:b'\r")]
     [InlineData("KVCTL_PASSWORD", "--password", " \"b\" ", " \"b\" ")]
-    public void Text_FromAnEnvFile_IsCleanedUnlessItIsAUserOrAPassword(string name, string flag, string written, string expected) =>
-        Read(name, written, TextWriter.Null).GetRequiredValue<string>(flag).Should().Be(expected);
+    public void Text_FromAnEnvFile_IsCleanedUnlessItIsAUserOrAPassword(
+        string name,
+        string flag,
+        string written,
+        string expected
+    ) => Read(name, written, TextWriter.Null).GetRequiredValue<string>(flag).Should().Be(expected);
 
     [Fact]
     public void Path_ThatExistsAsWritten_IsNotCleaned()
     {
         using var folder = new Testing.TestFolder();
         File.WriteAllText(folder.Combine("ca "), "");
-        Read("KVCTL_CACERT", folder.Combine("ca "), TextWriter.Null).GetRequiredValue<string>("--cacert").Should().Be(folder.Combine("ca "));
+        Read("KVCTL_CACERT", folder.Combine("ca "), TextWriter.Null)
+            .GetRequiredValue<string>("--cacert")
+            .Should()
+            .Be(folder.Combine("ca "));
     }
 
     [Theory]
@@ -73,7 +101,12 @@ public sealed class VariablesTests
     {
         using var errors = new StringWriter();
         Read(name, written, errors).GetValue<bool>(flag).Should().BeFalse();
-        JsonDocument.Parse(errors.ToString()).RootElement.GetProperty("msg").GetString().Should().Be($"invalid value of {name}; using false");
+        JsonDocument
+            .Parse(errors.ToString())
+            .RootElement.GetProperty("msg")
+            .GetString()
+            .Should()
+            .Be($"invalid value of {name}; using false");
     }
 
     [Fact]
@@ -81,8 +114,13 @@ public sealed class VariablesTests
     {
         using var errors = new StringWriter();
         var line = Read("ETCDCTL_COMMAND_TIMEOUT", "7", errors);
-        (line.IsGiven("--command-timeout"), GlobalFlags.CommandTimeout(line)).Should().Be((false, TimeSpan.FromSeconds(5)));
-        errors.ToString().Should().ContainAll("invalid value of ETCDCTL_COMMAND_TIMEOUT; using the default", "missing unit");
+        (line.IsGiven("--command-timeout"), GlobalFlags.CommandTimeout(line))
+            .Should()
+            .Be((false, TimeSpan.FromSeconds(5)));
+        errors
+            .ToString()
+            .Should()
+            .ContainAll("invalid value of ETCDCTL_COMMAND_TIMEOUT; using the default", "missing unit");
     }
 
     [Fact]
@@ -93,17 +131,33 @@ public sealed class VariablesTests
         var lines = run.Output.Split('\n');
         lines[0].Should().Be("The following options can be passed to any command:");
         lines[2..^1].Select(line => line[6..].Split(' ')[0]).Should().Equal(GlobalFlags.All.Select(flag => flag.Name));
-        lines.Should().Contain("  -d, --discovery-srv string         domain name to query for SRV records describing cluster endpoints");
-        lines.Should().Contain("      --command-timeout duration     timeout for short running command (excluding dial timeout) (default 5s)");
+        lines
+            .Should()
+            .Contain(
+                "  -d, --discovery-srv string         domain name to query for SRV records describing cluster endpoints"
+            );
+        lines
+            .Should()
+            .Contain(
+                "      --command-timeout duration     timeout for short running command (excluding dial timeout) (default 5s)"
+            );
     }
 
     private static System.CommandLine.ParseResult Read(string name, string written, TextWriter errors) =>
-        Variables.AddTo(CommandLine.Parse(CommandTree.Root, ["get", "a"]), CommandTree.Root, ["get", "a"], new Dictionary<string, string> { [name] = written }, errors);
+        Variables.AddTo(
+            CommandLine.Parse(CommandTree.Root, ["get", "a"]),
+            CommandTree.Root,
+            ["get", "a"],
+            new Dictionary<string, string> { [name] = written },
+            errors
+        );
 
     private static string? Warned(string line)
     {
         var warning = JsonDocument.Parse(line).RootElement;
-        (warning.GetProperty("level").GetString(), warning.GetProperty("msg").GetString()).Should().Be(("warn", "unrecognized environment variable"));
+        (warning.GetProperty("level").GetString(), warning.GetProperty("msg").GetString())
+            .Should()
+            .Be(("warn", "unrecognized environment variable"));
         return warning.GetProperty("environment-variable").GetString();
     }
 }

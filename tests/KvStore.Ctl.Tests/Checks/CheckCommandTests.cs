@@ -14,12 +14,25 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     public async Task Perf_SaysItsVerdict_AndLeavesNothingBehind()
     {
         var run = new CtlRun();
-        var passed = await PassesAsync(run, call => CheckCommands.PerfAsync(call, new PerfLoad(100, ClientCount, TimeSpan.FromSeconds(1))), "check", "perf", "--auto-compact", "--auto-defrag");
+        var passed = await PassesAsync(
+            run,
+            call => CheckCommands.PerfAsync(call, new PerfLoad(100, ClientCount, TimeSpan.FromSeconds(1))),
+            "check",
+            "perf",
+            "--auto-compact",
+            "--auto-defrag"
+        );
         var lines = run.Output.Split('\n');
         lines[0].Should().MatchRegex(@"^Compacting with revision \d+$");
         lines[1].Should().MatchRegex(@"^Compacted with revision \d+$");
         lines[2..4].Should().Equal($"Defragmenting \"{member.Endpoint}\"", $"Defragmented \"{member.Endpoint}\"");
-        lines[4].Should().MatchRegex(passed ? @"^PASS: Throughput is \d+ writes/s$" : @"^(PASS: Throughput is|FAIL: Throughput too low:) \d+ writes/s$");
+        lines[4]
+            .Should()
+            .MatchRegex(
+                passed
+                    ? @"^PASS: Throughput is \d+ writes/s$"
+                    : @"^(PASS: Throughput is|FAIL: Throughput too low:) \d+ writes/s$"
+            );
         lines[7..].Should().Equal(passed ? "PASS" : "FAIL", "");
         run.Errors.Should().Be("");
         (await CountAsync("/etcdctl-check-perf/")).Should().Be("0");
@@ -32,10 +45,21 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     [Fact]
     public async Task Perf_PutsAtItsRate_AndNotFaster()
     {
-        using var cluster = new CheckedCluster(new CtlRun().Parse([.. CtlWords.At(member.Endpoint), "check", "perf"]), ClientCount);
+        using var cluster = new CheckedCluster(
+            new CtlRun().Parse([.. CtlWords.At(member.Endpoint), "check", "perf"]),
+            ClientCount
+        );
         var keys = new CheckKeys(GoText.ToBytes("rate/"), 256, 1024);
         var puts = new CheckPuts(cluster.Clients, keys);
-        var run = new LoadRun(puts, puts.Plan(TimeProvider.System) with { RatePerSecond = 50, Pace = Pace.SharedTurns, Duration = TimeSpan.FromSeconds(1) });
+        var run = new LoadRun(
+            puts,
+            puts.Plan(TimeProvider.System) with
+            {
+                RatePerSecond = 50,
+                Pace = Pace.SharedTurns,
+                Duration = TimeSpan.FromSeconds(1),
+            }
+        );
         var found = await run.RunAsync(CancellationToken.None);
         // The first at once, then one each 20 ms: never more, whatever the machine does.
         found.Done.Should().BeInRange(1, 50);
@@ -47,10 +71,21 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     public async Task Datascale_SaysWhatMemoryWasUsed_AndLeavesNothingBehind()
     {
         var run = new CtlRun();
-        var passed = await PassesAsync(run, call => CheckCommands.DatascaleAsync(call, new DatascaleLoad(200, ClientCount)), "check", "datascale", "--auto-compact", "--auto-defrag");
+        var passed = await PassesAsync(
+            run,
+            call => CheckCommands.DatascaleAsync(call, new DatascaleLoad(200, ClientCount)),
+            "check",
+            "datascale",
+            "--auto-compact",
+            "--auto-defrag"
+        );
         passed.Should().BeTrue();
         var lines = run.Output.Split('\n');
-        lines[0].Should().Be("Start data scale check for work load [200 key-value pairs, 1024 bytes per key-value, 5 concurrent clients].");
+        lines[0]
+            .Should()
+            .Be(
+                "Start data scale check for work load [200 key-value pairs, 1024 bytes per key-value, 5 concurrent clients]."
+            );
         lines[2].Should().MatchRegex(@"^Compacted with revision \d+$");
         lines[4].Should().Be($"Defragmented \"{member.Endpoint}\"");
         lines[5].Should().MatchRegex(Memory());
@@ -86,7 +121,10 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
         var outside = new CtlRun();
         var call = new Invocation
         {
-            Line = CommandLine.Parse(CommandTree.Root, [.. CtlWords.At(member.Endpoint), "check", "perf", "--prefix", "stopped/"]),
+            Line = CommandLine.Parse(
+                CommandTree.Root,
+                [.. CtlWords.At(member.Endpoint), "check", "perf", "--prefix", "stopped/"]
+            ),
             Environment = outside.Environment,
             Stopping = stopping.Token,
         };
@@ -118,8 +156,12 @@ public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<
     private async Task<string> CountAsync(string prefix)
     {
         var run = new CtlRun();
-        (await run.RunAtAsync(member.Endpoint, "get", prefix, "--prefix", "--count-only", "-w", "fields")).Should().Be(0);
-        return run.Output.Split('\n').Single(line => line.StartsWith("\"Count\"", StringComparison.Ordinal)).Split(' ')[^1];
+        (await run.RunAtAsync(member.Endpoint, "get", prefix, "--prefix", "--count-only", "-w", "fields"))
+            .Should()
+            .Be(0);
+        return run.Output.Split('\n').Single(line => line.StartsWith("\"Count\"", StringComparison.Ordinal)).Split(' ')[
+            ^1
+        ];
     }
 
     [GeneratedRegex(@"^PASS: Approximate system memory used : -?\d+\.\d\d MB\.$")]

@@ -8,20 +8,47 @@ public sealed class PerfVerdictTests
 
     [Fact]
     public void Run_ThatMeetsEveryDemand_Passes() =>
-        Judge(Found(135.5, 0.5, 0.1, NoErrors)).Should().Be(
-            (true, "PASS: Throughput is 136 writes/s|PASS: Slowest request took 0.500000s|PASS: Stddev is 0.100000s|PASS"));
+        Judge(Found(135.5, 0.5, 0.1, NoErrors))
+            .Should()
+            .Be(
+                (
+                    true,
+                    "PASS: Throughput is 136 writes/s|PASS: Slowest request took 0.500000s|PASS: Stddev is 0.100000s|PASS"
+                )
+            );
 
     [Theory]
-    [InlineData(135.0, 0.1, 0.01, "FAIL: Throughput too low: 136 writes/s|PASS: Slowest request took 0.100000s|PASS: Stddev is 0.010000s|FAIL")]
-    [InlineData(150.0, 0.51, 0.01, "PASS: Throughput is 151 writes/s|Slowest request took too long: 0.510000s|PASS: Stddev is 0.010000s|FAIL")]
-    [InlineData(150.0, 0.1, 0.11, "PASS: Throughput is 151 writes/s|PASS: Slowest request took 0.100000s|Stddev too high: 0.110000s|FAIL")]
+    [InlineData(
+        135.0,
+        0.1,
+        0.01,
+        "FAIL: Throughput too low: 136 writes/s|PASS: Slowest request took 0.100000s|PASS: Stddev is 0.010000s|FAIL"
+    )]
+    [InlineData(
+        150.0,
+        0.51,
+        0.01,
+        "PASS: Throughput is 151 writes/s|Slowest request took too long: 0.510000s|PASS: Stddev is 0.010000s|FAIL"
+    )]
+    [InlineData(
+        150.0,
+        0.1,
+        0.11,
+        "PASS: Throughput is 151 writes/s|PASS: Slowest request took 0.100000s|Stddev too high: 0.110000s|FAIL"
+    )]
     public void Run_ThatMissesOneDemand_Fails(double perSecond, double slowest, double deviation, string expected) =>
         Judge(Found(perSecond, slowest, deviation, NoErrors)).Should().Be((false, expected));
 
     [Fact]
     public void Run_WithErrors_FailsAndNamesThem() =>
-        Judge(Found(150, 0.1, 0.01, new Dictionary<string, long> { ["etcdserver: no leader"] = 3 })).Should().Be(
-            (false, "FAIL: too many errors|FAIL: ERROR(etcdserver: no leader) -> 3|PASS: Throughput is 151 writes/s|PASS: Slowest request took 0.100000s|PASS: Stddev is 0.010000s|FAIL"));
+        Judge(Found(150, 0.1, 0.01, new Dictionary<string, long> { ["etcdserver: no leader"] = 3 }))
+            .Should()
+            .Be(
+                (
+                    false,
+                    "FAIL: too many errors|FAIL: ERROR(etcdserver: no leader) -> 3|PASS: Throughput is 151 writes/s|PASS: Slowest request took 0.100000s|PASS: Stddev is 0.010000s|FAIL"
+                )
+            );
 
     [Fact]
     public void Run_WithoutAPut_Fails() =>
@@ -49,13 +76,23 @@ public sealed class PerfVerdictTests
         return (passed, string.Join('|', lines));
     }
 
-    private static LoadResult Found(double perSecond, double slowestSeconds, double deviationSeconds, IReadOnlyDictionary<string, long> failures) => new()
-    {
-        Workload = "put",
-        Done = (long)(perSecond * 2),
-        Seconds = 2,
-        Latency = new LatencySummary { StandardDeviationMicros = deviationSeconds * 1e6, Percentiles = [new LatencyPercentile(100, slowestSeconds * 1e6)] },
-        Timeline = [],
-        Failures = failures,
-    };
+    private static LoadResult Found(
+        double perSecond,
+        double slowestSeconds,
+        double deviationSeconds,
+        IReadOnlyDictionary<string, long> failures
+    ) =>
+        new()
+        {
+            Workload = "put",
+            Done = (long)(perSecond * 2),
+            Seconds = 2,
+            Latency = new LatencySummary
+            {
+                StandardDeviationMicros = deviationSeconds * 1e6,
+                Percentiles = [new LatencyPercentile(100, slowestSeconds * 1e6)],
+            },
+            Timeline = [],
+            Failures = failures,
+        };
 }

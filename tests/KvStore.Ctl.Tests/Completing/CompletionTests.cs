@@ -18,7 +18,9 @@ public sealed class CompletionTests
     [InlineData("list", "--endpoints", "127.0.0.1:1", "mem", "li")]
     [InlineData("", "watch", "k", "--", "")]
     public void Words_HaveTheseCandidates(string expected, params string[] words) =>
-        string.Join('|', Completer.Of(CommandTree.Root, words).Select(line => line.Split('\t')[0])).Should().Be(expected);
+        string.Join('|', Completer.Of(CommandTree.Root, words).Select(line => line.Split('\t')[0]))
+            .Should()
+            .Be(expected);
 
     [Fact]
     public void EveryCommand_IsACandidateWhereItStands()
@@ -36,10 +38,19 @@ public sealed class CompletionTests
     {
         using var folder = new TestFolder();
         var script = folder.Combine("completion");
-        await File.WriteAllTextAsync(script, (await ChildProcess.RunAsync(Checkout.Ctl, ["completion", "bash"])).Output);
+        await File.WriteAllTextAsync(
+            script,
+            (await ChildProcess.RunAsync(Checkout.Ctl, ["completion", "bash"])).Output
+        );
         var words = string.Join(' ', typed.Split(' ').Prepend(Checkout.Ctl).Select(word => $"'{word}'"));
-        var result = await ChildProcess.RunAsync("bash", ["--norc", "-euc",
-            $"source '{script}'; complete -p kvctl; COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _kvctl; printf '%s\\n' \"${{COMPREPLY[@]}}\""]);
+        var result = await ChildProcess.RunAsync(
+            "bash",
+            [
+                "--norc",
+                "-euc",
+                $"source '{script}'; complete -p kvctl; COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _kvctl; printf '%s\\n' \"${{COMPREPLY[@]}}\"",
+            ]
+        );
         result.Should().Be(new ProcessResult(0, $"complete -o default -F _kvctl kvctl\n{expected}\n", ""));
     }
 
@@ -54,10 +65,20 @@ public sealed class CompletionTests
     [InlineData("get --order|=", "ASCEND DESCEND")]
     public async Task Bash_AfterAValueThatItSplits_CompletesTheRightWord(string typed, string expected)
     {
-        var words = string.Join(' ', typed.Replace("  ", " ", StringComparison.Ordinal).Split(' ', '|').Select(word => $"'{word}'"));
-        var result = await ChildProcess.RunAsync("bash", ["--norc", "-euc",
-            $"{ShellScripts.Bash}COMP_LINE=\"$0 $1\"; COMP_WORDS=(\"$0\" {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _kvctl; echo \"${{COMPREPLY[@]}}\"",
-            Checkout.Ctl, typed.Replace("|", "", StringComparison.Ordinal)]);
+        var words = string.Join(
+            ' ',
+            typed.Replace("  ", " ", StringComparison.Ordinal).Split(' ', '|').Select(word => $"'{word}'")
+        );
+        var result = await ChildProcess.RunAsync(
+            "bash",
+            [
+                "--norc",
+                "-euc",
+                $"{ShellScripts.Bash}COMP_LINE=\"$0 $1\"; COMP_WORDS=(\"$0\" {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); _kvctl; echo \"${{COMPREPLY[@]}}\"",
+                Checkout.Ctl,
+                typed.Replace("|", "", StringComparison.Ordinal),
+            ]
+        );
         result.Should().Be(new ProcessResult(0, expected + "\n", ""));
     }
 
@@ -70,8 +91,14 @@ public sealed class CompletionTests
     {
         using var folder = new TestFolder();
         File.CreateSymbolicLink(folder.Combine(link), Checkout.Ctl);
-        var result = await ChildProcess.RunAsync("bash", ["--norc", "-euc",
-            $"HOME='{folder.Path}'; PATH=$HOME; source <({link} completion bash); complete -p; COMP_WORDS=('{typed}' make-m); COMP_CWORD=1; _{link}; echo $COMPREPLY"]);
+        var result = await ChildProcess.RunAsync(
+            "bash",
+            [
+                "--norc",
+                "-euc",
+                $"HOME='{folder.Path}'; PATH=$HOME; source <({link} completion bash); complete -p; COMP_WORDS=('{typed}' make-m); COMP_CWORD=1; _{link}; echo $COMPREPLY",
+            ]
+        );
         result.Should().Be(new ProcessResult(0, $"complete -o default -F _{link} {link}\nmake-mirror\n", ""));
     }
 
@@ -90,7 +117,9 @@ public sealed class CompletionTests
     public async Task Script_OfAnotherShell_RegistersAndAsksTheProgram(string shell, string registers)
     {
         var (run, bare) = (new CtlRun(), new CtlRun());
-        (await run.RunAsync("completion", shell), await bare.RunAsync("completion", shell, "--no-descriptions")).Should().Be((0, 0));
+        (await run.RunAsync("completion", shell), await bare.RunAsync("completion", shell, "--no-descriptions"))
+            .Should()
+            .Be((0, 0));
         run.Output.Should().Contain(registers);
         run.Output.Should().Contain(" __complete ");
         bare.Output.Should().Contain(" __completeNoDesc ");
@@ -104,6 +133,8 @@ public sealed class CompletionTests
         run.Output.Should().Be("perf\n");
     }
 
-    private static IEnumerable<(string[] Words, System.CommandLine.Command Command)> Commands(System.CommandLine.Command parent, string[] words) =>
-        parent.Subcommands.SelectMany(child => Commands(child, [.. words, child.Name]).Prepend((words, child)));
+    private static IEnumerable<(string[] Words, System.CommandLine.Command Command)> Commands(
+        System.CommandLine.Command parent,
+        string[] words
+    ) => parent.Subcommands.SelectMany(child => Commands(child, [.. words, child.Name]).Prepend((words, child)));
 }

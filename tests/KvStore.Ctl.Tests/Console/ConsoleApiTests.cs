@@ -24,13 +24,38 @@ public sealed class ConsoleApiTests(OneMember member)
         await console.CallAsync("compact", new { revision = "4" });
         (await HistoryAsync("", search: "true")).Should().Be("7=deleted 6=c 5=deleted 3=b compacted");
         var oldest = (await console.CallAsync("history", new { key = Base64("k"), revision = "4" }))["versions"]![0]!;
-        Bytes((await console.CallAsync("value", new { key = Base64("k"), revision = (string?)oldest["readAt"] }))["value"]).Should().Be("b");
-        (await console.CallAsync("value", new { key = Base64("k"), revision = "2" }, HttpStatusCode.BadGateway))["error"]!.ToString().Should().Contain("compacted");
+        Bytes(
+                (await console.CallAsync("value", new { key = Base64("k"), revision = (string?)oldest["readAt"] }))[
+                    "value"
+                ]
+            )
+            .Should()
+            .Be("b");
+        (await console.CallAsync("value", new { key = Base64("k"), revision = "2" }, HttpStatusCode.BadGateway))[
+            "error"
+        ]!
+            .ToString()
+            .Should()
+            .Contain("compacted");
 
         async Task<string> HistoryAsync(string revision, string search)
         {
-            var page = await console.CallAsync("history", new { key = Base64("k"), revision, search });
-            return string.Concat(page["versions"]!.AsArray().Select(version => $"{version!["revision"]}={(version["value"] is { } value ? Bytes(value["start"]) : "deleted")} ")) + page["end"];
+            var page = await console.CallAsync(
+                "history",
+                new
+                {
+                    key = Base64("k"),
+                    revision,
+                    search,
+                }
+            );
+            return string.Concat(
+                    page["versions"]!
+                        .AsArray()
+                        .Select(version =>
+                            $"{version!["revision"]}={(version["value"] is { } value ? Bytes(value["start"]) : "deleted")} "
+                        )
+                ) + page["end"];
         }
     }
 
@@ -38,10 +63,15 @@ public sealed class ConsoleApiTests(OneMember member)
     public async Task History_OfManyVersions_ComesInPages()
     {
         using var client = new KvClient(member.Endpoint);
-        await Task.WhenAll(Enumerable.Range(0, KeyHistory.VersionsMax + 2).Select(_ => client.Kv.PutAsync("console-history", "")));
+        await Task.WhenAll(
+            Enumerable.Range(0, KeyHistory.VersionsMax + 2).Select(_ => client.Kv.PutAsync("console-history", ""))
+        );
         await using var console = await StartAsync(member.Endpoint);
         var first = await console.CallAsync("history", new { key = Base64("console-history") });
-        var second = await console.CallAsync("history", new { key = Base64("console-history"), revision = (string?)first["next"] });
+        var second = await console.CallAsync(
+            "history",
+            new { key = Base64("console-history"), revision = (string?)first["next"] }
+        );
         (first["versions"]!.AsArray().Count, (string?)first["end"]).Should().Be((KeyHistory.VersionsMax, "more"));
         second["versions"]!.AsArray().Select(version => (string?)version!["version"]).Should().Equal("2", "1");
     }
@@ -51,25 +81,72 @@ public sealed class ConsoleApiTests(OneMember member)
     {
         await using var own = new OneMember();
         await own.InitializeAsync();
-        await RunAsync(own, "put /a/1 x", "put /a/2 x", "put /b/1 x", "put /b/2 x", "put /c/1 x", "user add root --no-password", "user grant-role root root", "user add ann:secret",
-            "role add r", "role grant-permission r read /a/ --prefix", "role grant-permission r read /b/2", "role grant-permission r write /c/ --prefix", "user grant-role ann r", "auth enable");
+        await RunAsync(
+            own,
+            "put /a/1 x",
+            "put /a/2 x",
+            "put /b/1 x",
+            "put /b/2 x",
+            "put /c/1 x",
+            "user add root --no-password",
+            "user grant-role root root",
+            "user add ann:secret",
+            "role add r",
+            "role grant-permission r read /a/ --prefix",
+            "role grant-permission r read /b/2",
+            "role grant-permission r write /c/ --prefix",
+            "user grant-role ann r",
+            "auth enable"
+        );
         await using var console = await StartAsync(own.Endpoint, "--user=ann:secret", "--edit");
 
         var tree = await console.CallAsync("tree", new { prefix = Base64("/"), delimiter = Base64("/") });
-        tree["children"]!.AsArray().Select(child => $"{Bytes(child!["path"])} {child["keys"]}").Should().Equal("/a/ 2", "/b/ 1");
+        tree["children"]!
+            .AsArray()
+            .Select(child => $"{Bytes(child!["path"])} {child["keys"]}")
+            .Should()
+            .Equal("/a/ 2", "/b/ 1");
         await console.CallAsync("tree", new { prefix = Base64("/c/") }, HttpStatusCode.Forbidden);
         await console.CallAsync("watch", new { prefix = Base64("/c/") }, HttpStatusCode.Forbidden);
         var found = await console.LinesAsync("search", new { part = Base64("2") });
-        found.SelectMany(line => line["hits"]!.AsArray()).Select(hit => Bytes(hit!["start"])).Should().Equal("/a/2", "/b/2");
+        found
+            .SelectMany(line => line["hits"]!.AsArray())
+            .Select(hit => Bytes(hit!["start"]))
+            .Should()
+            .Equal("/a/2", "/b/2");
         ((int)found[^1]["total"]!, (bool)found[^1]["isRestricted"]!).Should().Be((3, true));
-        var folders = new { prefix = Base64("/"), delimiter = Base64("/"), folders = $"{Base64("/a/")},{Base64("/b/")}" };
+        var folders = new
+        {
+            prefix = Base64("/"),
+            delimiter = Base64("/"),
+            folders = $"{Base64("/a/")},{Base64("/b/")}",
+        };
         (await console.CallAsync("sizes", folders))["sizes"]!.AsArray().Should().BeEmpty();
-        (await console.LinesAsync("measure", folders)).SelectMany(line => line["sizes"]!.AsArray()).Select(size => (int)size!["bytes"]!).Should().Equal(10, 5);
+        (await console.LinesAsync("measure", folders))
+            .SelectMany(line => line["sizes"]!.AsArray())
+            .Select(size => (int)size!["bytes"]!)
+            .Should()
+            .Equal(10, 5);
         await console.CallAsync("search", new { prefix = Base64("/c/"), part = Base64("1") }, HttpStatusCode.Forbidden);
-        await console.CallAsync("edit", new { key = Base64("/a/1"), value = "", revision = "2" }, HttpStatusCode.Forbidden);
-        (await console.CallAsync("users", new { }))["rows"]!.ToJsonString().Should().Be("""[{"name":"ann","roles":["r"]}]""");
-        (await console.CallAsync("roles", new { }))["rows"]![0]!["permissions"]!.AsArray().Select(granted => $"{granted!["access"]} {granted["shape"]}")
-            .Should().Equal("read prefix", "read key", "write prefix");
+        await console.CallAsync(
+            "edit",
+            new
+            {
+                key = Base64("/a/1"),
+                value = "",
+                revision = "2",
+            },
+            HttpStatusCode.Forbidden
+        );
+        (await console.CallAsync("users", new { }))["rows"]!
+            .ToJsonString()
+            .Should()
+            .Be("""[{"name":"ann","roles":["r"]}]""");
+        (await console.CallAsync("roles", new { }))["rows"]![0]!["permissions"]!
+            .AsArray()
+            .Select(granted => $"{granted!["access"]} {granted["shape"]}")
+            .Should()
+            .Equal("read prefix", "read key", "write prefix");
     }
 
     [Fact]
@@ -77,7 +154,10 @@ public sealed class ConsoleApiTests(OneMember member)
     {
         using var client = new KvClient(member.Endpoint);
         await using var console = await StartAsync(member.Endpoint);
-        using var response = await console.Http.SendAsync(Request("watch", new { prefix = Base64("console-watch/") }), HttpCompletionOption.ResponseHeadersRead);
+        using var response = await console.Http.SendAsync(
+            Request("watch", new { prefix = Base64("console-watch/") }),
+            HttpCompletionOption.ResponseHeadersRead
+        );
         using var lines = new StreamReader(await response.Content.ReadAsStreamAsync());
         await client.Kv.PutAsync("console-watch/a", new byte[5000]);
         JsonArray events = [];
@@ -93,8 +173,14 @@ public sealed class ConsoleApiTests(OneMember member)
         using var client = new KvClient(member.Endpoint);
         var granted = await client.Lease.GrantAsync(new LeaseGrantRequest { ID = long.MaxValue - 2, TTL = 3600 });
         await using var console = await StartAsync(member.Endpoint);
-        (await console.CallAsync("leases", new { filter = "7FFFFFFFFFFF" }))["rows"]![0]!["id"]!.GetValue<string>().Should().Be("7ffffffffffffffd");
-        (await console.CallAsync("cluster", new { }))["leader"]!.GetValue<string>().Should().Be($"{granted.Header.MemberId:x}");
+        (await console.CallAsync("leases", new { filter = "7FFFFFFFFFFF" }))["rows"]![0]!["id"]!
+            .GetValue<string>()
+            .Should()
+            .Be("7ffffffffffffffd");
+        (await console.CallAsync("cluster", new { }))["leader"]!
+            .GetValue<string>()
+            .Should()
+            .Be($"{granted.Header.MemberId:x}");
         await client.Lease.RevokeAsync(new LeaseRevokeRequest { ID = granted.ID });
     }
 
@@ -103,7 +189,9 @@ public sealed class ConsoleApiTests(OneMember member)
         foreach (var command in commands)
         {
             var run = new CtlRun();
-            (await run.RunAsync(["--endpoints", server.Endpoint, "--command-timeout=1m", .. command.Split(' ')])).Should().Be(0, run.Errors);
+            (await run.RunAsync(["--endpoints", server.Endpoint, "--command-timeout=1m", .. command.Split(' ')]))
+                .Should()
+                .Be(0, run.Errors);
         }
     }
 }

@@ -25,30 +25,67 @@ public sealed class ConsoleDecodeTests(OneMember member)
         var value = form.Replace("DATA", Password, StringComparison.Ordinal);
         using var client = new KvClient(member.Endpoint);
         await using var console = await StartAsync(member.Endpoint);
-        using var watch = await console.Http.SendAsync(Request("watch", new { prefix = Base64(key), decode = "true" }), HttpCompletionOption.ResponseHeadersRead);
+        using var watch = await console.Http.SendAsync(
+            Request("watch", new { prefix = Base64(key), decode = "true" }),
+            HttpCompletionOption.ResponseHeadersRead
+        );
         using var lines = new StreamReader(await watch.Content.ReadAsStreamAsync());
         await client.Kv.PutAsync(key, value.Replace("-0", "-1", StringComparison.Ordinal));
         await client.Kv.PutAsync(key, value);
         var answers = new List<JsonNode?>();
         while (answers.Count < 2)
             answers.AddRange(JsonNode.Parse((await lines.ReadLineAsync())!)!["events"]!.AsArray());
-        answers.Add(await console.CallAsync("history", new { key = Base64(key), decode = "true", secrets = "true" }));
+        answers.Add(
+            await console.CallAsync(
+                "history",
+                new
+                {
+                    key = Base64(key),
+                    decode = "true",
+                    secrets = "true",
+                }
+            )
+        );
         answers.Add(await console.CallAsync("value", new { key = Base64(key), decode = "true" }));
 
-        answers.SelectMany(Texts).Should().NotContain(text => text.Contains("hunter") || text.Contains(Base64("hunter")));
+        answers
+            .SelectMany(Texts)
+            .Should()
+            .NotContain(text => text.Contains("hunter") || text.Contains(Base64("hunter")));
         ((bool)answers[^1]!["decoded"]!["isHidden"]!).Should().BeTrue();
-        Bytes((await console.CallAsync("value", new { key = Base64(key), decode = "true", secrets = "true" }))["value"]).Should().Be(value);
+        Bytes(
+                (
+                    await console.CallAsync(
+                        "value",
+                        new
+                        {
+                            key = Base64(key),
+                            decode = "true",
+                            secrets = "true",
+                        }
+                    )
+                )["value"]
+            )
+            .Should()
+            .Be(value);
     }
 
     [Fact]
     public async Task Calls_WithoutDecode_AnswerWithTheStoredBytes()
     {
-        const string Key = "console-plain/secrets/default/a", Value = """{"apiVersion":"v1","kind":"Secret","stringData":{"pw":"x"}}""";
+        const string Key = "console-plain/secrets/default/a",
+            Value = """{"apiVersion":"v1","kind":"Secret","stringData":{"pw":"x"}}""";
         using var client = new KvClient(member.Endpoint);
         await client.Kv.PutAsync(Key, Value);
         await using var console = await StartAsync(member.Endpoint);
-        (await console.CallAsync("value", new { key = Base64(Key) })).AsObject().Select(field => (field.Key, Bytes(field.Value))).Should().Equal(("value", Value));
-        Bytes((await console.CallAsync("history", new { key = Base64(Key) }))["versions"]![0]!["value"]!["start"]).Should().Be(Value);
+        (await console.CallAsync("value", new { key = Base64(Key) }))
+            .AsObject()
+            .Select(field => (field.Key, Bytes(field.Value)))
+            .Should()
+            .Equal(("value", Value));
+        Bytes((await console.CallAsync("history", new { key = Base64(Key) }))["versions"]![0]!["value"]!["start"])
+            .Should()
+            .Be(Value);
     }
 
     [Fact]
@@ -56,20 +93,48 @@ public sealed class ConsoleDecodeTests(OneMember member)
     {
         using var client = new KvClient(member.Endpoint);
         for (var replicas = 0; replicas < KeyHistory.VersionsMax + 2; replicas++)
-            await client.Kv.PutAsync("console-fields", $$$"""{"apiVersion":"a/v1","kind":"A","metadata":{"generation":{{{replicas}}}},"spec":{"replicas":{{{replicas}}}}}""");
+            await client.Kv.PutAsync(
+                "console-fields",
+                $$$"""{"apiVersion":"a/v1","kind":"A","metadata":{"generation":{{{replicas}}}},"spec":{"replicas":{{{replicas}}}}}"""
+            );
         await using var console = await StartAsync(member.Endpoint);
         var first = await console.CallAsync("history", new { key = Base64("console-fields"), decode = "true" });
-        var second = await console.CallAsync("history", new { key = Base64("console-fields"), decode = "true", revision = (string?)first["next"] });
+        var second = await console.CallAsync(
+            "history",
+            new
+            {
+                key = Base64("console-fields"),
+                decode = "true",
+                revision = (string?)first["next"],
+            }
+        );
 
-        var rows = first["versions"]!.AsArray().Concat(second["versions"]!.AsArray())
-            .Select(row => row!["changes"]?["fields"]![0] is { } field ? string.Join(' ', field.AsObject().Select(part => Bytes(part.Value!["start"]))) : null);
-        rows.Should().Equal(Enumerable.Range(0, KeyHistory.VersionsMax + 2).Reverse().Select(now => now == 0 ? null : $"spec.replicas {now - 1} {now}"));
+        var rows = first["versions"]!
+            .AsArray()
+            .Concat(second["versions"]!.AsArray())
+            .Select(row =>
+                row!["changes"]?["fields"]![0] is { } field
+                    ? string.Join(' ', field.AsObject().Select(part => Bytes(part.Value!["start"])))
+                    : null
+            );
+        rows.Should()
+            .Equal(
+                Enumerable
+                    .Range(0, KeyHistory.VersionsMax + 2)
+                    .Reverse()
+                    .Select(now => now == 0 ? null : $"spec.replicas {now - 1} {now}")
+            );
     }
 
     [Fact]
     public void LongField_IsShownFromItsDifference()
     {
-        static ShownValue Value(int end) => new(GoText.ToBytes("k"), GoText.ToBytes($$"""{"a":"{{new string('x', 300)}}{{end}}"}"""), showsSecrets: false);
+        static ShownValue Value(int end) =>
+            new(
+                GoText.ToBytes("k"),
+                GoText.ToBytes($$"""{"a":"{{new string('x', 300)}}{{end}}"}"""),
+                showsSecrets: false
+            );
         var field = Value(2).ChangesSince(Value(1))!["fields"]![0]!;
         Bytes(field["before"]!["start"]).Should().EndWith("xxx1\"");
         Bytes(field["after"]!["start"]).Should().EndWith("xxx2\"");
@@ -92,7 +157,9 @@ public sealed class ConsoleDecodeTests(OneMember member)
         Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellation)
         {
             reads++;
-            return Task.FromResult(new RangeResponse { Kvs = { new KeyValue { Value = GoText.ToBytes("""{"a":1}""") } } });
+            return Task.FromResult(
+                new RangeResponse { Kvs = { new KeyValue { Value = GoText.ToBytes("""{"a":1}""") } } }
+            );
         }
     }
 
@@ -118,11 +185,14 @@ public sealed class ConsoleDecodeTests(OneMember member)
     }
 
     /// <summary>All strings of an answer, and what those in base64 stand for.</summary>
-    private static IEnumerable<string> Texts(JsonNode? node) => node switch
-    {
-        JsonObject fields => fields.SelectMany(field => Texts(field.Value)),
-        JsonArray items => items.SelectMany(Texts),
-        JsonValue value when value.TryGetValue(out string? text) => System.Buffers.Text.Base64.IsValid(text) ? [text, Bytes(value)] : [text],
-        _ => [],
-    };
+    private static IEnumerable<string> Texts(JsonNode? node) =>
+        node switch
+        {
+            JsonObject fields => fields.SelectMany(field => Texts(field.Value)),
+            JsonArray items => items.SelectMany(Texts),
+            JsonValue value when value.TryGetValue(out string? text) => System.Buffers.Text.Base64.IsValid(text)
+                ? [text, Bytes(value)]
+                : [text],
+            _ => [],
+        };
 }

@@ -20,7 +20,16 @@ public sealed class ConsoleEditTests(OneMember member)
         var key = $"console-refused/{flag}/{call}";
         var revision = await PutAsync(client, key, "old");
         await using var console = await StartAsync(member.Endpoint, flag);
-        var answer = await console.CallAsync(call, new { key = Base64(key), value = Base64("new"), revision }, HttpStatusCode.Forbidden);
+        var answer = await console.CallAsync(
+            call,
+            new
+            {
+                key = Base64(key),
+                value = Base64("new"),
+                revision,
+            },
+            HttpStatusCode.Forbidden
+        );
         answer["error"]!.ToString().Should().EndWith($"start it with {missing}");
         (await client.Kv.GetAsync(key))!.Value.ToString().Should().Be("old");
     }
@@ -34,7 +43,15 @@ public sealed class ConsoleEditTests(OneMember member)
         await using var console = await StartAsync(member.Endpoint, "--edit");
         byte[] bytes = [.. Enumerable.Range(0, 256).Select(value => (byte)value), .. "\r\n"u8];
 
-        var answer = await console.CallAsync("edit", new { key = Base64("console-edit/leased"), value = Convert.ToBase64String(bytes), revision });
+        var answer = await console.CallAsync(
+            "edit",
+            new
+            {
+                key = Base64("console-edit/leased"),
+                value = Convert.ToBase64String(bytes),
+                revision,
+            }
+        );
 
         var entry = (await client.Kv.GetAsync("console-edit/leased"))!;
         entry.Value.ToArray().Should().Equal(bytes);
@@ -54,24 +71,44 @@ public sealed class ConsoleEditTests(OneMember member)
         await PutAsync(client, key + "/below", "kept");
         await using var console = await StartAsync(member.Endpoint, "--edit");
 
-        (await RefusalAsync(shown)).Should().Be($"the key was changed at revision {later}, so revision {shown} is out of date; nothing was written");
+        (await RefusalAsync(shown))
+            .Should()
+            .Be($"the key was changed at revision {later}, so revision {shown} is out of date; nothing was written");
         (await client.Kv.GetAsync(key))!.Value.ToString().Should().Be("later");
         await console.CallAsync("delete", new { key = Base64(key), revision = later });
         (await RefusalAsync(later)).Should().StartWith("the key was deleted");
         (await client.Kv.CountAsync(KeyRange.Prefix(key))).Should().Be(1);
 
         async Task<string> RefusalAsync(string revision) =>
-            (await console.CallAsync(call, new { key = Base64(key), value = Base64("new"), revision }, HttpStatusCode.Conflict))["error"]!.ToString();
+            (
+                await console.CallAsync(
+                    call,
+                    new
+                    {
+                        key = Base64(key),
+                        value = Base64("new"),
+                        revision,
+                    },
+                    HttpStatusCode.Conflict
+                )
+            )["error"]!.ToString();
     }
 
     [Fact]
     public async Task Edit_ThatIsRepeated_SaysThatTheKeyHasTheValue()
     {
         using var client = new KvClient(member.Endpoint);
-        var edit = new { key = Base64("console-repeated"), value = Base64("new"), revision = await PutAsync(client, "console-repeated", "old") };
+        var edit = new
+        {
+            key = Base64("console-repeated"),
+            value = Base64("new"),
+            revision = await PutAsync(client, "console-repeated", "old"),
+        };
         await using var console = await StartAsync(member.Endpoint, "--edit");
         var written = (await console.CallAsync("edit", edit))["revision"];
-        (await console.CallAsync("edit", edit, HttpStatusCode.Conflict))["error"]!.ToString().Should()
+        (await console.CallAsync("edit", edit, HttpStatusCode.Conflict))["error"]!
+            .ToString()
+            .Should()
             .Be($"the key already has this value, since revision {written}");
     }
 

@@ -29,13 +29,20 @@ public sealed class ConsoleGuardTests(OneMember member)
         var root = console.Http.BaseAddress!;
         var headers = new Dictionary<string, string>
         {
-            ["Host"] = root.Authority, ["Origin"] = $"http://{root.Authority}", ["Authorization"] = $"{console.Http.DefaultRequestHeaders.Authorization}", ["Content-Length"] = "0",
+            ["Host"] = root.Authority,
+            ["Origin"] = $"http://{root.Authority}",
+            ["Authorization"] = $"{console.Http.DefaultRequestHeaders.Authorization}",
+            ["Content-Length"] = "0",
             [name] = value,
         };
         using var connection = new TcpClient();
         await connection.ConnectAsync(IPAddress.Loopback, root.Port);
-        var lines = string.Concat(headers.Where(header => header.Value != "").Select(header => $"{header.Key}: {header.Value}\r\n"));
-        await connection.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"POST /api/{call} HTTP/1.1\r\nConnection: close\r\n{lines}\r\n"));
+        var lines = string.Concat(
+            headers.Where(header => header.Value != "").Select(header => $"{header.Key}: {header.Value}\r\n")
+        );
+        await connection
+            .GetStream()
+            .WriteAsync(Encoding.ASCII.GetBytes($"POST /api/{call} HTTP/1.1\r\nConnection: close\r\n{lines}\r\n"));
         using var answer = new StreamReader(connection.GetStream());
         (await answer.ReadToEndAsync()).Should().StartWith($"HTTP/1.1 {status} ");
     }
@@ -46,10 +53,24 @@ public sealed class ConsoleGuardTests(OneMember member)
         await using var first = await RunningConsole.StartAsync(member.Endpoint);
         await using var second = await RunningConsole.StartAsync(member.Endpoint);
         first.Http.DefaultRequestHeaders.Authorization.Should().NotBe(second.Http.DefaultRequestHeaders.Authorization);
-        IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Should().NotContain(new IPEndPoint(IPAddress.Any, first.Http.BaseAddress!.Port));
+        IPGlobalProperties
+            .GetIPGlobalProperties()
+            .GetActiveTcpListeners()
+            .Should()
+            .NotContain(new IPEndPoint(IPAddress.Any, first.Http.BaseAddress!.Port));
 
         var third = new CtlRun();
-        (await third.RunAsync("console", "--endpoints", member.Endpoint, "--command-timeout=1m", $"--port={first.Http.BaseAddress.Port}")).Should().Be(1);
+        (
+            await third.RunAsync(
+                "console",
+                "--endpoints",
+                member.Endpoint,
+                "--command-timeout=1m",
+                $"--port={first.Http.BaseAddress.Port}"
+            )
+        )
+            .Should()
+            .Be(1);
         third.Errors.Should().EndWith("choose another --port\n");
     }
 
@@ -67,8 +88,16 @@ public sealed class ConsoleGuardTests(OneMember member)
     public async Task Call_Beyond32Running_IsRefused()
     {
         await using var console = await RunningConsole.StartAsync(member.Endpoint);
-        var watches = await Task.WhenAll(Enumerable.Range(0, 32).Select(_ =>
-            console.Http.SendAsync(RunningConsole.Request("watch", new { prefix = RunningConsole.Base64("console-quiet/") }), HttpCompletionOption.ResponseHeadersRead)));
+        var watches = await Task.WhenAll(
+            Enumerable
+                .Range(0, 32)
+                .Select(_ =>
+                    console.Http.SendAsync(
+                        RunningConsole.Request("watch", new { prefix = RunningConsole.Base64("console-quiet/") }),
+                        HttpCompletionOption.ResponseHeadersRead
+                    )
+                )
+        );
         await console.CallAsync("session", "", HttpStatusCode.TooManyRequests);
         foreach (var watch in watches)
             watch.EnsureSuccessStatusCode().Dispose();
@@ -79,7 +108,10 @@ public sealed class ConsoleGuardTests(OneMember member)
     {
         await using var console = await RunningConsole.StartAsync(member.Endpoint);
         foreach (var name in new[] { "disarm", "compact", "defragment" })
-            (await console.CallAsync(name, new { }, HttpStatusCode.Forbidden))["error"]!.ToString().Should().Contain("--write");
+            (await console.CallAsync(name, new { }, HttpStatusCode.Forbidden))["error"]!
+                .ToString()
+                .Should()
+                .Contain("--write");
         await console.CallAsync("put", new { }, HttpStatusCode.NotFound);
         (await console.Http.GetAsync("api/compact")).StatusCode.Should().Be(HttpStatusCode.MethodNotAllowed);
     }
@@ -103,7 +135,10 @@ public sealed class ConsoleGuardTests(OneMember member)
     public async Task Call_WithAnInvalidArgument_NamesIt(string name, string body, string argument)
     {
         await using var console = await RunningConsole.StartAsync(member.Endpoint, "--write", "--edit");
-        (await console.CallAsync(name, body, HttpStatusCode.BadRequest))["error"]!.ToString().Should().StartWith($"invalid {argument}: ");
+        (await console.CallAsync(name, body, HttpStatusCode.BadRequest))["error"]!
+            .ToString()
+            .Should()
+            .StartWith($"invalid {argument}: ");
     }
 
     [Fact]
@@ -111,11 +146,22 @@ public sealed class ConsoleGuardTests(OneMember member)
     {
         await using var console = await RunningConsole.StartAsync(member.Endpoint);
         var bytes = 0L;
-        foreach (var file in Directory.GetFiles(Path.Combine(Checkout.Root, "src/Apps/KvStore.Ctl/Console/Page")).Where(file => Path.GetExtension(file) != ".ts"))
+        foreach (
+            var file in Directory
+                .GetFiles(Path.Combine(Checkout.Root, "src/Apps/KvStore.Ctl/Console/Page"))
+                .Where(file => Path.GetExtension(file) != ".ts")
+        )
         {
             using var response = (await console.Http.GetAsync(Path.GetFileName(file))).EnsureSuccessStatusCode();
-            response.Headers.GetValues("Content-Security-Policy").Single().Should().StartWith("default-src 'none';").And.NotContain("unsafe");
-            (await response.Content.ReadAsStringAsync()).Should().NotMatchRegex("innerHTML|outerHTML|insertAdjacentHTML|https?://(?!www.w3.org/2000/svg)");
+            response
+                .Headers.GetValues("Content-Security-Policy")
+                .Single()
+                .Should()
+                .StartWith("default-src 'none';")
+                .And.NotContain("unsafe");
+            (await response.Content.ReadAsStringAsync())
+                .Should()
+                .NotMatchRegex("innerHTML|outerHTML|insertAdjacentHTML|https?://(?!www.w3.org/2000/svg)");
             bytes += response.Content.Headers.ContentLength!.Value;
         }
 

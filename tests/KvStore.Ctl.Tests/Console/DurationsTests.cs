@@ -14,7 +14,10 @@ public sealed class DurationsTests
 
     [Fact]
     public void Between_AboveTheLastBound_GivesThatBound() =>
-        Durations.Between(Page(""), Page(Series("Put", 0, 0, 2, seconds: 6)), "t").Should().Be(new Durations(MeanMillis: 3000, P99Millis: 10));
+        Durations
+            .Between(Page(""), Page(Series("Put", 0, 0, 2, seconds: 6)), "t")
+            .Should()
+            .Be(new Durations(MeanMillis: 3000, P99Millis: 10));
 
     [Fact]
     public void Between_WithoutNewDurations_OrAcrossARestart_IsUnknown()
@@ -26,13 +29,17 @@ public sealed class DurationsTests
         Durations.Between(page, Page(Series("Put", 9, 20, 20, seconds: 2), startTime: 2), "t").Should().BeNull();
     }
 
-    private static MetricsPage Page(string series, int startTime = 1) => new($"process_start_time_seconds {startTime}\n{series}");
+    private static MetricsPage Page(string series, int startTime = 1) =>
+        new($"process_start_time_seconds {startTime}\n{series}");
 
-    private static string Series(string type, int upTo1, int upTo10, int all, double seconds) => FormattableString.Invariant($$"""
-        t_bucket{type="{{type}}",le="0.001"} {{upTo1}}
-        t_bucket{type="{{type}}",le="0.01"} {{upTo10}}
-        t_bucket{type="{{type}}",le="+Inf"} {{all}}
-        t_sum{type="{{type}}"} {{seconds}}
+    private static string Series(string type, int upTo1, int upTo10, int all, double seconds) =>
+        FormattableString.Invariant(
+            $$"""
+            t_bucket{type="{{type}}",le="0.001"} {{upTo1}}
+            t_bucket{type="{{type}}",le="0.01"} {{upTo10}}
+            t_bucket{type="{{type}}",le="+Inf"} {{all}}
+            t_sum{type="{{type}}"} {{seconds}}
 
-        """);
+            """
+        );
 }

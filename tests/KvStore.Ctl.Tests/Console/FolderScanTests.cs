@@ -13,18 +13,30 @@ public sealed class FolderScanTests
         {
             var random = new Random(seed);
             string Text(int min, int max) => random.GetString("\0/0az\xfe\xff", random.Next(min, max + 1));
-            var keys = Enumerable.Range(0, random.Next(1500)).Select(_ => Text(1, 6)).Distinct().Order(StringComparer.Ordinal).ToList();
+            var keys = Enumerable
+                .Range(0, random.Next(1500))
+                .Select(_ => Text(1, 6))
+                .Distinct()
+                .Order(StringComparer.Ordinal)
+                .ToList();
             var (prefix, delimiter) = (Text(0, 1), Text(0, 2));
             string[] allowed = seed % 3 == 0 ? [.. Enumerable.Range(0, 8).Select(_ => Text(1, 2))] : [""];
-            var store = new SortedKeys(keys.Count, index => keys[index]) { Overstated = seed % 2 * 100_000, CallTime = TimeSpan.FromMilliseconds(random.Next(200)) };
-            var expected = from key in keys
-                           where key.StartsWith(prefix, StringComparison.Ordinal) && allowed.Any(start => key.StartsWith(start, StringComparison.Ordinal))
-                           let found = delimiter == "" ? -1 : key.IndexOf(delimiter, prefix.Length, StringComparison.Ordinal)
-                           group found by found < 0 ? key : key[..(found + delimiter.Length)] into child
-                           select new FolderChild(GoText.ToBytes(child.Key), child.First() < 0 ? null : child.Count());
+            var store = new SortedKeys(keys.Count, index => keys[index])
+            {
+                Overstated = seed % 2 * 100_000,
+                CallTime = TimeSpan.FromMilliseconds(random.Next(200)),
+            };
+            var expected =
+                from key in keys
+                where
+                    key.StartsWith(prefix, StringComparison.Ordinal)
+                    && allowed.Any(start => key.StartsWith(start, StringComparison.Ordinal))
+                let found = delimiter == "" ? -1 : key.IndexOf(delimiter, prefix.Length, StringComparison.Ordinal)
+                group found by found < 0 ? key : key[..(found + delimiter.Length)] into child
+                select new FolderChild(GoText.ToBytes(child.Key), child.First() < 0 ? null : child.Count());
 
             var children = new List<FolderChild>();
-            for (var from = ByteString.Empty; from is not null;)
+            for (var from = ByteString.Empty; from is not null; )
             {
                 (var page, from) = await store.Scan(prefix, delimiter, allowed).ReadAsync(from, CancellationToken.None);
                 page.Count.Should().BeLessThanOrEqualTo(FolderScan.ChildrenMax);
@@ -45,7 +57,9 @@ public sealed class FolderScanTests
     public async Task Page_OfAMillionKeys_CostsFewCallsAndVisits(string form, int children, int callsMax)
     {
         var store = new SortedKeys(1_000_000, index => index.ToString(form, CultureInfo.InvariantCulture));
-        (await store.Scan("", "/", [""]).ReadAsync(ByteString.Empty, CancellationToken.None)).Children.Should().HaveCount(children);
+        (await store.Scan("", "/", [""]).ReadAsync(ByteString.Empty, CancellationToken.None))
+            .Children.Should()
+            .HaveCount(children);
         store.Calls.Should().BeLessThanOrEqualTo(callsMax);
         store.Visited.Should().BeLessThan(7_000_000);
     }
@@ -53,7 +67,10 @@ public sealed class FolderScanTests
     [Fact]
     public async Task Page_OfASlowCluster_EndsEarly()
     {
-        var store = new SortedKeys(1_000_000, index => $"{index:000/000}") { CallTime = TimeSpan.FromMilliseconds(200) };
+        var store = new SortedKeys(1_000_000, index => $"{index:000/000}")
+        {
+            CallTime = TimeSpan.FromMilliseconds(200),
+        };
         var page = await store.Scan("", "/", [""]).ReadAsync(ByteString.Empty, CancellationToken.None);
         (page.Children.Count, page.Next).Should().Be((3, GoText.ToBytes("0020")));
     }

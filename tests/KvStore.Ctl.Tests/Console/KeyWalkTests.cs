@@ -24,15 +24,26 @@ public sealed class KeyWalkTests : IDisposable
         {
             var random = new Random(seed);
             string Text(int min, int max) => random.GetString("\0/0az\xfe\xff", random.Next(min, max + 1));
-            var keys = Enumerable.Range(0, random.Next(4000)).Select(_ => Text(0, 1) + "\xffstem" + Text(0, 5)).Distinct().Order(StringComparer.Ordinal).ToList();
+            var keys = Enumerable
+                .Range(0, random.Next(4000))
+                .Select(_ => Text(0, 1) + "\xffstem" + Text(0, 5))
+                .Distinct()
+                .Order(StringComparer.Ordinal)
+                .ToList();
             string[] prefixes = seed % 3 == 0 ? [.. Enumerable.Range(0, 4).Select(_ => Text(1, 1))] : [""];
             var store = new SortedKeys(keys.Count, index => keys[index]) { Overstated = seed % 2 * 100_000 };
             var ranges = ScanRange.Union(prefixes.Select(prefix => ScanRange.Prefix(GoText.ToBytes(prefix))));
 
-            var batches = await new KeyWalk(store.ReadAsync, _pace, withValues: false).ReadAsync(ranges, CancellationToken.None).ToListAsync();
+            var batches = await new KeyWalk(store.ReadAsync, _pace, withValues: false)
+                .ReadAsync(ranges, CancellationToken.None)
+                .ToListAsync();
 
             var expected = keys.Where(key => prefixes.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal)));
-            batches.SelectMany(batch => batch.Entries).Select(entry => GoText.OfBytes(entry.Key)).Should().Equal(expected, $"seed {seed}");
+            batches
+                .SelectMany(batch => batch.Entries)
+                .Select(entry => GoText.OfBytes(entry.Key))
+                .Should()
+                .Equal(expected, $"seed {seed}");
         }
     }
 
@@ -63,7 +74,9 @@ public sealed class KeyWalkTests : IDisposable
             var answer = await store.ReadAsync(request, cancellation);
             foreach (var entry in answer.Kvs)
                 entry.Value = megabyte;
-            return answer.Kvs.Count <= 64 ? answer : throw new GrpcException(new GrpcStatus(StatusCode.ResourceExhausted, "too large"));
+            return answer.Kvs.Count <= 64
+                ? answer
+                : throw new GrpcException(new GrpcStatus(StatusCode.ResourceExhausted, "too large"));
         }
     }
 
@@ -77,9 +90,15 @@ public sealed class KeyWalkTests : IDisposable
         _time.Advance(TimeSpan.FromMilliseconds(300));
         answer.SetResult(Stopwatch.GetTimestamp());
         // The system's timers count in coarser steps than the stopwatch.
-        Stopwatch.GetElapsedTime((await first).Answer, (await second).Answer).Should().BeGreaterThan(TimeSpan.FromMilliseconds(280));
+        Stopwatch
+            .GetElapsedTime((await first).Answer, (await second).Answer)
+            .Should()
+            .BeGreaterThan(TimeSpan.FromMilliseconds(280));
     }
 
     private IAsyncEnumerable<KeyBatch> WalkAll(KeyReader read) =>
-        new KeyWalk(read, _pace, withValues: true).ReadAsync([ScanRange.Prefix(ByteString.Empty)], CancellationToken.None);
+        new KeyWalk(read, _pace, withValues: true).ReadAsync(
+            [ScanRange.Prefix(ByteString.Empty)],
+            CancellationToken.None
+        );
 }

@@ -16,7 +16,16 @@ internal sealed class RunningConsole : IAsyncDisposable
     public static async Task<RunningConsole> StartAsync(string endpoint, params string[] flags)
     {
         var (console, run, output) = (new RunningConsole(), new CtlRun(), new FirstText());
-        List<string> words = ["console", "--endpoints", endpoint, "--command-timeout=1m", "--dial-timeout=1m", "--keepalive-time=0", .. flags];
+        List<string> words =
+        [
+            "console",
+            "--endpoints",
+            endpoint,
+            "--command-timeout=1m",
+            "--dial-timeout=1m",
+            "--keepalive-time=0",
+            .. flags,
+        ];
         console._run = Ctl.Program.RunAsync(words, run.Environment with { Output = output }, console._stopping.Token);
         (await Task.WhenAny(output.Written.Task, console._run)).Should().BeSameAs(output.Written.Task, run.Errors);
         var address = (await output.Written.Task).Trim().Split("#token=");
@@ -29,11 +38,15 @@ internal sealed class RunningConsole : IAsyncDisposable
 
     public static string Base64(string bytes) => Convert.ToBase64String(Encoding.Latin1.GetBytes(bytes));
 
-    public static string Bytes(JsonNode? base64) => Encoding.Latin1.GetString(Convert.FromBase64String((string)base64!));
+    public static string Bytes(JsonNode? base64) =>
+        Encoding.Latin1.GetString(Convert.FromBase64String((string)base64!));
 
     /// <summary>A string is sent as it is, anything else as JSON.</summary>
     public static HttpRequestMessage Request(string name, object body) =>
-        new(HttpMethod.Post, "api/" + name) { Content = new StringContent(body as string ?? JsonSerializer.Serialize(body)) };
+        new(HttpMethod.Post, "api/" + name)
+        {
+            Content = new StringContent(body as string ?? JsonSerializer.Serialize(body)),
+        };
 
     public async Task<JsonNode> CallAsync(string name, object body, HttpStatusCode expected = HttpStatusCode.OK)
     {

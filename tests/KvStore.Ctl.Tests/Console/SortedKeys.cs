@@ -21,7 +21,13 @@ internal sealed class SortedKeys(int count, Func<int, string> keyAt)
     public FolderScan Scan(string prefix, string delimiter, string[] allowed)
     {
         var readable = ScanRange.Union(allowed.Select(start => ScanRange.Prefix(GoText.ToBytes(start))));
-        return new(ReadAsync, GoText.ToBytes(prefix), GoText.ToBytes(delimiter), [.. ScanRange.Prefix(GoText.ToBytes(prefix)).Within(readable)], _time);
+        return new(
+            ReadAsync,
+            GoText.ToBytes(prefix),
+            GoText.ToBytes(delimiter),
+            [.. ScanRange.Prefix(GoText.ToBytes(prefix)).Within(readable)],
+            _time
+        );
     }
 
     public Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellation)
@@ -30,8 +36,19 @@ internal sealed class SortedKeys(int count, Func<int, string> keyAt)
         var found = (request.RangeEnd.Span is [0] ? count : Rank(request.RangeEnd)) - first;
         (Calls, Visited) = (Calls + 1, Visited + found);
         _time.Advance(CallTime);
-        var keys = Enumerable.Range(first, (int)Math.Min(found, request.Limit)).Select(index => new KeyValue { Key = GoText.ToBytes(keyAt(index)) });
-        return Task.FromResult(request.CountOnly ? new RangeResponse { Count = found } : new RangeResponse { Count = found + Overstated, More = found > request.Limit, Kvs = { keys } });
+        var keys = Enumerable
+            .Range(first, (int)Math.Min(found, request.Limit))
+            .Select(index => new KeyValue { Key = GoText.ToBytes(keyAt(index)) });
+        return Task.FromResult(
+            request.CountOnly
+                ? new RangeResponse { Count = found }
+                : new RangeResponse
+                {
+                    Count = found + Overstated,
+                    More = found > request.Limit,
+                    Kvs = { keys },
+                }
+        );
     }
 
     private int Rank(ByteString key)
@@ -40,7 +57,8 @@ internal sealed class SortedKeys(int count, Func<int, string> keyAt)
         while (low < high)
         {
             var middle = (low + high) / 2;
-            (low, high) = GoText.ToBytes(keyAt(middle)).Span.SequenceCompareTo(key.Span) < 0 ? (middle + 1, high) : (low, middle);
+            (low, high) =
+                GoText.ToBytes(keyAt(middle)).Span.SequenceCompareTo(key.Span) < 0 ? (middle + 1, high) : (low, middle);
         }
 
         return low;

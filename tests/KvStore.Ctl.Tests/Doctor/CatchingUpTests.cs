@@ -25,17 +25,30 @@ public sealed class CatchingUpTests : IDisposable
     [Fact]
     public async Task Replacement_OverALinkThatIsSlowAndBreaks_IsShownEverywhere_AndEndsAfterOneSnapshot()
     {
-        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => ["--snapshot-count=5", "--snapshot-catchup-entries=2"]);
+        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ =>
+            ["--snapshot-count=5", "--snapshot-catchup-entries=2"]
+        );
         await using var link = new FaultyLink(plain[1].PeerPort);
         await using var back = new FaultyLink(plain[0].PeerPort);
-        var (endpoint, initial, url) = (plain[0].Endpoint, $"--initial-cluster=m1=http://{back.Endpoint}", $"http://{link.Endpoint}");
+        var (endpoint, initial, url) = (
+            plain[0].Endpoint,
+            $"--initial-cluster=m1=http://{back.Endpoint}",
+            $"http://{link.Endpoint}"
+        );
         using var leader = plain[0].With(initial, $"--initial-advertise-peer-urls=http://{back.Endpoint}");
-        using var joiner = plain[1].With($"{initial},m2={url}", $"--initial-advertise-peer-urls={url}", "--initial-cluster-state=existing");
+        using var joiner = plain[1]
+            .With($"{initial},m2={url}", $"--initial-advertise-peer-urls={url}", "--initial-cluster-state=existing");
         leader.Start();
         await leader.UntilReadyAsync();
         using var client = ClientOf(leader);
         for (var i = 0; i < 40; i++)
-            await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8($"k{i}"), Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(500_000)) });
+            await client.Kv.PutAsync(
+                new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8($"k{i}"),
+                    Value = ByteString.CopyFrom(RandomNumberGenerator.GetBytes(500_000)),
+                }
+            );
         var replace = new CtlRun();
         var replacing = replace.RunAtAsync($"{endpoint},{joiner.Endpoint}", "member", "replace", "m1", url);
         await UntilAsync(["MemberNotStarted"], endpoint, Ignored);
@@ -45,7 +58,9 @@ public sealed class CatchingUpTests : IDisposable
         joiner.Start();
         await UntilLoggedAsync("\"time-left\"", leader, joiner);
         var slow = await UntilAsync(["MemberCatchingUp"], endpoint, Ignored);
-        slow.TextOf("MemberCatchingUp").Should().MatchRegex($"^{id} \\(learner\\): is catching up: {Figures}; \\d+ (s|min) left\\.$");
+        slow.TextOf("MemberCatchingUp")
+            .Should()
+            .MatchRegex($"^{id} \\(learner\\): is catching up: {Figures}; \\d+ (s|min) left\\.$");
         foreach (var format in new[] { "simple", "table", "fields", "json" })
         {
             var status = new CtlRun();
@@ -53,11 +68,26 @@ public sealed class CatchingUpTests : IDisposable
             status.Output.Should().MatchRegex($"member {id} is catching up: {Figures}");
         }
 
-        (await client.Maintenance.MetricsAsync()).Should().ContainAll(
-            ((string[])["received_bytes", "remaining_bytes", "remaining_entries", "remaining_seconds", "bytes_per_second"])
-            .Select(name => $"kvstore_catch_up_{name}{{member=\"{id}\"}} ").Append($"kvstore_catch_up_elapsed_seconds{{member=\"{id}\",stage=\"snapshot\"}} "));
+        (await client.Maintenance.MetricsAsync())
+            .Should()
+            .ContainAll(
+                (
+                    (string[])
+                        [
+                            "received_bytes",
+                            "remaining_bytes",
+                            "remaining_entries",
+                            "remaining_seconds",
+                            "bytes_per_second",
+                        ]
+                )
+                    .Select(name => $"kvstore_catch_up_{name}{{member=\"{id}\"}} ")
+                    .Append($"kvstore_catch_up_elapsed_seconds{{member=\"{id}\",stage=\"snapshot\"}} ")
+            );
         using var survey = new MemberSurvey(client);
-        var console = new ClusterSample(1, default, await survey.AskAsync(_patience.Token), [], Error: null).State()["members"]![0]!;
+        var console = new ClusterSample(1, default, await survey.AskAsync(_patience.Token), [], Error: null).State()[
+            "members"
+        ]![0]!;
         console["catchUp"]!["text"]!.ToString().Should().MatchRegex($"^is catching up: {Figures}");
         console["error"]!.ToString().Should().Be("the member serves clients when it has caught up");
 
@@ -65,8 +95,13 @@ public sealed class CatchingUpTests : IDisposable
         back.Set(LinkFault.Resets);
         link.Set(LinkFault.Resets);
         var broken = await UntilAsync(["MemberCannotCatchUp"], endpoint, Ignored);
-        broken.TextOf("MemberCannotCatchUp").Should().MatchRegex($"^{id} \\(learner\\): cannot catch up \\({Figures}\\): the member does not answer");
-        (await client.Maintenance.MetricsAsync()).Should().Contain($"kvstore_catch_up_blocked{{member=\"{id}\",reason=\"no-answer\"}} 1\n");
+        broken
+            .TextOf("MemberCannotCatchUp")
+            .Should()
+            .MatchRegex($"^{id} \\(learner\\): cannot catch up \\({Figures}\\): the member does not answer");
+        (await client.Maintenance.MetricsAsync())
+            .Should()
+            .Contain($"kvstore_catch_up_blocked{{member=\"{id}\",reason=\"no-answer\"}} 1\n");
         await UntilLoggedAsync("member cannot catch up", leader);
 
         link.Set(LinkFault.None);

@@ -9,7 +9,9 @@ namespace KvStore.Ctl.Tests;
 internal sealed record Consultation(int ExitCode, string Output)
 {
     /// <summary>A test's machine may be slow and full, and tests run at loopback addresses. Tests of these findings ask for them.</summary>
-    public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine, Machine = "LeaderChangesOften,DiskLow", Open = "NoTls,NoAuthentication";
+    public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine,
+        Machine = "LeaderChangesOften,DiskLow",
+        Open = "NoTls,NoAuthentication";
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
@@ -17,19 +19,32 @@ internal sealed record Consultation(int ExitCode, string Output)
 
     public string Status => Json.GetProperty("status").GetString()!;
 
-    public List<string> Names => [.. Findings.Select(static finding => finding.GetProperty("name").GetString()!).Distinct()];
+    public List<string> Names =>
+        [.. Findings.Select(static finding => finding.GetProperty("name").GetString()!).Distinct()];
 
-    public List<string> Unchecked => [.. Json.GetProperty("unchecked").EnumerateArray().Select(static text => text.GetString()!)];
+    public List<string> Unchecked =>
+        [.. Json.GetProperty("unchecked").EnumerateArray().Select(static text => text.GetString()!)];
 
     private IEnumerable<JsonElement> Findings => Json.GetProperty("findings").EnumerateArray();
 
     public string TextOf(string name) =>
-        string.Join(' ', Findings.Where(finding => finding.GetProperty("name").GetString() == name).Select(static finding => finding.GetProperty("text").GetString()));
+        string.Join(
+            ' ',
+            Findings
+                .Where(finding => finding.GetProperty("name").GetString() == name)
+                .Select(static finding => finding.GetProperty("text").GetString())
+        );
 
-    public string AdviceOf(string name) => Findings.First(finding => finding.GetProperty("name").GetString() == name).GetProperty("advice").GetString()!;
+    public string AdviceOf(string name) =>
+        Findings.First(finding => finding.GetProperty("name").GetString() == name).GetProperty("advice").GetString()!;
 
     /// <summary>Runs the advice's kvctl commands that begin with these words, in its order. Returns the output of the last.</summary>
-    public async Task<string> FollowAsync(string name, string endpoints, string beginning, params (string Placeholder, object Value)[] values)
+    public async Task<string> FollowAsync(
+        string name,
+        string endpoints,
+        string beginning,
+        params (string Placeholder, object Value)[] values
+    )
     {
         var (commands, output) = (Regex.Matches(AdviceOf(name), $"`kvctl ((?:{beginning})[^`]*)`"), "");
         commands.Should().NotBeEmpty(AdviceOf(name));
@@ -37,7 +52,13 @@ internal sealed record Consultation(int ExitCode, string Output)
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
         foreach (Match command in commands)
         {
-            string[] words = [.. command.Groups[1].Value.Split(' ').Select(word => $"{values.FirstOrDefault(value => value.Placeholder == word).Value ?? word}")];
+            string[] words =
+            [
+                .. command
+                    .Groups[1]
+                    .Value.Split(' ')
+                    .Select(word => $"{values.FirstOrDefault(value => value.Placeholder == word).Value ?? word}"),
+            ];
             CtlRun run;
             // A cluster refuses changes of members for some seconds after one has connected.
             while (await (run = new CtlRun()).RunAtAsync(endpoints, words) != 0)
@@ -53,19 +74,38 @@ internal sealed record Consultation(int ExitCode, string Output)
     }
 
     public static KvClient ClientOf(ServerProcess member) =>
-        new(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = TimeSpan.FromMinutes(1), ConnectTimeout = TimeSpan.FromMinutes(1) });
+        new(
+            new KvClientOptions
+            {
+                Endpoints = [member.Endpoint],
+                CallTimeout = TimeSpan.FromMinutes(1),
+                ConnectTimeout = TimeSpan.FromMinutes(1),
+            }
+        );
 
     /// <summary>Later words override the defaults.</summary>
     public static async Task<Consultation> AtAsync(string endpoints, string ignored, params string[] words)
     {
         var run = new CtlRun();
-        var code = await run.RunAsync([.. CtlWords.At(endpoints), "doctor", "-w=json", "--interval=100ms", $"--ignore={ignored}", .. words]);
+        var code = await run.RunAsync([
+            .. CtlWords.At(endpoints),
+            "doctor",
+            "-w=json",
+            "--interval=100ms",
+            $"--ignore={ignored}",
+            .. words,
+        ]);
         run.Errors.Should().BeEmpty();
         return new Consultation(code, run.Output);
     }
 
     /// <summary>Asks until exactly these findings come, in this order, because a fault takes a while to show.</summary>
-    public static async Task<Consultation> UntilAsync(string[] names, string endpoints, string ignored, params string[] words)
+    public static async Task<Consultation> UntilAsync(
+        string[] names,
+        string endpoints,
+        string ignored,
+        params string[] words
+    )
     {
         using var limit = new CancellationTokenSource(Patience);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(500));

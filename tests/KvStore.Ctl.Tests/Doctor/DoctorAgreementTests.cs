@@ -28,10 +28,19 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         var members = await StartAsync(Cluster(isEtcd));
         await members[0].TerminateAsync();
-        var forced = (await StartAsync(members[0].With("--force-new-cluster", $"--listen-peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}")))[0];
+        var forced = (
+            await StartAsync(
+                members[0].With("--force-new-cluster", $"--listen-peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}")
+            )
+        )[0];
 
         var split = await UntilAsync(["ClusterSplit"], members[1].Endpoint, Usual);
-        split.TextOf("ClusterSplit").Should().MatchRegex(@"^The members serve under different leaders: m[23] in term \d+ on m2, m3; m1 in term \d+ on m1\.$");
+        split
+            .TextOf("ClusterSplit")
+            .Should()
+            .MatchRegex(
+                @"^The members serve under different leaders: m[23] in term \d+ on m2, m3; m1 in term \d+ on m1\.$"
+            );
 
         await forced.KillAsync();
         var down = await UntilAsync(["QuorumAtRisk", "MemberDown"], members[1].Endpoint, Usual);
@@ -44,13 +53,22 @@ public sealed class DoctorAgreementTests : IDisposable
     [InlineData(true, 3, "after entry")]
     [InlineData(true, 0, "the hash of the keys")]
     [InlineData(false, 0, "the hash of the keys")]
-    public async Task Member_RestoredFromAnotherFile_Differs_UntilItIsReplacedAsAdvised(bool isEtcd, int missingPuts, string evidence)
+    public async Task Member_RestoredFromAnotherFile_Differs_UntilItIsReplacedAsAdvised(
+        bool isEtcd,
+        int missingPuts,
+        string evidence
+    )
     {
         var members = await RestoreAsync(isEtcd, missingPuts);
 
         var found = await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual);
-        (found.ExitCode, found.TextOf("MembersDiffer")).Should().Match<(int Code, string Text)>(
-            seen => seen.Code == 2 && seen.Text.StartsWith("m3: has other data than the majority") && seen.Text.Contains(evidence));
+        (found.ExitCode, found.TextOf("MembersDiffer"))
+            .Should()
+            .Match<(int Code, string Text)>(seen =>
+                seen.Code == 2
+                && seen.Text.StartsWith("m3: has other data than the majority")
+                && seen.Text.Contains(evidence)
+            );
 
         await RejoinAsync(members[2], await found.FollowAsync("MembersDiffer", members[0].Endpoint, "member"));
         (await UntilAsync([], members[0].Endpoint, Usual)).Unchecked.Should().NotContainMatch("*hash*");
@@ -67,7 +85,12 @@ public sealed class DoctorAgreementTests : IDisposable
         using var client = ClientOf(members[0]);
         using var channel = new GrpcChannel(endpoint);
         var id = (await client.Cluster.ListAsync(new())).Members.Single(member => member.Name == named).ID;
-        var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Corrupt, MemberID = id };
+        var raise = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate,
+            Alarm = AlarmType.Corrupt,
+            MemberID = id,
+        };
         await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", raise, AlarmResponse.Parser);
 
         var found = await UntilAsync(["MembersDiffer", "AlarmRaised"], endpoint, Usual);
@@ -82,8 +105,10 @@ public sealed class DoctorAgreementTests : IDisposable
     public async Task Member_WithAnotherCompaction_Differs()
     {
         var members = await RestoreAsync(isEtcd: true, missingPuts: 0, isOddCompacted: true);
-        (await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual)).TextOf("MembersDiffer")
-            .Should().Be("m3: has other data than the majority: the last compaction is at revision 0 on m1, m2; 2 on m3.");
+        (await UntilAsync(["MembersDiffer"], members[0].Endpoint, Usual))
+            .TextOf("MembersDiffer")
+            .Should()
+            .Be("m3: has other data than the majority: the last compaction is at revision 0 on m1, m2; 2 on m3.");
     }
 
     [Fact]
@@ -102,7 +127,10 @@ public sealed class DoctorAgreementTests : IDisposable
 
         await writing.CancelAsync();
         await writer;
-        found.TextOf("MembersDiffer").Should().EndWith("the revision is the highest on m1, m2; lower than before on m3.");
+        found
+            .TextOf("MembersDiffer")
+            .Should()
+            .EndWith("the revision is the highest on m1, m2; lower than before on m3.");
     }
 
     [Fact]
@@ -113,7 +141,9 @@ public sealed class DoctorAgreementTests : IDisposable
         for (var bytes = 0; bytes <= CrossExamination.HashBytesMax; bytes += 1_000_000)
             await client.Kv.PutAsync($"key{bytes}", new string('v', 1_000_000));
 
-        (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters")).Unchecked.Should().Equal("the hash of the keys of m1, m2 (the store is large, so add --hash)");
+        (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters"))
+            .Unchecked.Should()
+            .Equal("the hash of the keys of m1, m2 (the store is large, so add --hash)");
         (await UntilAsync([], members[0].Endpoint, Usual + ",EvenVoters", "--hash")).Unchecked.Should().BeEmpty();
     }
 
@@ -125,13 +155,23 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         using var silent = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
         silent.Start();
-        var members = await StartAsync([.. Cluster(isEtcd).Select(member => member.With($"--advertise-client-urls=http://{silent.LocalEndpoint}"))]);
+        var members = await StartAsync([
+            .. Cluster(isEtcd).Select(member => member.With($"--advertise-client-urls=http://{silent.LocalEndpoint}")),
+        ]);
 
-        var seen = await Task.WhenAll(members.Select(static member => UntilAsync(["Unreachable"], member.Endpoint, Usual, "--command-timeout=3s")));
+        var seen = await Task.WhenAll(
+            members.Select(static member => UntilAsync(["Unreachable"], member.Endpoint, Usual, "--command-timeout=3s"))
+        );
 
         seen.Should().OnlyContain(static found => found.ExitCode == 1);
-        var direct = await UntilAsync(["Unreachable"], string.Join(',', members.Select(static member => member.Endpoint)), Usual);
-        (direct.ExitCode, direct.TextOf("Unreachable").Split(" http")[0]).Should().Be((0, "m1, m2, m3: all advertise only"));
+        var direct = await UntilAsync(
+            ["Unreachable"],
+            string.Join(',', members.Select(static member => member.Endpoint)),
+            Usual
+        );
+        (direct.ExitCode, direct.TextOf("Unreachable").Split(" http")[0])
+            .Should()
+            .Be((0, "m1, m2, m3: all advertise only"));
     }
 
     [Theory]
@@ -142,11 +182,27 @@ public sealed class DoctorAgreementTests : IDisposable
         var (program, address) = (isEtcd ? Checkout.Etcd : Checkout.Server, $"127.0.0.1:{FreePorts.Take(1)[0]}");
         var member = (await StartAsync(ServerProcess.OneMember(program, _folder.Combine("data"))))[0];
         using var proxy = ChildProcess.Start(
-            program, ["grpc-proxy", "start", "--listen-addr", address, "--advertise-client-url", address, "--endpoints", member.Endpoint], folder: _folder.Path);
+            program,
+            [
+                "grpc-proxy",
+                "start",
+                "--listen-addr",
+                address,
+                "--advertise-client-url",
+                address,
+                "--endpoints",
+                member.Endpoint,
+            ],
+            folder: _folder.Path
+        );
         (await new CtlRun().RunAtAsync(address, "put", "key", "value")).Should().Be(0);
 
         var found = await UntilAsync(["Unreachable"], address, Usual);
-        (found.ExitCode, found.TextOf("Unreachable")).Should().Match<(int Code, string Text)>(static seen => seen.Code == 1 && seen.Text.Contains("this is a gRPC proxy"));
+        (found.ExitCode, found.TextOf("Unreachable"))
+            .Should()
+            .Match<(int Code, string Text)>(static seen =>
+                seen.Code == 1 && seen.Text.Contains("this is a gRPC proxy")
+            );
     }
 
     [Theory]
@@ -156,12 +212,18 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         await File.WriteAllTextAsync(_folder.Combine("usual"), new string('u', 40));
         await File.WriteAllTextAsync(_folder.Combine("odd"), new string('o', 40));
-        ServerProcess With(ServerProcess member, string key) => member.With("--bcrypt-cost=4", $"--auth-token=jwt,priv-key={_folder.Combine(key)},sign-method=HS256");
-        var members = await StartAsync([.. Cluster(isEtcd).Select(member => With(member, member.Name == "m3" ? "odd" : "usual"))]);
+        ServerProcess With(ServerProcess member, string key) =>
+            member.With("--bcrypt-cost=4", $"--auth-token=jwt,priv-key={_folder.Combine(key)},sign-method=HS256");
+        var members = await StartAsync([
+            .. Cluster(isEtcd).Select(member => With(member, member.Name == "m3" ? "odd" : "usual")),
+        ]);
         foreach (var words in new[] { "user add root:secret", "user grant-role root root", "auth enable" })
             (await new CtlRun().RunAtAsync(members[0].Endpoint, words.Split(' '))).Should().Be(0);
 
-        (await UntilAsync(["TokensRefused"], members[0].Endpoint, Usual, "--user=root:secret")).TextOf("TokensRefused").Should().StartWith("m3: a token of m1 is refused here");
+        (await UntilAsync(["TokensRefused"], members[0].Endpoint, Usual, "--user=root:secret"))
+            .TextOf("TokensRefused")
+            .Should()
+            .StartWith("m3: a token of m1 is refused here");
 
         await members[2].TerminateAsync();
         await StartAsync(With(members[2], "usual"));
@@ -175,7 +237,10 @@ public sealed class DoctorAgreementTests : IDisposable
         var members = await StartAsync(Cluster(isEtcd: false));
         var all = string.Join(',', members.Select(static member => member.Endpoint));
         using var client = ClientOf(members[0]);
-        var ids = (await client.Cluster.ListAsync(new())).Members.OrderBy(static member => member.Name).Select(static member => member.ID).ToList();
+        var ids = (await client.Cluster.ListAsync(new()))
+            .Members.OrderBy(static member => member.Name)
+            .Select(static member => member.ID)
+            .ToList();
         foreach (var next in (int[])[0, 1, 2, 0, 1, 2, 0])
             (await new CtlRun().RunAtAsync(all, "move-leader", $"{ids[next]:x}")).Should().Be(0);
         await UntilAsync(["LeaderChangesOften"], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
@@ -186,7 +251,10 @@ public sealed class DoctorAgreementTests : IDisposable
             await StartAsync(member.With($"--listen-peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}"));
         }
 
-        (await UntilAsync(["PeersDisconnected"], all, Usual + ",PeerUrlUnreachable")).TextOf("PeersDisconnected").Should().Be("m2: has no connection to m3, although both run.");
+        (await UntilAsync(["PeersDisconnected"], all, Usual + ",PeerUrlUnreachable"))
+            .TextOf("PeersDisconnected")
+            .Should()
+            .Be("m2: has no connection to m3, although both run.");
         await _members[^1].TerminateAsync();
         await StartAsync(members[2].With());
         await UntilAsync([], all, Usual + ",PeerUrlUnreachable");
@@ -202,34 +270,67 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         var disk = Directory.CreateDirectory(_folder.Combine("disk")).FullName;
         const string Mounted = "mount -t tmpfs -o size=400m none \"$0\" && exec \"$@\"";
-        Assert.SkipWhen((await ChildProcess.RunAsync("unshare", ["-rm", "sh", "-c", Mounted, disk, "true"])).ExitCode != 0, "this user cannot make a namespace");
-        var member = (await StartAsync(ServerProcess.OneMember("unshare", disk + "/data").Behind("-rm", "sh", "-c", Mounted, disk, Checkout.Server)))[0];
+        Assert.SkipWhen(
+            (await ChildProcess.RunAsync("unshare", ["-rm", "sh", "-c", Mounted, disk, "true"])).ExitCode != 0,
+            "this user cannot make a namespace"
+        );
+        var member = (
+            await StartAsync(
+                ServerProcess
+                    .OneMember("unshare", disk + "/data")
+                    .Behind("-rm", "sh", "-c", Mounted, disk, Checkout.Server)
+            )
+        )[0];
         const string Ignored = $"{Open},LogSyncSlow,StoreWriteSlow";
         await UntilAsync([], member.Endpoint, Ignored);
 
         using var client = ClientOf(member);
-        var (other, free) = ($"/proc/{member.Process.Id}/root{disk}/other", new MetricsPage(await client.Maintenance.MetricsAsync()).Value(DiskChecks.FreeBytes));
-        (await ChildProcess.RunAsync("fallocate", ["-l", $"{(long)free!.Value - 50_000_000}", other])).Errors.Should().BeEmpty();
-        (await UntilAsync(["DiskLow"], member.Endpoint, Ignored)).TextOf("DiskLow").Should().Be($"single: the disk of {disk}/data has 50 MB of 419 MB free.");
+        var (other, free) = (
+            $"/proc/{member.Process.Id}/root{disk}/other",
+            new MetricsPage(await client.Maintenance.MetricsAsync()).Value(DiskChecks.FreeBytes)
+        );
+        (await ChildProcess.RunAsync("fallocate", ["-l", $"{(long)free!.Value - 50_000_000}", other]))
+            .Errors.Should()
+            .BeEmpty();
+        (await UntilAsync(["DiskLow"], member.Endpoint, Ignored))
+            .TextOf("DiskLow")
+            .Should()
+            .Be($"single: the disk of {disk}/data has 50 MB of 419 MB free.");
 
         File.Delete(other);
         await UntilAsync([], member.Endpoint, Ignored);
     }
 
-    private ServerProcess[] Cluster(bool isEtcd) => ServerProcess.Cluster(isEtcd ? Checkout.Etcd : Checkout.Server, _folder.Path, 3, "http", static _ => []);
+    private ServerProcess[] Cluster(bool isEtcd) =>
+        ServerProcess.Cluster(isEtcd ? Checkout.Etcd : Checkout.Server, _folder.Path, 3, "http", static _ => []);
 
     /// <summary>The third member gets a file with another value, and without the last puts.</summary>
     private async Task<ServerProcess[]> RestoreAsync(bool isEtcd, int missingPuts, bool isOddCompacted = false)
     {
-        var (members, sound, odd) = (Cluster(isEtcd), await SnapshotAsync("sound", missingPuts), await SnapshotAsync("odd", 0, isOddCompacted));
+        var (members, sound, odd) = (
+            Cluster(isEtcd),
+            await SnapshotAsync("sound", missingPuts),
+            await SnapshotAsync("odd", 0, isOddCompacted)
+        );
         static string Peer(ServerProcess member) => $"http://127.0.0.1:{member.PeerPort}";
         foreach (var member in members)
         {
-            var restored = await ChildProcess.RunAsync(isEtcd ? Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdctl") : Checkout.Ctl,
-            [
-                "snapshot", "restore", member.Name == "m3" ? odd : sound, "--data-dir", _folder.Combine(member.Name), "--name", member.Name,
-                "--initial-cluster", string.Join(',', members.Select(static other => $"{other.Name}={Peer(other)}")), "--initial-advertise-peer-urls", Peer(member),
-            ]);
+            var restored = await ChildProcess.RunAsync(
+                isEtcd ? Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdctl") : Checkout.Ctl,
+                [
+                    "snapshot",
+                    "restore",
+                    member.Name == "m3" ? odd : sound,
+                    "--data-dir",
+                    _folder.Combine(member.Name),
+                    "--name",
+                    member.Name,
+                    "--initial-cluster",
+                    string.Join(',', members.Select(static other => $"{other.Name}={Peer(other)}")),
+                    "--initial-advertise-peer-urls",
+                    Peer(member),
+                ]
+            );
             restored.ExitCode.Should().Be(0, restored.Errors);
         }
 
@@ -246,7 +347,9 @@ public sealed class DoctorAgreementTests : IDisposable
         await Task.WhenAll(Enumerable.Range(0, 1 + furtherPuts).Select(_ => client.Kv.PutAsync("key", value)));
         if (isCompacted)
             (await new CtlRun().RunAtAsync(server.Endpoint, "compaction", "2", "--physical")).Should().Be(0);
-        (await new CtlRun().RunAtAsync(server.Endpoint, "snapshot", "save", _folder.Combine(value + ".db"))).Should().Be(0);
+        (await new CtlRun().RunAtAsync(server.Endpoint, "snapshot", "save", _folder.Combine(value + ".db")))
+            .Should()
+            .Be(0);
         await server.KillAsync();
         return _folder.Combine(value + ".db");
     }
@@ -256,7 +359,9 @@ public sealed class DoctorAgreementTests : IDisposable
     {
         await member.KillAsync();
         await (beforeStart?.Invoke() ?? Task.CompletedTask);
-        var settings = Regex.Matches(printed, "ETCD_(\\w+)=\"(.*)\"").Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
+        var settings = Regex
+            .Matches(printed, "ETCD_(\\w+)=\"(.*)\"")
+            .Select(static line => $"--{line.Groups[1].Value.ToLowerInvariant().Replace('_', '-')}={line.Groups[2]}");
         await StartAsync(member.With([$"--data-dir={_folder.Combine("empty")}", .. settings]));
     }
 

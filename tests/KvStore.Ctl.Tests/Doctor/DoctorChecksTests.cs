@@ -26,7 +26,9 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], ConnectTimeout = TimeSpan.FromMinutes(1) });
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = [member.Endpoint], ConnectTimeout = TimeSpan.FromMinutes(1) }
+        );
         // Other tests use the member, so its figures are set to zero.
         _page = Regex.Replace(await client.Maintenance.MetricsAsync(), @"(?m)^([^#].*) \S+$", "$1 0");
     }
@@ -43,10 +45,21 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData("process_open_fds", 801, "Warning FileDescriptorsLow")]
     [InlineData("kvstore_audit_behind", 1, "Critical AuditTrailBehind")]
     [InlineData("kvstore_certificate_expiration_timestamp_seconds", 2_000_000_000 + (30 * Day), null)]
-    [InlineData("kvstore_certificate_expiration_timestamp_seconds", 2_000_000_000 + (29 * Day), "Warning CertificateExpires")]
+    [InlineData(
+        "kvstore_certificate_expiration_timestamp_seconds",
+        2_000_000_000 + (29 * Day),
+        "Warning CertificateExpires"
+    )]
     [InlineData("kvstore_certificate_expiration_timestamp_seconds", 1_999_999_999, "Critical CertificateExpires")]
     public void Metric_AtItsLimit_IsAFinding(string name, double value, string? expected) =>
-        Found(Sound(1) with { Metrics = Page((name, value), ("kvstore_client_connections_max", 1000), ("process_max_fds", 1000)) }).Should().Be(expected ?? "");
+        Found(
+                Sound(1) with
+                {
+                    Metrics = Page((name, value), ("kvstore_client_connections_max", 1000), ("process_max_fds", 1000)),
+                }
+            )
+            .Should()
+            .Be(expected ?? "");
 
     [Theory]
     [InlineData("etcd_disk_backend_commit_duration_seconds", 0.3, 3, 299, "Warning StoreWriteSlow")]
@@ -56,8 +69,13 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData("etcd_disk_wal_fsync_duration_seconds", 0.6, 3, 100, "Warning LogSyncSlow")]
     [InlineData("etcd_disk_wal_fsync_duration_seconds", 0.02, 51, 100, "Warning LogSyncSlow")]
     [InlineData("etcd_disk_wal_fsync_duration_seconds", 0.02, 50, 100, "")]
-    public void SlowSamples_AreAFinding_IfThereAreEnough(string name, double seconds, int slow, int all, string expected) =>
-        Found(Sound(1) with { Metrics = Histogram(name, seconds, slow, all) }).Should().Be(expected);
+    public void SlowSamples_AreAFinding_IfThereAreEnough(
+        string name,
+        double seconds,
+        int slow,
+        int all,
+        string expected
+    ) => Found(Sound(1) with { Metrics = Histogram(name, seconds, slow, all) }).Should().Be(expected);
 
     [Fact]
     public void Disk_ThatHasJustBecomeSlow_IsFoundAfterAMillionFastSyncs()
@@ -65,7 +83,10 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
         const string Syncs = "etcd_disk_wal_fsync_duration_seconds";
         var earlier = Sound(1) with { Metrics = Histogram(Syncs, 0.02, slow: 0, all: 1_000_000) };
         Judge(Sound(1) with { Metrics = Histogram(Syncs, 0.02, slow: 20, all: 1_000_020), Earlier = earlier })
-            .Findings.Should().ContainSingle().Which.Text.Should().Be("m1: 20 of 20 syncs of the log just now took longer than 16 ms.");
+            .Findings.Should()
+            .ContainSingle()
+            .Which.Text.Should()
+            .Be("m1: 20 of 20 syncs of the log just now took longer than 16 ms.");
     }
 
     [Theory]
@@ -75,13 +96,27 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(9, 50_000, 5, 1, "")]
     [InlineData(9, 50_000, 5, 2, "Warning NoCompaction")]
     [InlineData(0.1, 50_000, 5, 1000, "")]
-    public void History_IsAFinding_IfNobodyCompactsIt(double daysUp, double revision, double compacted, double daysSince, string expected) =>
-        Found(Sound(1) with
-        {
-            Metrics = Page(
-                Started(daysUp * Day), (Mvcc + "current_revision", revision), (Mvcc + "compact_revision", compacted), (Mvcc + "keys_total", 100),
-                (Mvcc + "db_compaction_last", compacted > 0 ? Now.ToUnixTimeSeconds() - (daysSince * Day) : 0)),
-        }).Should().Be(expected);
+    public void History_IsAFinding_IfNobodyCompactsIt(
+        double daysUp,
+        double revision,
+        double compacted,
+        double daysSince,
+        string expected
+    ) =>
+        Found(
+                Sound(1) with
+                {
+                    Metrics = Page(
+                        Started(daysUp * Day),
+                        (Mvcc + "current_revision", revision),
+                        (Mvcc + "compact_revision", compacted),
+                        (Mvcc + "keys_total", 100),
+                        (Mvcc + "db_compaction_last", compacted > 0 ? Now.ToUnixTimeSeconds() - (daysSince * Day) : 0)
+                    ),
+                }
+            )
+            .Should()
+            .Be(expected);
 
     /// <summary>The member has run for ten days, and has 500 MB left.</summary>
     [Theory]
@@ -90,16 +125,34 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(50_000, 2880, null)]
     [InlineData(5_000_000, 2880, "100 seconds")]
     public void Growth_IsAForecast_UnlessCompactionsComeInTime(double growth, int compactions, string? left) =>
-        Judge(Sound(1) with { Growth = growth, Metrics = Page(Started(10 * Day), (Mvcc + "db_compaction_total_duration_milliseconds_count", compactions)) })
-            .Findings.Select(static finding => finding.Text).Should().Equal(
-                left is null ? [] : [$"m1: 50 % of the quota is used (500 MB of 1.0 GB). At the present rate, it is full in {left}."]);
+        Judge(
+            Sound(1) with
+            {
+                Growth = growth,
+                Metrics = Page(
+                    Started(10 * Day),
+                    (Mvcc + "db_compaction_total_duration_milliseconds_count", compactions)
+                ),
+            }
+        )
+            .Findings.Select(static finding => finding.Text)
+            .Should()
+            .Equal(
+                left is null
+                    ? []
+                    : [$"m1: 50 % of the quota is used (500 MB of 1.0 GB). At the present rate, it is full in {left}."]
+            );
 
     [Fact]
     public void File_OfEtcdThatIsMostlyFree_NeedsADefrag()
     {
         var fragmented = Sound(1);
         fragmented.Status!.DbSize = 900_000_000;
-        Judge(fragmented).Findings.Should().ContainSingle().Which.Advice.Should().Be("Run `kvctl defrag --cluster`, which takes one member at a time: that frees 400 MB.");
+        Judge(fragmented)
+            .Findings.Should()
+            .ContainSingle()
+            .Which.Advice.Should()
+            .Be("Run `kvctl defrag --cluster`, which takes one member at a time: that frees 400 MB.");
     }
 
     [Theory]
@@ -109,10 +162,22 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(30_001, "", 0, 60, "Critical ArchiveBehind")]
     [InlineData(0, "", 1, 60, "Warning ArchiveHasGap")]
     [InlineData(0, "", 1, Day, "Notice ArchiveHasGap")]
-    public void Archive_ThatLagsOrHasAGap_IsAFinding(long lagMs, string problem, long gaps, double secondsUp, string expected)
+    public void Archive_ThatLagsOrHasAGap_IsAFinding(
+        long lagMs,
+        string problem,
+        long gaps,
+        double secondsUp,
+        string expected
+    )
     {
         var writer = Sound(1) with { Metrics = Page(Started(secondsUp)) };
-        writer.Status!.Archive = new ArchiveStatus { IsWriter = true, LagMs = lagMs, Problem = problem, Gaps = gaps };
+        writer.Status!.Archive = new ArchiveStatus
+        {
+            IsWriter = true,
+            LagMs = lagMs,
+            Problem = problem,
+            Gaps = gaps,
+        };
         Found(writer).Should().Be(expected);
     }
 
@@ -128,27 +193,56 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
 
     [Fact]
     public void Member_WhoseReadFails_IsSick_AndItsWordsStayOnOneLine() =>
-        Judge(Sound(1) with { ReadFailure = new GrpcException(new GrpcStatus(StatusCode.Internal, "a \"b\"\n\e[2J")) }).Lines().First()
-            .Should().Be("""CRITICAL  MemberSick: m1: a linearizable read failed (a "b"\n\x1b[2J).""");
+        Judge(Sound(1) with { ReadFailure = new GrpcException(new GrpcStatus(StatusCode.Internal, "a \"b\"\n\e[2J")) })
+            .Lines()
+            .First()
+            .Should()
+            .Be("""CRITICAL  MemberSick: m1: a linearizable read failed (a "b"\n\x1b[2J).""");
 
     [Theory]
     [InlineData("kvstore_build_info{release=\"0.2.7\"} 1", "KvStore 0.2.7 on m1; KvStore ")]
     [InlineData("", "an early release of KvStore on m1; KvStore ")]
     public void Releases_ThatDiffer_AreNamed(string line, string expected) =>
         Judge(Sound(1) with { Metrics = new MetricsPage(Regex.Replace(_page, "(?m)^kvstore_build_info.*", line)) })
-            .Findings.Should().ContainSingle(static finding => finding.Name == "MixedReleases").Which.Text.Should().Contain(expected).And.EndWith(" on m2, m3.");
+            .Findings.Should()
+            .ContainSingle(static finding => finding.Name == "MixedReleases")
+            .Which.Text.Should()
+            .Contain(expected)
+            .And.EndWith(" on m2, m3.");
 
     [Theory]
     [InlineData("https://m.example:2379", "https://m.example:2380", true, false, "")]
     [InlineData("https://m.example:2379", "https://m.example:2380", false, true, "")]
     [InlineData("https://m.example:2379", "https://m.example:2380", false, false, "Warning NoAuthentication")]
     [InlineData("https://m.example:2379", "http://m.example:2380", true, true, "Warning NoTls")]
-    [InlineData("http://m.example:2379", "https://m.example:2380", false, true, "Warning NoTls, Warning NoAuthentication")]
+    [InlineData(
+        "http://m.example:2379",
+        "https://m.example:2380",
+        false,
+        true,
+        "Warning NoTls, Warning NoAuthentication"
+    )]
     [InlineData("http://[::1]:2379", "https://m.example:2380", false, true, "Notice NoTls, Notice NoAuthentication")]
-    public void OpenPorts_AreWarnings_BeyondLoopback(string client, string peer, bool hasUsers, bool requiresCertificate, string expected)
+    public void OpenPorts_AreWarnings_BeyondLoopback(
+        string client,
+        string peer,
+        bool hasUsers,
+        bool requiresCertificate,
+        string expected
+    )
     {
-        var reading = Sound(1) with { HasUsers = hasUsers, Tls = new SeenHandshake(Now.AddYears(1), requiresCertificate) };
-        var listed = new Member { ID = 1, Name = "m1", ClientURLs = { client }, PeerURLs = { peer } };
+        var reading = Sound(1) with
+        {
+            HasUsers = hasUsers,
+            Tls = new SeenHandshake(Now.AddYears(1), requiresCertificate),
+        };
+        var listed = new Member
+        {
+            ID = 1,
+            Name = "m1",
+            ClientURLs = { client },
+            PeerURLs = { peer },
+        };
         Names(Doctor.Judge(new ExaminedCluster(Now, [new(listed, reading)], []), ignored: [])).Should().Be(expected);
     }
 
@@ -170,22 +264,73 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(2, false)]
     public void MemberDown_IsToBeReplaced_OnlyIfAMajorityCanDoThat(int down, bool hasMajority)
     {
-        var found = JudgeListed([.. Enumerable.Range(1, 3).Select(id => Listed((ulong)id, isUp: id > down))
-            .Select(listed => hasMajority || listed.Reading is null ? listed : listed with { Reading = listed.Reading with { ReadFailure = new IOException() } })]);
+        var found = JudgeListed([
+            .. Enumerable
+                .Range(1, 3)
+                .Select(id => Listed((ulong)id, isUp: id > down))
+                .Select(listed =>
+                    hasMajority || listed.Reading is null
+                        ? listed
+                        : listed with
+                        {
+                            Reading = listed.Reading with { ReadFailure = new IOException() },
+                        }
+                ),
+        ]);
         AdviceOf(found, "MemberDown").Contains("member remove", StringComparison.Ordinal).Should().Be(hasMajority);
-        AdviceOf(found, "QuorumAtRisk").Contains("#a-majority-is-lost", StringComparison.Ordinal).Should().Be(!hasMajority);
+        AdviceOf(found, "QuorumAtRisk")
+            .Contains("#a-majority-is-lost", StringComparison.Ordinal)
+            .Should()
+            .Be(!hasMajority);
     }
 
     [Theory]
-    [InlineData("https://db-kvstore-0.db-kvstore-peers.prod.svc:2380", "/certs/tls.crt", "m1", "`KVSTORE_NAMESPACE=prod STATEFULSET=db-kvstore bash kvstore/members.sh rejoin m1`")]
-    [InlineData("https://10.0.0.1:2380", "/etc/kvstore/certs/m2.crt", "m1", "`kvctl cluster add NEW=HOST --replace m1`")]
-    [InlineData("https://10.0.0.1:2380", "/pki/peer.crt", "m1", "`kvctl member remove 1` and `kvctl member add m1 --peer-urls https://10.0.0.1:2380`")]
+    [InlineData(
+        "https://db-kvstore-0.db-kvstore-peers.prod.svc:2380",
+        "/certs/tls.crt",
+        "m1",
+        "`KVSTORE_NAMESPACE=prod STATEFULSET=db-kvstore bash kvstore/members.sh rejoin m1`"
+    )]
+    [InlineData(
+        "https://10.0.0.1:2380",
+        "/etc/kvstore/certs/m2.crt",
+        "m1",
+        "`kvctl cluster add NEW=HOST --replace m1`"
+    )]
+    [InlineData(
+        "https://10.0.0.1:2380",
+        "/pki/peer.crt",
+        "m1",
+        "`kvctl member remove 1` and `kvctl member add m1 --peer-urls https://10.0.0.1:2380`"
+    )]
     [InlineData("https://a$(b):2380", "/pki/peer.crt", "m1; reboot", "`kvctl member add NAME --peer-urls URLS`")]
-    public void MemberDown_HasTheCommandsOfItsInstallation(string peerUrl, string certificate, string name, string expected)
+    public void MemberDown_HasTheCommandsOfItsInstallation(
+        string peerUrl,
+        string certificate,
+        string name,
+        string expected
+    )
     {
-        var down = new ExaminedMember(new Member { ID = 1, Name = name, ClientURLs = { "https://127.0.0.1:1" }, PeerURLs = { peerUrl } }, Reading: null);
-        var witness = Sound(2) with { Metrics = new MetricsPage($"{SecurityChecks.Expirations}{{file=\"{certificate}\"}} 9e9\n{_page}") };
-        AdviceOf(JudgeListed(down, Listed(2, isUp: true) with { Reading = witness }, Listed(3, isUp: true)), "MemberDown").Should().Contain(expected);
+        var down = new ExaminedMember(
+            new Member
+            {
+                ID = 1,
+                Name = name,
+                ClientURLs = { "https://127.0.0.1:1" },
+                PeerURLs = { peerUrl },
+            },
+            Reading: null
+        );
+        var witness = Sound(2) with
+        {
+            Metrics = new MetricsPage($"{SecurityChecks.Expirations}{{file=\"{certificate}\"}} 9e9\n{_page}"),
+        };
+        AdviceOf(
+                JudgeListed(down, Listed(2, isUp: true) with { Reading = witness }, Listed(3, isUp: true)),
+                "MemberDown"
+            )
+            .Should()
+            .Contain(expected);
     }
 
     [Theory]
@@ -195,10 +340,22 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(1e12, 11e9, 11e9, 60, "")]
     [InlineData(1e12, 11.1e9, 11e9, 60, "Warning DiskLow")]
     [InlineData(1e12, 11.1e9, 11e9, 1, "")]
-    public void Disk_ThatIsNearlyFullOrFills_IsAFinding(double size, double freeBefore, double free, int seconds, string expected)
+    public void Disk_ThatIsNearlyFullOrFills_IsAFinding(
+        double size,
+        double freeBefore,
+        double free,
+        int seconds,
+        string expected
+    )
     {
-        MemberReading With(double bytes) => Sound(1) with { Metrics = Page((DiskChecks.FreeBytes, bytes), ("kvstore_disk_size_bytes", size)) };
-        Found(With(free) with { Earlier = With(freeBefore), Watched = TimeSpan.FromSeconds(seconds) }).Should().Be(expected);
+        MemberReading With(double bytes) =>
+            Sound(1) with
+            {
+                Metrics = Page((DiskChecks.FreeBytes, bytes), ("kvstore_disk_size_bytes", size)),
+            };
+        Found(With(free) with { Earlier = With(freeBefore), Watched = TimeSpan.FromSeconds(seconds) })
+            .Should()
+            .Be(expected);
     }
 
     /// <summary>If m3 is ahead, writes may close the gap before m2 is read, and only m1 is seen to be lower.</summary>
@@ -207,26 +364,71 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     [InlineData(new ulong[] { 2, 3 }, "m1: has other data than the majority")]
     public void Member_WithALowerRevision_IsNamedOnlyAgainstAMajority(ulong[] lowerThan, string expected)
     {
-        ExaminedMember[] members = [Listed(1, isUp: true) with { Reading = Sound(1) with { LowerThan = lowerThan } }, Listed(2, isUp: true), Listed(3, isUp: true)];
-        Doctor.Judge(new ExaminedCluster(Now, members, []) { Compared = [.. members.Select(static member => member.Reading!)] }, ignored: [])
-            .Findings.Should().ContainSingle().Which.Text.Should().StartWith(expected);
+        ExaminedMember[] members =
+        [
+            Listed(1, isUp: true) with
+            {
+                Reading = Sound(1) with { LowerThan = lowerThan },
+            },
+            Listed(2, isUp: true),
+            Listed(3, isUp: true),
+        ];
+        Doctor
+            .Judge(
+                new ExaminedCluster(Now, members, [])
+                {
+                    Compared = [.. members.Select(static member => member.Reading!)],
+                },
+                ignored: []
+            )
+            .Findings.Should()
+            .ContainSingle()
+            .Which.Text.Should()
+            .StartWith(expected);
     }
 
     [Fact]
-    public void Member_WithoutAnAnswer_IsNotDown_IfNoOtherHasMetrics() => Names(JudgeListed(
-        [Listed(1, isUp: false), .. new ulong[] { 2, 3 }.Select(id => Listed(id, isUp: true) with { Reading = Sound(id) with { Metrics = null } })]))
-        .Should().Be("Warning Unreachable");
+    public void Member_WithoutAnAnswer_IsNotDown_IfNoOtherHasMetrics() =>
+        Names(
+                JudgeListed([
+                    Listed(1, isUp: false),
+                    .. new ulong[] { 2, 3 }.Select(id =>
+                        Listed(id, isUp: true) with
+                        {
+                            Reading = Sound(id) with { Metrics = null },
+                        }
+                    ),
+                ])
+            )
+            .Should()
+            .Be("Warning Unreachable");
 
     [Theory]
     [InlineData(SocketError.ConnectionRefused, "Writes have stopped.")]
     [InlineData(SocketError.HostNotFound, "The others may serve where they can be reached.")]
     public void Writes_HaveStopped_OnlyIfTheMissingMembersRefuseConnections(SocketError error, string expected)
     {
-        var missing = new MemberReading(EndpointName.Parse("https://127.0.0.1:1")) { StatusFailure = new SocketException((int)error) };
+        var missing = new MemberReading(EndpointName.Parse("https://127.0.0.1:1"))
+        {
+            StatusFailure = new SocketException((int)error),
+        };
         JudgeListed(
-                Listed(1, isUp: true) with { Reading = Sound(1) with { ReadFailure = new IOException() } },
-                Listed(2, isUp: false) with { Reading = missing }, Listed(3, isUp: false) with { Reading = missing })
-            .Findings.Single(static finding => finding.Name == "QuorumAtRisk").Text.Should().EndWith(expected);
+            Listed(1, isUp: true) with
+            {
+                Reading = Sound(1) with { ReadFailure = new IOException() },
+            },
+            Listed(2, isUp: false) with
+            {
+                Reading = missing,
+            },
+            Listed(3, isUp: false) with
+            {
+                Reading = missing,
+            }
+        )
+            .Findings.Single(static finding => finding.Name == "QuorumAtRisk")
+            .Text.Should()
+            .EndWith(expected);
     }
 
     [Fact]
@@ -234,10 +436,14 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     {
         var learner = Listed(4, isUp: true);
         (learner.Member.IsLearner, learner.Reading!.Status!.IsLearner, learner.Reading.Status.Leader) = (true, true, 0);
-        JudgeListed(Listed(1, isUp: true), Listed(2, isUp: true), Listed(3, isUp: true), learner).Lines().Should().SatisfyRespectively(
-            static finding => finding.Should().StartWith("WARNING   NoLeader: m4 (learner): "),
-            static advice => advice.Should().Contain("Manual: "),
-            static last => last.Should().StartWith("1 finding: 4 members (3 voters and 1 learner), "));
+        JudgeListed(Listed(1, isUp: true), Listed(2, isUp: true), Listed(3, isUp: true), learner)
+            .Lines()
+            .Should()
+            .SatisfyRespectively(
+                static finding => finding.Should().StartWith("WARNING   NoLeader: m4 (learner): "),
+                static advice => advice.Should().Contain("Manual: "),
+                static last => last.Should().StartWith("1 finding: 4 members (3 voters and 1 learner), ")
+            );
     }
 
     [Fact]
@@ -245,59 +451,125 @@ public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime
     {
         var learner = Listed(3, isUp: false);
         learner.Member.IsLearner = true;
-        AdviceOf(JudgeListed(Listed(1, isUp: true), Listed(2, isUp: true), learner), "EvenVoters").Should().StartWith("Start the learner");
+        AdviceOf(JudgeListed(Listed(1, isUp: true), Listed(2, isUp: true), learner), "EvenVoters")
+            .Should()
+            .StartWith("Start the learner");
     }
 
     [Fact]
     public void MetricsPage_OfGarbage_NeverThrows_AndReadsEscapedLabels()
     {
         var random = new Random(1);
-        string[] pieces = ["m", "m_bucket", "{", "}", " ", "\"", "\\", ",", "=", "le=\"1\"", "To=\"z\"", "NaN", "1e999", "7", "\n", "#"];
+        string[] pieces =
+        [
+            "m",
+            "m_bucket",
+            "{",
+            "}",
+            " ",
+            "\"",
+            "\\",
+            ",",
+            "=",
+            "le=\"1\"",
+            "To=\"z\"",
+            "NaN",
+            "1e999",
+            "7",
+            "\n",
+            "#",
+        ];
         for (var round = 0; round < 2000; round++)
         {
             var page = new MetricsPage(string.Concat(random.GetItems(pieces, 12)));
             double.IsFinite((page.Value("m") ?? 0) + page.Timings("m").Above(0.5)).Should().BeTrue();
         }
 
-        new MetricsPage("""m{a="x\",b=\"} 1",b="c:\\d"} 2.5e3 1700000000""").All("m").Select(static sample => (sample.Label("a"), sample.Label("b"), sample.Value))
-            .Should().Equal(("x\",b=\"} 1", "c:\\d", 2500));
+        new MetricsPage("""m{a="x\",b=\"} 1",b="c:\\d"} 2.5e3 1700000000""")
+            .All("m")
+            .Select(static sample => (sample.Label("a"), sample.Label("b"), sample.Value))
+            .Should()
+            .Equal(("x\",b=\"} 1", "c:\\d", 2500));
     }
 
-    private static (string, double) Started(double secondsAgo) => ("process_start_time_seconds", Now.ToUnixTimeSeconds() - secondsAgo);
+    private static (string, double) Started(double secondsAgo) =>
+        ("process_start_time_seconds", Now.ToUnixTimeSeconds() - secondsAgo);
 
-    private static string Names(Diagnosis diagnosis) => string.Join(", ", diagnosis.Findings.Select(static finding => $"{finding.Severity} {finding.Name}"));
+    private static string Names(Diagnosis diagnosis) =>
+        string.Join(", ", diagnosis.Findings.Select(static finding => $"{finding.Severity} {finding.Name}"));
 
-    private static string AdviceOf(Diagnosis diagnosis, string name) => diagnosis.Findings.First(finding => finding.Name == name).Advice;
+    private static string AdviceOf(Diagnosis diagnosis, string name) =>
+        diagnosis.Findings.First(finding => finding.Name == name).Advice;
 
-    private static Diagnosis JudgeListed(params ExaminedMember[] members) => Doctor.Judge(new ExaminedCluster(Now, members, []), ignored: []);
+    private static Diagnosis JudgeListed(params ExaminedMember[] members) =>
+        Doctor.Judge(new ExaminedCluster(Now, members, []), ignored: []);
 
     private ExaminedMember Listed(ulong id, bool isUp) =>
-        new(new Member { ID = id, Name = $"m{id}", ClientURLs = { $"https://127.0.0.1:{id}" } }, isUp ? Sound(id) : null);
+        new(
+            new Member
+            {
+                ID = id,
+                Name = $"m{id}",
+                ClientURLs = { $"https://127.0.0.1:{id}" },
+            },
+            isUp ? Sound(id) : null
+        );
 
     private string Found(MemberReading first) => Names(Judge(first));
 
-    private Diagnosis Judge(MemberReading first) => Doctor.Judge(
-        new ExaminedCluster(Now, [.. new[] { first, Sound(2), Sound(3) }.Select(static reading => new ExaminedMember(new Member { ID = reading.Id!.Value, Name = $"m{reading.Id}" }, reading))], []),
-        ignored: []);
+    private Diagnosis Judge(MemberReading first) =>
+        Doctor.Judge(
+            new ExaminedCluster(
+                Now,
+                [
+                    .. new[] { first, Sound(2), Sound(3) }.Select(static reading => new ExaminedMember(
+                        new Member { ID = reading.Id!.Value, Name = $"m{reading.Id}" },
+                        reading
+                    )),
+                ],
+                []
+            ),
+            ignored: []
+        );
 
-    private MemberReading Sound(ulong id) => new(EndpointName.Parse("https://127.0.0.1:1"))
-    {
-        Status = new StatusResponse
+    private MemberReading Sound(ulong id) =>
+        new(EndpointName.Parse("https://127.0.0.1:1"))
         {
-            Header = new ResponseHeader { MemberId = id }, Leader = 2, RaftIndex = 5000, RaftAppliedIndex = 5000,
-            DbSize = 500_000_000, DbSizeInUse = 500_000_000, DbSizeQuota = 1_000_000_000,
-        },
-        Metrics = Page(Started(1)),
-        HasUsers = true,
-    };
+            Status = new StatusResponse
+            {
+                Header = new ResponseHeader { MemberId = id },
+                Leader = 2,
+                RaftIndex = 5000,
+                RaftAppliedIndex = 5000,
+                DbSize = 500_000_000,
+                DbSizeInUse = 500_000_000,
+                DbSizeQuota = 1_000_000_000,
+            },
+            Metrics = Page(Started(1)),
+            HasUsers = true,
+        };
 
     private MetricsPage Page(params (string Name, double Value)[] changes)
     {
-        _page.Should().ContainAll(changes.Select(static change => $"# TYPE {change.Name.Replace("_count", "", StringComparison.Ordinal)} "));
+        _page
+            .Should()
+            .ContainAll(
+                changes.Select(static change =>
+                    $"# TYPE {change.Name.Replace("_count", "", StringComparison.Ordinal)} "
+                )
+            );
         // The first sample of a name counts.
-        return new MetricsPage(string.Concat(changes.Select(static change => FormattableString.Invariant($"{change.Name} {change.Value}\n"))) + _page);
+        return new MetricsPage(
+            string.Concat(
+                changes.Select(static change => FormattableString.Invariant($"{change.Name} {change.Value}\n"))
+            ) + _page
+        );
     }
 
-    private MetricsPage Histogram(string name, double seconds, int slow, int all) => new(Regex.Replace(_page, $$"""(?m)^({{name}}_bucket\{le="(.*)"\}) 0$""", bucket =>
-        $"{bucket.Groups[1]} {(double.TryParse(bucket.Groups[2].Value, CultureInfo.InvariantCulture, out var bound) && bound < seconds ? all - slow : all)}"));
+    private MetricsPage Histogram(string name, double seconds, int slow, int all) =>
+        new(
+            Regex.Replace(_page, $$"""(?m)^({{name}}_bucket\{le="(.*)"\}) 0$""", bucket =>
+                $"{bucket.Groups[1]} {(double.TryParse(bucket.Groups[2].Value, CultureInfo.InvariantCulture, out var bound) && bound < seconds ? all - slow : all)}"
+            )
+        );
 }

@@ -22,7 +22,8 @@ public sealed class DoctorClusterTests : IDisposable
     {
         var members = await StartSecureAsync(Checkout.Server, days: 365);
         var endpoint = "https://" + members[0].Endpoint;
-        string[] tls = ["--cacert", _folder.Combine("ca.crt")], root = [.. tls, "--user=root:secret"];
+        string[] tls = ["--cacert", _folder.Combine("ca.crt")],
+            root = [.. tls, "--user=root:secret"];
         var open = await UntilAsync(["NoAuthentication"], endpoint, Slow, tls);
         (open.ExitCode, open.Status).Should().Be((0, "notice"));
         open.AdviceOf("NoAuthentication").Should().ContainAll("`kvctl user add root`", "`kvctl auth enable`");
@@ -30,7 +31,9 @@ public sealed class DoctorClusterTests : IDisposable
         await SucceedAsync(endpoint, [.. tls, "auth", "enable"]);
 
         await UntilAsync([], endpoint, Slow, root);
-        (await SucceedAsync(endpoint, [.. root, "doctor", "--ignore", Slow])).Should().MatchRegex(@"^No problems found: 3 members, KvStore \S+, leader m\d, \d+ B of 2\.1 GB\.\n$");
+        (await SucceedAsync(endpoint, [.. root, "doctor", "--ignore", Slow]))
+            .Should()
+            .MatchRegex(@"^No problems found: 3 members, KvStore \S+, leader m\d, \d+ B of 2\.1 GB\.\n$");
         (await SucceedAsync(endpoint, [.. root, "get", "", "--prefix", "-w=json"])).Should().Contain("\"revision\":1,");
         members.Should().NotContain(static member => member.Process.Errors.Contains("rejected connection on client"));
 
@@ -40,7 +43,12 @@ public sealed class DoctorClusterTests : IDisposable
         (await AtAsync(endpoint, Slow)).TextOf("Unreachable").Should().Contain("no answer (tls: ");
 
         members[2].Process.Signal(ChildProcess.SignalStop);
-        var frozen = await UntilAsync(["QuorumAtRisk", "MemberDown"], endpoint, Slow, [.. root, "--command-timeout=3s"]);
+        var frozen = await UntilAsync(
+            ["QuorumAtRisk", "MemberDown"],
+            endpoint,
+            Slow,
+            [.. root, "--command-timeout=3s"]
+        );
         frozen.ExitCode.Should().Be(2);
         frozen.TextOf("MemberDown").Should().Be($"m3: no answer at https://{members[2].Endpoint} (timed out).");
 
@@ -58,7 +66,17 @@ public sealed class DoctorClusterTests : IDisposable
         await TestCertificates.MakeAsync(foreign, "member", "member", "127.0.0.1");
         await members[2].KillAsync();
         var (certificate, key) = (foreign + "/member.crt", foreign + "/member.key");
-        var stranger = members[2].With("--cert-file", certificate, "--key-file", key, "--peer-cert-file", certificate, "--peer-key-file", key);
+        var stranger = members[2]
+            .With(
+                "--cert-file",
+                certificate,
+                "--key-file",
+                key,
+                "--peer-cert-file",
+                certificate,
+                "--peer-key-file",
+                key
+            );
         _members.Add(stranger);
         stranger.Start();
 
@@ -66,9 +84,16 @@ public sealed class DoctorClusterTests : IDisposable
         Consultation found;
         do
         {
-            found = await UntilAsync(["QuorumAtRisk", "MemberDown"], "https://" + members[0].Endpoint, $"{Open},{Slow}", "--cacert", _folder.Combine("ca.crt"));
-        }
-        while (!found.TextOf("MemberDown").Contains("x509", StringComparison.Ordinal) && !patience.IsCancellationRequested);
+            found = await UntilAsync(
+                ["QuorumAtRisk", "MemberDown"],
+                "https://" + members[0].Endpoint,
+                $"{Open},{Slow}",
+                "--cacert",
+                _folder.Combine("ca.crt")
+            );
+        } while (
+            !found.TextOf("MemberDown").Contains("x509", StringComparison.Ordinal) && !patience.IsCancellationRequested
+        );
         found.Output.Should().Contain("It runs, but its certificate or its CA is wrong.");
 
         await stranger.KillAsync();
@@ -79,25 +104,55 @@ public sealed class DoctorClusterTests : IDisposable
     [Fact]
     public async Task Etcd_WithClientCertificates_ShowsItsCertificatesAndMembers()
     {
-        var members = await StartSecureAsync(Checkout.Etcd, days: 10, "--client-cert-auth", "--trusted-ca-file", _folder.Combine("ca.crt"));
+        var members = await StartSecureAsync(
+            Checkout.Etcd,
+            days: 10,
+            "--client-cert-auth",
+            "--trusted-ca-file",
+            _folder.Combine("ca.crt")
+        );
         var endpoint = "https://" + members[0].Endpoint;
-        string[] tls = ["--cacert", _folder.Combine("ca.crt"), "--cert", _folder.Combine("member.crt"), "--key", _folder.Combine("member.key")];
+        string[] tls =
+        [
+            "--cacert",
+            _folder.Combine("ca.crt"),
+            "--cert",
+            _folder.Combine("member.crt"),
+            "--key",
+            _folder.Combine("member.key"),
+        ];
         const string Ignored = Slow + ",CertificateExpires";
 
         var expiring = await UntilAsync(["CertificateExpires"], endpoint, Slow, tls);
         (expiring.ExitCode, expiring.Status).Should().Be((1, "warning"));
-        expiring.TextOf("CertificateExpires").Should().ContainAll("m1, m2, m3: the certificate of the client port expires in 10 days.", "member.crt expires in 10 days.");
-        (await SucceedAsync(endpoint, [.. tls, "doctor", "--ignore", Ignored])).Should().MatchRegex(
-            @"^No problems found: 3 members, etcd 3\.[0-9.]+, leader m\d, \d+ kB of 2\.1 GB\. Not checked: the memory limit and free disk space of m1, m2, m3 .*; peer and CA certificates .*\.\n$");
+        expiring
+            .TextOf("CertificateExpires")
+            .Should()
+            .ContainAll(
+                "m1, m2, m3: the certificate of the client port expires in 10 days.",
+                "member.crt expires in 10 days."
+            );
+        (await SucceedAsync(endpoint, [.. tls, "doctor", "--ignore", Ignored]))
+            .Should()
+            .MatchRegex(
+                @"^No problems found: 3 members, etcd 3\.[0-9.]+, leader m\d, \d+ kB of 2\.1 GB\. Not checked: the memory limit and free disk space of m1, m2, m3 .*; peer and CA certificates .*\.\n$"
+            );
         members.Should().NotContain(static member => member.Process.Errors.Contains("rejected connection on client"));
 
         await members[2].KillAsync();
         var one = await UntilAsync(["QuorumAtRisk", "MemberDown"], endpoint, Ignored, tls);
         one.TextOf("MemberDown").Should().Be($"m3: no answer at https://{members[2].Endpoint} (connection refused).");
-        one.TextOf("QuorumAtRisk").Should().Be("2 of 3 voting members are up, and writes need 2. One more failure stops them.");
+        one.TextOf("QuorumAtRisk")
+            .Should()
+            .Be("2 of 3 voting members are up, and writes need 2. One more failure stops them.");
 
         await members[1].KillAsync();
-        var two = await UntilAsync(["NoLeader", "QuorumAtRisk", "MemberDown"], endpoint, Ignored, [.. tls, "--command-timeout=2s"]);
+        var two = await UntilAsync(
+            ["NoLeader", "QuorumAtRisk", "MemberDown"],
+            endpoint,
+            Ignored,
+            [.. tls, "--command-timeout=2s"]
+        );
         two.TextOf("QuorumAtRisk").Should().EndWith("Writes have stopped.");
 
         await StartAsync(members[1].With(), members[2].With());
@@ -115,28 +170,65 @@ public sealed class DoctorClusterTests : IDisposable
         var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => []);
         await using var link = new FaultyLink(plain[1].PeerPort);
         link.Set(LinkFault.Delays);
-        var (initial, closed) = ($"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort},m2=http://{link.Endpoint}", $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
-        var members = await StartAsync(plain[0].With(initial), plain[1].With(initial, $"--initial-advertise-peer-urls=http://{link.Endpoint}", $"--advertise-client-urls={closed}"));
+        var (initial, closed) = (
+            $"--initial-cluster=m1=http://127.0.0.1:{plain[0].PeerPort},m2=http://{link.Endpoint}",
+            $"http://127.0.0.1:{FreePorts.Take(1)[0]}"
+        );
+        var members = await StartAsync(
+            plain[0].With(initial),
+            plain[1]
+                .With(
+                    initial,
+                    $"--initial-advertise-peer-urls=http://{link.Endpoint}",
+                    $"--advertise-client-urls={closed}"
+                )
+        );
 
-        var hidden = await UntilAsync(["Unreachable", "EvenVoters", "NoTls", "NoAuthentication"], plain[0].Endpoint, Slow);
-        hidden.TextOf("Unreachable").Should().Be($"m2: no answer at {closed} (connection refused), but it is connected to other members.");
+        var hidden = await UntilAsync(
+            ["Unreachable", "EvenVoters", "NoTls", "NoAuthentication"],
+            plain[0].Endpoint,
+            Slow
+        );
+        hidden
+            .TextOf("Unreachable")
+            .Should()
+            .Be($"m2: no answer at {closed} (connection refused), but it is connected to other members.");
         hidden.TextOf("NoTls").Should().Be("m1, m2: clients and peers connect without TLS, at loopback addresses.");
 
         var both = $"{plain[0].Endpoint},{plain[1].Endpoint}";
-        var slow = await UntilAsync(["PeersSlow", "EvenVoters"], both, $"{Open},{Machine},LogSyncSlow,StoreWriteSlow", "--interval=2s");
-        slow.TextOf("PeersSlow").Should().MatchRegex(@"m\d: \d+ of \d+ round trips to m\d .* took longer than \d+ ms\.");
+        var slow = await UntilAsync(
+            ["PeersSlow", "EvenVoters"],
+            both,
+            $"{Open},{Machine},LogSyncSlow,StoreWriteSlow",
+            "--interval=2s"
+        );
+        slow.TextOf("PeersSlow")
+            .Should()
+            .MatchRegex(@"m\d: \d+ of \d+ round trips to m\d .* took longer than \d+ ms\.");
         // The members count slow round trips from their start.
         link.Set(LinkFault.None);
         await Task.WhenAll(members.Select(static member => member.TerminateAsync()));
         await StartAsync(members[0].With(), members[1].With());
         await UntilAsync(["EvenVoters"], both, $"{Open},{Machine},LogSyncSlow,StoreWriteSlow");
 
-        await SucceedAsync(plain[0].Endpoint, "member", "add", "m3", "--learner", $"--peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}");
+        await SucceedAsync(
+            plain[0].Endpoint,
+            "member",
+            "add",
+            "m3",
+            "--learner",
+            $"--peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}"
+        );
         var unstarted = await UntilAsync(["MemberNotStarted", "EvenVoters"], both, $"{Open},{Slow}");
         await unstarted.FollowAsync("MemberNotStarted", both, "member remove");
         var even = await UntilAsync(["EvenVoters"], both, $"{Open},{Slow}");
         using var client = ClientOf(plain[1]);
-        await even.FollowAsync("EvenVoters", plain[0].Endpoint, "member remove", ("ID", $"{(await client.Maintenance.StatusAsync()).Header.MemberId:x}"));
+        await even.FollowAsync(
+            "EvenVoters",
+            plain[0].Endpoint,
+            "member remove",
+            ("ID", $"{(await client.Maintenance.StatusAsync()).Header.MemberId:x}")
+        );
         await UntilAsync([], plain[0].Endpoint, $"{Open},{Slow}");
     }
 
@@ -145,21 +237,33 @@ public sealed class DoctorClusterTests : IDisposable
     public async Task FrozenLinks_LeaveALearnerBehind_AndAVoterWithoutReads()
     {
         const string Ignored = $"{Open},{Slow}";
-        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ => ["--election-timeout=50000"]);
-        await using FaultyLink first = new(plain[0].PeerPort), second = new(plain[1].PeerPort);
+        var plain = ServerProcess.Cluster(Checkout.Server, _folder.Path, 2, "http", static _ =>
+            ["--election-timeout=50000"]
+        );
+        await using FaultyLink first = new(plain[0].PeerPort),
+            second = new(plain[1].PeerPort);
         void Set(LinkFault fault) => Array.ForEach([first, second], link => link.Set(fault));
         var (endpoint, initial) = (plain[0].Endpoint, $"--initial-cluster=m1=http://{first.Endpoint}");
         await StartAsync(plain[0].With(initial, $"--initial-advertise-peer-urls=http://{first.Endpoint}"));
         using var client = ClientOf(plain[0]);
         await SucceedAsync(endpoint, "member", "add", "m2", "--learner", $"--peer-urls=http://{second.Endpoint}");
-        await StartAsync(plain[1].With(
-            $"{initial},m2=http://{second.Endpoint}", $"--initial-advertise-peer-urls=http://{second.Endpoint}", "--initial-cluster-state=existing"));
+        await StartAsync(
+            plain[1]
+                .With(
+                    $"{initial},m2=http://{second.Endpoint}",
+                    $"--initial-advertise-peer-urls=http://{second.Endpoint}",
+                    "--initial-cluster-state=existing"
+                )
+        );
         await UntilAsync([], endpoint, Ignored);
 
         Set(LinkFault.Freezes);
         await Task.WhenAll(Enumerable.Range(0, 1100).Select(n => client.Kv.PutAsync($"key{n}", "")));
         var behind = await UntilAsync(["MemberBehind"], endpoint, Ignored, "--command-timeout=2s");
-        behind.TextOf("MemberBehind").Should().MatchRegex(@"^m2 \(learner\): 1,10\d committed entries are not applied yet\.$");
+        behind
+            .TextOf("MemberBehind")
+            .Should()
+            .MatchRegex(@"^m2 \(learner\): 1,10\d committed entries are not applied yet\.$");
         Set(LinkFault.None);
         await UntilAsync([], endpoint, Ignored);
 
@@ -184,14 +288,27 @@ public sealed class DoctorClusterTests : IDisposable
     public async Task Upgrade_ThatIsHalfDone_IsFound(bool isEtcd)
     {
         var program = isEtcd ? Checkout.Etcd : Checkout.Server;
-        var release = isEtcd ? (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n')[0].Split(' ')[^1] : ReleaseTests.Release;
+        var release = isEtcd
+            ? (await ChildProcess.RunAsync(program, ["--version"])).Output.Split('\n')[0].Split(' ')[^1]
+            : ReleaseTests.Release;
         var other = release[..^1] + (release[^1] == '1' ? '2' : '1');
         var members = ServerProcess.Cluster(program, _folder.Path, 2, "http", static _ => []);
-        await StartAsync(members[0], new(await CopyAsync(program, release, other), "m2", members[1].ClientPort, members[1].PeerPort, members[1].Arguments));
+        await StartAsync(
+            members[0],
+            new(
+                await CopyAsync(program, release, other),
+                "m2",
+                members[1].ClientPort,
+                members[1].PeerPort,
+                members[1].Arguments
+            )
+        );
 
         var name = isEtcd ? "etcd" : "KvStore";
-        (await UntilAsync(["EvenVoters", "MixedReleases"], members[0].Endpoint, $"{Open},{Slow}")).TextOf("MixedReleases")
-            .Should().Be($"The members run different releases: {name} {release} on m1; {name} {other} on m2.");
+        (await UntilAsync(["EvenVoters", "MixedReleases"], members[0].Endpoint, $"{Open},{Slow}"))
+            .TextOf("MixedReleases")
+            .Should()
+            .Be($"The members run different releases: {name} {release} on m1; {name} {other} on m2.");
 
         await _members[1].TerminateAsync();
         await StartAsync(members[1]);
@@ -205,14 +322,26 @@ public sealed class DoctorClusterTests : IDisposable
         var members = ServerProcess.Cluster(Checkout.Etcd, _folder.Path, 3, "http", static _ => []);
         await StartAsync(members[..2]);
         var early = await UntilAsync(["QuorumAtRisk", "MemberNotStarted"], members[0].Endpoint, $"{Open},{Slow}");
-        early.TextOf("MemberNotStarted").Should().Be($"m3: has the peer URLs http://127.0.0.1:{members[2].PeerPort}, but has never joined the others.");
+        early
+            .TextOf("MemberNotStarted")
+            .Should()
+            .Be($"m3: has the peer URLs http://127.0.0.1:{members[2].PeerPort}, but has never joined the others.");
 
         await StartAsync(members[2]);
         await members[2].KillAsync();
-        await StartAsync(members[2].With($"--data-dir={_folder.Combine("alone")}", $"--initial-cluster=m3=http://127.0.0.1:{members[2].PeerPort}"));
+        await StartAsync(
+            members[2]
+                .With(
+                    $"--data-dir={_folder.Combine("alone")}",
+                    $"--initial-cluster=m3=http://127.0.0.1:{members[2].PeerPort}"
+                )
+        );
 
         var found = await UntilAsync(["QuorumAtRisk", "ForeignMember"], members[0].Endpoint, $"{Open},{Slow}");
-        found.TextOf("ForeignMember").Should().Be($"m3: a server of another cluster answers at http://{members[2].Endpoint}.");
+        found
+            .TextOf("ForeignMember")
+            .Should()
+            .Be($"m3: a server of another cluster answers at http://{members[2].Endpoint}.");
 
         await _members[^1].KillAsync();
         await found.FollowAsync("ForeignMember", members[0].Endpoint, "member");
@@ -230,7 +359,9 @@ public sealed class DoctorClusterTests : IDisposable
     private async Task<string> CopyAsync(string program, string release, string other)
     {
         var copy = _folder.Combine("copy/" + Path.GetFileName(program));
-        (await ChildProcess.RunAsync("cp", ["-rL", Path.GetDirectoryName(program)!, _folder.Combine("copy")])).Errors.Should().BeEmpty();
+        (await ChildProcess.RunAsync("cp", ["-rL", Path.GetDirectoryName(program)!, _folder.Combine("copy")]))
+            .Errors.Should()
+            .BeEmpty();
         var file = File.Exists(copy + ".dll") ? copy + ".dll" : copy;
         var bytes = await File.ReadAllBytesAsync(file);
         while (bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(release)) is >= 0 and var at)
@@ -245,14 +376,36 @@ public sealed class DoctorClusterTests : IDisposable
     {
         await TestCertificates.MakeAsync(_folder.Path, "ca");
         var made = await ChildProcess.RunAsync(
-            "env", [$"KVSTORE_CERT_DAYS={days}", Path.Combine(Checkout.Root, "deploy/certs/make-certs.sh"), _folder.Path, "member", "member", "127.0.0.1"]);
+            "env",
+            [
+                $"KVSTORE_CERT_DAYS={days}",
+                Path.Combine(Checkout.Root, "deploy/certs/make-certs.sh"),
+                _folder.Path,
+                "member",
+                "member",
+                "127.0.0.1",
+            ]
+        );
         made.ExitCode.Should().Be(0, made.Errors);
         var (certificate, key) = (_folder.Combine("member.crt"), _folder.Combine("member.key"));
-        return await StartAsync(ServerProcess.Cluster(program, _folder.Path, 3, "https", _ =>
-        [
-            "--cert-file", certificate, "--key-file", key, "--peer-cert-file", certificate, "--peer-key-file", key,
-            "--peer-trusted-ca-file", _folder.Combine("ca.crt"), "--bcrypt-cost=4", .. flags,
-        ]));
+        return await StartAsync(
+            ServerProcess.Cluster(program, _folder.Path, 3, "https", _ =>
+                [
+                    "--cert-file",
+                    certificate,
+                    "--key-file",
+                    key,
+                    "--peer-cert-file",
+                    certificate,
+                    "--peer-key-file",
+                    key,
+                    "--peer-trusted-ca-file",
+                    _folder.Combine("ca.crt"),
+                    "--bcrypt-cost=4",
+                    .. flags,
+                ]
+            )
+        );
     }
 
     private async Task<ServerProcess[]> StartAsync(params ServerProcess[] members)

@@ -8,54 +8,101 @@ namespace KvStore.Ctl.Tests;
 public sealed class DoctorManualTests
 {
     private static readonly string Checks = string.Concat(
-        Directory.GetFiles(Path.Combine(Checkout.Root, "src/Apps/KvStore.Ctl/Commands/Doctor/Checks")).Select(File.ReadAllText));
+        Directory
+            .GetFiles(Path.Combine(Checkout.Root, "src/Apps/KvStore.Ctl/Commands/Doctor/Checks"))
+            .Select(File.ReadAllText)
+    );
 
     private static readonly List<(string Name, string Severity)> Rows =
-        [.. Regex.Matches(Read("docs/reference/findings.md"), @"(?m)^\| `(\w+)` \| (\w+)").Select(static row => (row.Groups[1].Value, row.Groups[2].Value))];
+    [
+        .. Regex
+            .Matches(Read("docs/reference/findings.md"), @"(?m)^\| `(\w+)` \| (\w+)")
+            .Select(static row => (row.Groups[1].Value, row.Groups[2].Value)),
+    ];
 
     [Fact]
-    public void Pages_HaveTheirHeadings() => Ailment.All.Select(static ailment => ailment.Page.Split('#')).Should().AllSatisfy(static page =>
-        Regex.Matches(Read("docs/" + page[0]), "(?m)^#+ (.*)").Select(static heading => Regex.Replace(heading.Groups[1].Value.ToLowerInvariant(), "[^a-z0-9 -]", "").Replace(' ', '-'))
-            .Should().Contain(page[1], page[0]));
+    public void Pages_HaveTheirHeadings() =>
+        Ailment
+            .All.Select(static ailment => ailment.Page.Split('#'))
+            .Should()
+            .AllSatisfy(static page =>
+                Regex
+                    .Matches(Read("docs/" + page[0]), "(?m)^#+ (.*)")
+                    .Select(static heading =>
+                        Regex.Replace(heading.Groups[1].Value.ToLowerInvariant(), "[^a-z0-9 -]", "").Replace(' ', '-')
+                    )
+                    .Should()
+                    .Contain(page[1], page[0])
+            );
 
     /// <summary><see cref="Consultation.UntilAsync"/> runs the command at real members, and fails unless it reports exactly the given findings.</summary>
     [Fact]
     public void EveryFinding_IsPlantedInARealMember()
     {
-        var tests = string.Concat(Directory.GetFiles(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/Doctor"), "*.cs")
-            .Append(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/ReadReplicaTests.cs")).Select(File.ReadAllText));
-        Regex.Matches(tests, """await UntilAsync\(\[(?:"(\w+)"(?:, )?)+\]""").SelectMany(static call => call.Groups[1].Captures.Select(static name => name.Value))
-            .Distinct().Should().BeEquivalentTo(Ailment.All.Select(static ailment => ailment.Name));
+        var tests = string.Concat(
+            Directory
+                .GetFiles(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/Doctor"), "*.cs")
+                .Append(Path.Combine(Checkout.Root, "tests/KvStore.Ctl.Tests/ReadReplicaTests.cs"))
+                .Select(File.ReadAllText)
+        );
+        Regex
+            .Matches(tests, """await UntilAsync\(\[(?:"(\w+)"(?:, )?)+\]""")
+            .SelectMany(static call => call.Groups[1].Captures.Select(static name => name.Value))
+            .Distinct()
+            .Should()
+            .BeEquivalentTo(Ailment.All.Select(static ailment => ailment.Name));
     }
 
     [Fact]
     public void Commands_OfTheAdvice_Exist()
     {
-        var commands = Regex.Matches(Checks, "`kvctl ([^`]+)`").Select(static command => command.Groups[1].Value.Split(' ')).ToList();
-        commands.Should().HaveCountGreaterThan(10).And.AllSatisfy(static words =>
-        {
-            var found = CommandLine.Parse(CommandTree.Root, words).CommandResult.Command;
-            found.Should().BeOfType<CtlCommand>();
-            words.Should().Contain(found.Name);
-        });
+        var commands = Regex
+            .Matches(Checks, "`kvctl ([^`]+)`")
+            .Select(static command => command.Groups[1].Value.Split(' '))
+            .ToList();
+        commands
+            .Should()
+            .HaveCountGreaterThan(10)
+            .And.AllSatisfy(static words =>
+            {
+                var found = CommandLine.Parse(CommandTree.Root, words).CommandResult.Command;
+                found.Should().BeOfType<CtlCommand>();
+                words.Should().Contain(found.Name);
+            });
     }
 
     [Fact]
     public async Task Flags_OfTheAdvice_AreThoseOfKvctlOrTheServer()
     {
         var help = (await ChildProcess.RunAsync(Checkout.Server, ["--help"])).Output;
-        Regex.Matches(Checks, @"Set\(""--([a-z-]+)").Select(static setting => setting.Groups[1].Value)
-            .Should().NotBeEmpty().And.OnlyContain(flag => help.Contains($"  --{flag} "));
-        Regex.Matches(Regex.Replace(Checks, "`kvctl [^`]+`|(?m)///.*", ""), "--[a-z-]+").Select(static flag => flag.Value)
-            .Except(GlobalFlags.All.Select(static flag => flag.Name)).Should().NotBeEmpty().And.OnlyContain(flag => help.Contains($"  {flag} "));
+        Regex
+            .Matches(Checks, @"Set\(""--([a-z-]+)")
+            .Select(static setting => setting.Groups[1].Value)
+            .Should()
+            .NotBeEmpty()
+            .And.OnlyContain(flag => help.Contains($"  --{flag} "));
+        Regex
+            .Matches(Regex.Replace(Checks, "`kvctl [^`]+`|(?m)///.*", ""), "--[a-z-]+")
+            .Select(static flag => flag.Value)
+            .Except(GlobalFlags.All.Select(static flag => flag.Name))
+            .Should()
+            .NotBeEmpty()
+            .And.OnlyContain(flag => help.Contains($"  {flag} "));
     }
 
     [Fact]
     public void Manual_ListsEveryFinding_WithTheSeverityOfItsAlert()
     {
         Rows.Select(static row => row.Name).Should().Equal(Ailment.All.Select(static ailment => ailment.Name));
-        Regex.Matches(Checks, @"Ailment\.(\w+)").Select(static use => use.Groups[1].Value).Distinct().Should().BeEquivalentTo(Rows.Select(static row => row.Name));
-        var alerts = Regex.Matches(Read("deploy/monitoring/alerts.yml"), @"(?s)alert: (\w+).*?severity: (\w+)").Select(static alert => (alert.Groups[1].Value, alert.Groups[2].Value));
+        Regex
+            .Matches(Checks, @"Ailment\.(\w+)")
+            .Select(static use => use.Groups[1].Value)
+            .Distinct()
+            .Should()
+            .BeEquivalentTo(Rows.Select(static row => row.Name));
+        var alerts = Regex
+            .Matches(Read("deploy/monitoring/alerts.yml"), @"(?s)alert: (\w+).*?severity: (\w+)")
+            .Select(static alert => (alert.Groups[1].Value, alert.Groups[2].Value));
         Rows.Should().Contain(alerts.Where(static alert => Rows.Exists(row => row.Name == alert.Item1)));
     }
 
@@ -73,7 +120,8 @@ public sealed class DoctorManualTests
     }
 
     [Fact]
-    public void LettersDo_MeanDowngrade_AsInEtcdctl() => CommandLine.FindChild(CommandTree.Root, "do")!.Name.Should().Be("downgrade");
+    public void LettersDo_MeanDowngrade_AsInEtcdctl() =>
+        CommandLine.FindChild(CommandTree.Root, "do")!.Name.Should().Be("downgrade");
 
     private static string Read(string file) => File.ReadAllText(Path.Combine(Checkout.Root, file));
 }

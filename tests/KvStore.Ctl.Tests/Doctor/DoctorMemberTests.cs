@@ -23,13 +23,20 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     [InlineData(true)]
     public async Task Quota_ThatFills_IsForecastThenLowThenAnAlarm(bool isEtcd)
     {
-        using var member = await StartAsync(NewMember(isEtcd ? Checkout.Etcd : Checkout.Server, "--quota-backend-bytes=20000000"));
+        using var member = await StartAsync(
+            NewMember(isEtcd ? Checkout.Etcd : Checkout.Server, "--quota-backend-bytes=20000000")
+        );
         using var client = ClientOf(member);
         using (var writing = new CancellationTokenSource())
         {
             var writer = WriteAsync(client, writing.Token);
             var growing = await UntilAsync(["SpaceRunsOut"], member.Endpoint, Usual, "--interval=1s");
-            growing.TextOf("SpaceRunsOut").Should().MatchRegex(@"^single: \d+ % of the quota is used \(.* of 20 MB\)\. At the present rate, it is full in \d+ (seconds|minutes|hours)\.$");
+            growing
+                .TextOf("SpaceRunsOut")
+                .Should()
+                .MatchRegex(
+                    @"^single: \d+ % of the quota is used \(.* of 20 MB\)\. At the present rate, it is full in \d+ (seconds|minutes|hours)\.$"
+                );
             await writing.CancelAsync();
             await writer;
         }
@@ -47,10 +54,13 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         low.TextOf("NoCompaction").Should().EndWith("old versions were never compacted.");
 
         await Awaiting(async () =>
-        {
-            while (true)
-                await client.Kv.PutAsync("key", large);
-        }).Should().ThrowAsync<GrpcException>().WithMessage("*database space exceeded*");
+            {
+                while (true)
+                    await client.Kv.PutAsync("key", large);
+            })
+            .Should()
+            .ThrowAsync<GrpcException>()
+            .WithMessage("*database space exceeded*");
         var full = await UntilAsync(["AlarmRaised", "SpaceLow", "NoCompaction"], member.Endpoint, Usual);
         full.TextOf("AlarmRaised").Should().Be("single: the alarm NOSPACE is raised, so the cluster refuses writes.");
 
@@ -63,11 +73,22 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     [Fact]
     public async Task Keys_NearTheMemoryLimit_AreFound_UntilSomeAreCompactedAway()
     {
-        using var member = await StartAsync(NewMember(Checkout.Server, "--memory-bytes=67108864", "--max-txn-ops=1000"));
+        using var member = await StartAsync(
+            NewMember(Checkout.Server, "--memory-bytes=67108864", "--max-txn-ops=1000")
+        );
         using var client = ClientOf(member);
-        for (var batch = 0; new MetricsPage(await client.Maintenance.MetricsAsync()).Value(HealthChecks.KeysRatio) <= 0.86; batch++)
+        for (
+            var batch = 0;
+            new MetricsPage(await client.Maintenance.MetricsAsync()).Value(HealthChecks.KeysRatio) <= 0.86;
+            batch++
+        )
         {
-            var puts = Enumerable.Range(batch * 1000, 1000).Select(static n => new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"{n:d50}") } });
+            var puts = Enumerable
+                .Range(batch * 1000, 1000)
+                .Select(static n => new RequestOp
+                {
+                    RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"{n:d50}") },
+                });
             await client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
         }
 
@@ -76,7 +97,12 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
 
         for (var batch = 0; batch < 20; batch++)
             await client.Kv.DeleteAsync(KeyRange.Between($"{batch * 1000:d50}", $"{(batch + 1) * 1000:d50}"));
-        await low.FollowAsync("KeyMemoryLow", member.Endpoint, "compaction", ("REVISION", (await client.Kv.PutAsync("last", "")).Revision.Value));
+        await low.FollowAsync(
+            "KeyMemoryLow",
+            member.Endpoint,
+            "compaction",
+            ("REVISION", (await client.Kv.PutAsync("last", "")).Revision.Value)
+        );
         await UntilAsync([], member.Endpoint, Usual);
     }
 
@@ -88,20 +114,43 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         foreach (var words in new[] { "user add root:secret", "user grant-role root root", "user add shop:secret" })
             (await new CtlRun().RunAtAsync(member.Endpoint, words.Split(' '))).Should().Be(0);
         using var channel = new GrpcChannel(member.Endpoint);
-        var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 7 };
+        var raise = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate,
+            Alarm = AlarmType.Nospace,
+            MemberID = 7,
+        };
         await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", raise, AlarmResponse.Parser);
         (await new CtlRun().RunAtAsync(member.Endpoint, "auth", "enable")).Should().Be(0);
 
-        (await UntilAsync(["AlarmRaised"], member.Endpoint, Usual, "--user=shop:secret")).AdviceOf("AlarmRaised").Should().StartWith("That member is gone");
+        (await UntilAsync(["AlarmRaised"], member.Endpoint, Usual, "--user=shop:secret"))
+            .AdviceOf("AlarmRaised")
+            .Should()
+            .StartWith("That member is gone");
     }
 
     [Fact]
     public async Task Voter_ThatNeverStarts_AndTakesTheMajority_NeedsAForcedStart()
     {
         using var member = await StartAsync(NewMember(Checkout.Etcd));
-        (await new CtlRun().RunAtAsync(member.Endpoint, "member", "add", "typo", $"--peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}")).Should().Be(0);
+        (
+            await new CtlRun().RunAtAsync(
+                member.Endpoint,
+                "member",
+                "add",
+                "typo",
+                $"--peer-urls=http://127.0.0.1:{FreePorts.Take(1)[0]}"
+            )
+        )
+            .Should()
+            .Be(0);
 
-        var found = await UntilAsync(["NoLeader", "QuorumAtRisk", "MemberNotStarted"], member.Endpoint, Usual, "--command-timeout=2s");
+        var found = await UntilAsync(
+            ["NoLeader", "QuorumAtRisk", "MemberNotStarted"],
+            member.Endpoint,
+            Usual,
+            "--command-timeout=2s"
+        );
         found.AdviceOf("MemberNotStarted").Should().Contain("--force-new-cluster").And.NotContain("member remove");
 
         await member.KillAsync();
@@ -115,7 +164,9 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     {
         using var disk = await HangingDisk.CreateAsync();
         var archive = _folder.Combine("archive");
-        using var member = await StartAsync(NewMember(Checkout.Server, "--archive-url=file://" + archive).In(disk.Environment));
+        using var member = await StartAsync(
+            NewMember(Checkout.Server, "--archive-url=file://" + archive).In(disk.Environment)
+        );
         using var client = ClientOf(member);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
         while ((await client.Maintenance.StatusAsync()).Archive is not { IsWriter: true, Revision: > 0, Problem: "" })
@@ -131,17 +182,34 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
             await put;
         }
 
-        var slow = await UntilAsync(["ArchiveBehind", "LogSyncSlow"], member.Endpoint, $"{Open},{Machine},StoreWriteSlow");
-        slow.TextOf("LogSyncSlow").Should().MatchRegex(@"^single: \d+ of \d+ syncs of the log since the member's start took longer than \d+ ms\.$");
-        slow.TextOf("ArchiveBehind").Should().MatchRegex(@"^single: the archive lacks the changes of the last \d+ seconds \(.+\)\.$");
+        var slow = await UntilAsync(
+            ["ArchiveBehind", "LogSyncSlow"],
+            member.Endpoint,
+            $"{Open},{Machine},StoreWriteSlow"
+        );
+        slow.TextOf("LogSyncSlow")
+            .Should()
+            .MatchRegex(@"^single: \d+ of \d+ syncs of the log since the member's start took longer than \d+ ms\.$");
+        slow.TextOf("ArchiveBehind")
+            .Should()
+            .MatchRegex(@"^single: the archive lacks the changes of the last \d+ seconds \(.+\)\.$");
 
         disk.HangLog();
         var held = client.Kv.PutAsync("key", "value");
         // The member may notice that nothing is committed a moment before it notices the cause.
         using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
-        while (!(await client.Maintenance.StatusAsync()).Errors.Any(static error => error.Contains("log has not synced", StringComparison.Ordinal)))
+        while (
+            !(await client.Maintenance.StatusAsync()).Errors.Any(static error =>
+                error.Contains("log has not synced", StringComparison.Ordinal)
+            )
+        )
             await poll.WaitForNextTickAsync(patience.Token);
-        var stalled = await UntilAsync(["MemberStalled"], member.Endpoint, Usual + ",ArchiveBehind", "--command-timeout=2s");
+        var stalled = await UntilAsync(
+            ["MemberStalled"],
+            member.Endpoint,
+            Usual + ",ArchiveBehind",
+            "--command-timeout=2s"
+        );
         stalled.TextOf("MemberStalled").Should().Contain("the write-ahead log has not synced");
         disk.Release();
         await Task.WhenAny(held);
@@ -159,14 +227,26 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
     public async Task Port_WithoutMetrics_IsNotChecked_AndOtherEndpointsAreFindings()
     {
         var ports = FreePorts.Take(2);
-        using var member = await StartAsync(NewMember(Checkout.Etcd, $"--listen-client-http-urls=http://127.0.0.1:{ports[0]}"));
+        using var member = await StartAsync(
+            NewMember(Checkout.Etcd, $"--listen-client-http-urls=http://127.0.0.1:{ports[0]}")
+        );
         var blind = await UntilAsync([], member.Endpoint, Usual);
-        blind.Unchecked.Should().ContainSingle().Which.Should().StartWith("disks, links, memory and compaction of single (no metrics: ");
+        blind
+            .Unchecked.Should()
+            .ContainSingle()
+            .Which.Should()
+            .StartWith("disks, links, memory and compaction of single (no metrics: ");
 
-        var mixed = await UntilAsync(["ForeignMember", "Unreachable"], $"{member.Endpoint},{other.Endpoint},127.0.0.1:{ports[1]}", Usual);
+        var mixed = await UntilAsync(
+            ["ForeignMember", "Unreachable"],
+            $"{member.Endpoint},{other.Endpoint},127.0.0.1:{ports[1]}",
+            Usual
+        );
         mixed.TextOf("ForeignMember").Should().StartWith(other.Endpoint);
         var nobody = await AtAsync($"127.0.0.1:{ports[1]}", Usual);
-        (nobody.ExitCode, nobody.TextOf("Unreachable")).Should().Be((2, $"127.0.0.1:{ports[1]}: no answer (connection refused)."));
+        (nobody.ExitCode, nobody.TextOf("Unreachable"))
+            .Should()
+            .Be((2, $"127.0.0.1:{ports[1]}: no answer (connection refused)."));
     }
 
     private static async Task<ServerProcess> StartAsync(ServerProcess member)
@@ -184,5 +264,6 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
             await client.Kv.PutAsync("key", new string('v', 4000), cancellationToken: CancellationToken.None);
     }
 
-    private ServerProcess NewMember(string program, params string[] flags) => ServerProcess.OneMember(program, _folder.Combine("data"), flags);
+    private ServerProcess NewMember(string program, params string[] flags) =>
+        ServerProcess.OneMember(program, _folder.Combine("data"), flags);
 }

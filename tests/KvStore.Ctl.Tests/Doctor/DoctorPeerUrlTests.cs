@@ -22,7 +22,10 @@ public sealed class DoctorPeerUrlTests
         closed.Start();
 
         var found = await UntilAsync(["PeerUrlUnreachable"], open.Endpoint, Ignored);
-        found.TextOf("PeerUrlUnreachable").Should().StartWith($"m2: m1 cannot connect to its peer URL http://{link.Endpoint}");
+        found
+            .TextOf("PeerUrlUnreachable")
+            .Should()
+            .StartWith($"m2: m1 cannot connect to its peer URL http://{link.Endpoint}");
 
         link.Set(LinkFault.None);
         await UntilAsync([], open.Endpoint, Ignored);

@@ -12,7 +12,8 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class DoctorResourceTests : IDisposable
 {
-    private const string Usual = $"{Open},{Slow}", SmallBudget = "--memory-bytes=64MiB";
+    private const string Usual = $"{Open},{Slow}",
+        SmallBudget = "--memory-bytes=64MiB";
 
     private readonly TestFolder _folder = new();
     private readonly List<IDisposable> _owned = [];
@@ -32,7 +33,10 @@ public sealed class DoctorResourceTests : IDisposable
     public async Task Connections_UseUpDescriptors()
     {
         var (member, _) = await StartAsync(
-            ServerProcess.OneMember("/bin/sh", _folder.Combine("data")).Behind("-c", "ulimit -n 1024; exec \"$0\" \"$@\"", Checkout.Server));
+            ServerProcess
+                .OneMember("/bin/sh", _folder.Combine("data"))
+                .Behind("-c", "ulimit -n 1024; exec \"$0\" \"$@\"", Checkout.Server)
+        );
         var wires = new List<Http2Wire>();
         while (wires.Count < 320)
         {
@@ -41,7 +45,10 @@ public sealed class DoctorResourceTests : IDisposable
             await wires[^1].SendAsync(Http2Wire.Hello);
         }
 
-        (await UntilAsync(["FileDescriptorsLow"], member.Endpoint, Usual)).TextOf("FileDescriptorsLow").Should().MatchRegex(@"^single: 8\d % of the file descriptors");
+        (await UntilAsync(["FileDescriptorsLow"], member.Endpoint, Usual))
+            .TextOf("FileDescriptorsLow")
+            .Should()
+            .MatchRegex(@"^single: 8\d % of the file descriptors");
         wires.ForEach(static wire => wire.Dispose());
         await UntilAsync([], member.Endpoint, Usual);
     }
@@ -56,16 +63,24 @@ public sealed class DoctorResourceTests : IDisposable
         var wire = await Http2Wire.ConnectAsync(member.ClientPort);
         _owned.Add(wire);
         await wire.SendAsync(Http2Wire.Hello);
-        for (var opened = 0; new MetricsPage(await client.Maintenance.MetricsAsync()).Value("kvstore_memory_clients_ratio") <= 0.88; opened += RoundWatches)
+        for (
+            var opened = 0;
+            new MetricsPage(await client.Maintenance.MetricsAsync()).Value("kvstore_memory_clients_ratio") <= 0.88;
+            opened += RoundWatches
+        )
         {
-            var calls = Enumerable.Range(opened, RoundWatches).SelectMany(n => Http2Wire.Call((2 * n) + 1, "/etcdserverpb.Watch/Watch", watch, isLast: false));
+            var calls = Enumerable
+                .Range(opened, RoundWatches)
+                .SelectMany(n => Http2Wire.Call((2 * n) + 1, "/etcdserverpb.Watch/Watch", watch, isLast: false));
             await wire.SendAsync([.. calls]);
             for (var n = 0; n < RoundWatches; n++)
                 await wire.UntilAsync(Http2Frame.Data);
         }
 
         var low = await UntilAsync(["ClientMemoryLow"], member.Endpoint, Usual);
-        low.TextOf("ClientMemoryLow").Should().MatchRegex(@"^single: clients use [89]\d % of their memory; at 100 % calls are refused\.$");
+        low.TextOf("ClientMemoryLow")
+            .Should()
+            .MatchRegex(@"^single: clients use [89]\d % of their memory; at 100 % calls are refused\.$");
         low.ExitCode.Should().Be(1);
         wire.Dispose();
         await UntilAsync([], member.Endpoint, Usual);
@@ -95,7 +110,11 @@ public sealed class DoctorResourceTests : IDisposable
     {
         using var disk = await HangingDisk.CreateAsync();
         var (member, client) = await StartAsync(NewMember().In(disk.Environment));
-        for (var round = 0; round < 3 || (await AtAsync(member.Endpoint, Open)).TextOf("StoreWriteSlow").Length == 0; round++)
+        for (
+            var round = 0;
+            round < 3 || (await AtAsync(member.Endpoint, Open)).TextOf("StoreWriteSlow").Length == 0;
+            round++
+        )
         {
             disk.Hang(DiskCall.Sync, ".sst", ".blob");
             var put = Task.CompletedTask;
@@ -107,7 +126,9 @@ public sealed class DoctorResourceTests : IDisposable
         }
 
         var slow = await UntilAsync(["StoreWriteSlow"], member.Endpoint, $"{Open},{Machine},LogSyncSlow");
-        slow.TextOf("StoreWriteSlow").Should().MatchRegex(@"^single: \d+ of \d+ writes to the store since the member's start took longer than 256 ms\.$");
+        slow.TextOf("StoreWriteSlow")
+            .Should()
+            .MatchRegex(@"^single: \d+ of \d+ writes to the store since the member's start took longer than 256 ms\.$");
 
         await member.TerminateAsync();
         await UntilAsync([], (await StartAsync(NewMember())).Member.Endpoint, $"{Open},{Machine},LogSyncSlow");
@@ -120,8 +141,17 @@ public sealed class DoctorResourceTests : IDisposable
         using var disk = await HangingDisk.CreateAsync();
         var archive = _folder.Combine("archive");
         var (member, client) = await StartAsync(
-            NewMember().With("--archive-url=file://" + archive, "--archive-queue-bytes=16MiB", "--audit-log=" + _folder.Combine("audit.log")).In(disk.Environment));
-        await UntilStatusAsync(client, static status => status.Archive is { IsWriter: true, Revision: > 0, Problem: "" });
+            NewMember()
+                .With(
+                    "--archive-url=file://" + archive,
+                    "--archive-queue-bytes=16MiB",
+                    "--audit-log=" + _folder.Combine("audit.log")
+                )
+                .In(disk.Environment)
+        );
+        await UntilStatusAsync(client, static status =>
+            status.Archive is { IsWriter: true, Revision: > 0, Problem: "" }
+        );
         await UntilAsync([], member.Endpoint, Usual);
 
         disk.Hang(DiskCall.Write, "audit.log");
@@ -138,7 +168,9 @@ public sealed class DoctorResourceTests : IDisposable
     }
 
     private static async Task<bool> IsStalledAsync(KvClient client) =>
-        (await client.Maintenance.StatusAsync()).Errors.Any(static error => error.Contains("applying to the store has not advanced", StringComparison.Ordinal));
+        (await client.Maintenance.StatusAsync()).Errors.Any(static error =>
+            error.Contains("applying to the store has not advanced", StringComparison.Ordinal)
+        );
 
     private static async Task PutAsync(KvClient client, int bytes)
     {

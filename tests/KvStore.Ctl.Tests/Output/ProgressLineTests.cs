@@ -7,7 +7,9 @@ public sealed class ProgressLineTests
     {
         using var errors = new StringWriter();
         var work = new TaskCompletionSource<int>();
-        var shown = new ProgressLine(errors, hasTerminal: false, TimeProvider.System).WhileAsync(work.Task, () => "asked");
+        var shown = new ProgressLine(errors, hasTerminal: false, TimeProvider.System).WhileAsync(work.Task, () =>
+            "asked"
+        );
         work.SetResult(7);
         (await shown, errors.ToString()).Should().Be((7, ""));
     }
@@ -16,7 +18,14 @@ public sealed class ProgressLineTests
     public async Task ShortWork_NeedsNoWord()
     {
         using var errors = new StringWriter();
-        (await new ProgressLine(errors, hasTerminal: true, TimeProvider.System).WhileAsync(Task.FromResult(7), () => "asked"), errors.ToString()).Should().Be((7, ""));
+        (
+            await new ProgressLine(errors, hasTerminal: true, TimeProvider.System).WhileAsync(Task.FromResult(7), () =>
+                "asked"
+            ),
+            errors.ToString()
+        )
+            .Should()
+            .Be((7, ""));
     }
 
     /// <summary>Method: the work ends when it has been asked for the third time how far it is.</summary>
@@ -42,7 +51,11 @@ public sealed class ProgressLineTests
     {
         using var errors = new StringWriter();
         var failed = Task.FromException(new InvalidDataException("broken"));
-        await Awaiting(() => new ProgressLine(errors, hasTerminal: true, TimeProvider.System).WhileAsync(failed, () => "")).Should().ThrowExactlyAsync<InvalidDataException>();
+        await Awaiting(() =>
+                new ProgressLine(errors, hasTerminal: true, TimeProvider.System).WhileAsync(failed, () => "")
+            )
+            .Should()
+            .ThrowExactlyAsync<InvalidDataException>();
     }
 
     [Theory]
@@ -50,5 +63,6 @@ public sealed class ProgressLineTests
     [InlineData(30, 60, "30 / 60 [===============>              ] 50 %")]
     [InlineData(60, 60, "60 / 60 [==============================] 100 %")]
     [InlineData(61, 60, "61 / 60 [==============================] 100 %")]
-    public void Bar_FillsUp(long done, long total, string expected) => ProgressLine.Bar(done, total).Should().Be(expected);
+    public void Bar_FillsUp(long done, long total, string expected) =>
+        ProgressLine.Bar(done, total).Should().Be(expected);
 }

@@ -16,10 +16,20 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     [InlineData(4, "Error: unsupported output format\n", "get", "a", "-w", "xml")]
     [InlineData(4, "Error: bad sort order UP\n", "get", "a", "--order", "UP")]
     [InlineData(128, "Error: get command needs one argument as key and an optional argument as range_end\n", "get")]
-    [InlineData(128, "Error: bad lease ID (strconv.ParseInt: parsing \"zz\": invalid syntax), expecting ID in Hex\n", "put", "--lease=zz", "a", "b")]
+    [InlineData(
+        128,
+        "Error: bad lease ID (strconv.ParseInt: parsing \"zz\": invalid syntax), expecting ID in Hex\n",
+        "put",
+        "--lease=zz",
+        "a",
+        "b"
+    )]
     public async Task Code_IsEtcdctls(int code, string errors, params string[] words)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words]
+        );
         (result.ExitCode, result.Errors).Should().Be((code, errors));
     }
 
@@ -30,7 +40,9 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         var nowhere = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", "", "get", "a"]);
         nowhere.Should().Be(new ProcessResult(2, "", "Error: etcdclient: no available endpoints\n"));
         var nobody = await ChildProcess.RunAsync(
-            Checkout.Ctl, ["--endpoints", $"127.0.0.1:{FreePorts.Take(1)[0]}", "--command-timeout", "200ms", "lease", "list"]);
+            Checkout.Ctl,
+            ["--endpoints", $"127.0.0.1:{FreePorts.Take(1)[0]}", "--command-timeout", "200ms", "lease", "list"]
+        );
         nobody.ExitCode.Should().Be(2);
         nobody.Errors.Should().Be("Error: context deadline exceeded\n");
     }
@@ -48,7 +60,9 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     public async Task WrongFlag_AndOutputOnAFullDisk_EndsWithTheWrongFlag()
     {
         var result = await ChildProcess.RunAsync("bash", ["-c", $"'{Checkout.Ctl}' --wrong > /dev/full"]);
-        (result.ExitCode, result.Errors).Should().Be((1, "Error: unknown flag: --wrong\n\nError: unknown flag: --wrong\n"));
+        (result.ExitCode, result.Errors)
+            .Should()
+            .Be((1, "Error: unknown flag: --wrong\n\nError: unknown flag: --wrong\n"));
     }
 
     /// <summary>
@@ -61,16 +75,27 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
         (await RunAsync("put", "w", "1")).Should().Be(0);
         (await RunAsync("put", "w", "2")).Should().Be(0);
         (await RunAsync("compaction", "3")).Should().Be(0);
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "w", "--rev", "1"]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. CtlWords.At(member.Endpoint), "watch", "w", "--rev", "1"]
+        );
         result.ExitCode.Should().Be(5);
         result.Errors.Should().EndWith("Error: watch is canceled by the server\n");
 
         using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "-i"]);
         await child.Input.WriteLineAsync("watch w --rev 1");
-        SpinWait.SpinUntil(() => child.Errors == "watch was canceled (etcdserver: mvcc: required revision has been compacted)\n", Patience)
-            .Should().BeTrue(child.Errors);
+        SpinWait
+            .SpinUntil(
+                () => child.Errors == "watch was canceled (etcdserver: mvcc: required revision has been compacted)\n",
+                Patience
+            )
+            .Should()
+            .BeTrue(child.Errors);
         await child.Input.WriteLineAsync("watch w --rev 3");
-        SpinWait.SpinUntil(() => child.Output.EndsWith("PUT\nw\n2\n", StringComparison.Ordinal), Patience).Should().BeTrue(child.Output);
+        SpinWait
+            .SpinUntil(() => child.Output.EndsWith("PUT\nw\n2\n", StringComparison.Ordinal), Patience)
+            .Should()
+            .BeTrue(child.Output);
         child.Signal(ChildProcess.SignalTerminate);
         await child.WaitForExitAsync(Patience);
     }
@@ -94,7 +119,9 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     public async Task ReportThatCannotBeWritten_EndsWithIo()
     {
         var result = await ChildProcess.RunAsync(
-            Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "bench", "put", "--total", "1", "--report", "/no/such/folder/page.html"]);
+            Checkout.Ctl,
+            [.. CtlWords.At(member.Endpoint), "bench", "put", "--total", "1", "--report", "/no/such/folder/page.html"]
+        );
         (result.ExitCode, result.Output).Should().Be((6, ""));
         result.Errors.Should().StartWith("Error: Could not find a part of the path");
     }

@@ -17,11 +17,16 @@ public sealed class LargeOutputTests(OneMember member) : IClassFixture<OneMember
             (await new CtlRun().RunAtAsync(member.Endpoint, "put", "large", value)).Should().Be(0);
         var expected = string.Concat(Enumerable.Repeat($"PUT\nlarge\n{value}\n", 4));
 
-        using var child = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), "watch", "large", "--rev", "1"]);
+        using var child = ChildProcess.Start(
+            Checkout.Ctl,
+            [.. CtlWords.At(member.Endpoint), "watch", "large", "--rev", "1"]
+        );
         SpinWait.SpinUntil(() => child.Output.Length >= expected.Length, Patience).Should().BeTrue(child.Errors);
 
         (child.Output == expected).Should().BeTrue();
-        var writes = File.ReadLines($"/proc/{child.Id}/io").Single(line => line.StartsWith("syscw:", StringComparison.Ordinal)).Split(' ')[1];
+        var writes = File.ReadLines($"/proc/{child.Id}/io")
+            .Single(line => line.StartsWith("syscw:", StringComparison.Ordinal))
+            .Split(' ')[1];
         int.Parse(writes, CultureInfo.InvariantCulture).Should().BeLessThan(1000);
     }
 }

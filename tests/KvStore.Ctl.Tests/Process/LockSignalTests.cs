@@ -33,7 +33,8 @@ public sealed class LockSignalTests(OneMember member)
     public async Task Terminate_ReachesTheProgram_AndTheLockIsHeldUntilItHasEnded()
     {
         using var folder = new TestFolder();
-        var program = $"trap 'echo stopping' TERM; echo running; until [ -e '{folder.Combine("done")}' ]; do sleep 0.05; done; exit 7";
+        var program =
+            $"trap 'echo stopping' TERM; echo running; until [ -e '{folder.Combine("done")}' ]; do sleep 0.05; done; exit 7";
         using var holder = StartInBackground(member.Endpoint, "lock", _name, "--ttl=600", "--", "sh", "-c", program);
         await holder.UntilPrintedAsync("running");
         holder.Signal(ChildProcess.SignalTerminate);
@@ -50,9 +51,25 @@ public sealed class LockSignalTests(OneMember member)
     [Fact]
     public async Task SignalsThatGoIgnores_DoNotEndTheHolder_AndItsProgramDoesNotIgnoreThem()
     {
-        const string Program = "for signal in USR1 USR2 ALRM; do kill -$signal $PPID; done; grep SigIgn /proc/$$/status";
+        const string Program =
+            "for signal in USR1 USR2 ALRM; do kill -$signal $PPID; done; grep SigIgn /proc/$$/status";
         var result = await ChildProcess.RunAsync(
-            "env", ["--default-signal", Checkout.Ctl, "--endpoints", member.Endpoint, "--command-timeout=1m", "lock", _name, "--ttl=600", "--", "sh", "-c", Program]);
+            "env",
+            [
+                "--default-signal",
+                Checkout.Ctl,
+                "--endpoints",
+                member.Endpoint,
+                "--command-timeout=1m",
+                "lock",
+                _name,
+                "--ttl=600",
+                "--",
+                "sh",
+                "-c",
+                Program,
+            ]
+        );
         (result.ExitCode, result.Errors).Should().Be((0, ""));
         (Convert.ToUInt64(result.Output["SigIgn:".Length..].Trim(), 16) & int.MaxValue).Should().Be(0);
     }
@@ -63,7 +80,10 @@ public sealed class LockSignalTests(OneMember member)
     public async Task Program_EndedByASignal_IsReportedAsByEtcdctl(string signal)
     {
         Task<ProcessResult> RunAsync(string tool) =>
-            ChildProcess.RunAsync(tool, ["--endpoints", member.Endpoint, "lock", _name, "--ttl=600", "--", "sh", "-c", $"kill -{signal} $$"]);
+            ChildProcess.RunAsync(
+                tool,
+                ["--endpoints", member.Endpoint, "lock", _name, "--ttl=600", "--", "sh", "-c", $"kill -{signal} $$"]
+            );
         var ours = await RunAsync(Checkout.Ctl);
         ours.ExitCode.Should().Be(255);
         ours.Should().Be(await RunAsync(Checkout.Etcdctl));
@@ -85,12 +105,25 @@ public sealed class LockSignalTests(OneMember member)
 
     /// <summary>With the signal settings that a shell gives to `command &amp;`, whatever the test run has inherited.</summary>
     private static ChildProcess StartInBackground(string endpoint, params string[] words) =>
-        ChildProcess.Start("env", ["--default-signal", "--ignore-signal=INT,QUIT", Checkout.Ctl, "--endpoints", endpoint, "--command-timeout=1m", .. words]);
+        ChildProcess.Start(
+            "env",
+            [
+                "--default-signal",
+                "--ignore-signal=INT,QUIT",
+                Checkout.Ctl,
+                "--endpoints",
+                endpoint,
+                "--command-timeout=1m",
+                .. words,
+            ]
+        );
 
     private async Task<bool> IsHeldAsync()
     {
         var run = new CtlRun();
-        (await run.RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "get", "--prefix", _name)).Should().Be(0);
+        (await run.RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "get", "--prefix", _name))
+            .Should()
+            .Be(0);
         return run.Output.Length > 0;
     }
 }

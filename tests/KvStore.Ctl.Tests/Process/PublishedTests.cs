@@ -22,7 +22,9 @@ public sealed class PublishedTests
         }
         else
         {
-            new FileInfo(program).Length.Should().BeGreaterThan(1 << 20, "a program that only starts the runtime is small");
+            new FileInfo(program)
+                .Length.Should()
+                .BeGreaterThan(1 << 20, "a program that only starts the runtime is small");
         }
     }
 }

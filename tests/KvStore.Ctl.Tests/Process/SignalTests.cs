@@ -30,7 +30,10 @@ public sealed class SignalTests(OneMember member)
     [InlineData("--ignore-signal=TERM")]
     public async Task Terminate_WhileReadingInput_EndsTheProgram(string inherited)
     {
-        using var reader = ChildProcess.Start("env", [inherited, Checkout.Ctl, "--endpoints", member.Endpoint, "txn", "-i"]);
+        using var reader = ChildProcess.Start(
+            "env",
+            [inherited, Checkout.Ctl, "--endpoints", member.Endpoint, "txn", "-i"]
+        );
         await reader.UntilPrintedAsync("compares:");
         reader.Signal(ChildProcess.SignalTerminate);
         await reader.WaitForExitAsync(Limit);
@@ -40,7 +43,11 @@ public sealed class SignalTests(OneMember member)
     [Fact]
     public async Task EndOfTheReader_IsWhatEndsTheProgram()
     {
-        var shell = await ChildProcess.RunAsync("bash", ["-c", $"set -m; {await WatchAsync()} > >(head -1) & wait"], limit: Limit);
+        var shell = await ChildProcess.RunAsync(
+            "bash",
+            ["-c", $"set -m; {await WatchAsync()} > >(head -1) & wait"],
+            limit: Limit
+        );
         shell.Errors.Should().StartWith("[1]+  Broken pipe ");
     }
 
@@ -51,7 +58,10 @@ public sealed class SignalTests(OneMember member)
     public async Task InterruptOnATerminal_EndsTheLoopOfTheShell(string reader)
     {
         var loop = $"for i in 1 2; do {await WatchAsync()}{reader}; echo goes on; break; done";
-        using var terminal = ChildProcess.Start("script", ["-qefc", $"exec env --default-signal=INT bash -c '{loop}'", "/dev/null"]);
+        using var terminal = ChildProcess.Start(
+            "script",
+            ["-qefc", $"exec env --default-signal=INT bash -c '{loop}'", "/dev/null"]
+        );
         await terminal.UntilPrintedAsync("PUT\n");
         await terminal.Input.WriteAsync(Interrupt);
         await terminal.Input.FlushAsync();
@@ -63,7 +73,9 @@ public sealed class SignalTests(OneMember member)
     /// <summary>The words of a watch that has something to print at once. Programs in the background of a script ignore interrupts unless told otherwise.</summary>
     private async Task<string> WatchAsync()
     {
-        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "signals", "1")).Should().Be(0);
+        (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "signals", "1"))
+            .Should()
+            .Be(0);
         return $"env --default-signal=INT {Checkout.Ctl} --endpoints {member.Endpoint} watch signals --rev 1";
     }
 }

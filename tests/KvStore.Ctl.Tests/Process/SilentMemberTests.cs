@@ -15,14 +15,26 @@ public sealed class SilentMemberTests(OneMember member)
         var name = Guid.NewGuid().ToString("N");
         using var client = new KvClient(new KvClientOptions { Endpoints = [member.Endpoint], CallTimeout = Limit });
         await using var link = new FaultyLink(member.Server.ClientPort);
-        ChildProcess Start(params string[] words) => ChildProcess.Start(Checkout.Ctl, ["--endpoints", link.Endpoint, "--keepalive-time=0", .. words]);
+        ChildProcess Start(params string[] words) =>
+            ChildProcess.Start(Checkout.Ctl, ["--endpoints", link.Endpoint, "--keepalive-time=0", .. words]);
         await using var session = await client.OpenSessionAsync(TimeSpan.FromHours(1));
-        var (held, leadership) = (await session.LockAsync(name + "/lock"), await session.CampaignAsync(name + "/election", "first"));
+        var (held, leadership) = (
+            await session.LockAsync(name + "/lock"),
+            await session.CampaignAsync(name + "/election", "first")
+        );
         var from = await client.Kv.PutAsync(name, "before");
-        using ChildProcess locking = Start("lock", "--ttl=600", name + "/lock"), electing = Start("elect", name + "/election", "second");
+        using ChildProcess locking = Start("lock", "--ttl=600", name + "/lock"),
+            electing = Start("elect", name + "/election", "second");
         using var watching = Start("watch", name, $"--rev={from.Revision.Value}");
-        var places = await client.Watch.WatchAsync(KeyRange.Prefix(name + "/"), new WatchOptions { From = from.Revision.Next })
-            .SelectMany(static batch => batch.Events).Take(2).Select(static change => change.Key.ToString()).Order().ToListAsync().AsTask().WaitAsync(Limit);
+        var places = await client
+            .Watch.WatchAsync(KeyRange.Prefix(name + "/"), new WatchOptions { From = from.Revision.Next })
+            .SelectMany(static batch => batch.Events)
+            .Take(2)
+            .Select(static change => change.Key.ToString())
+            .Order()
+            .ToListAsync()
+            .AsTask()
+            .WaitAsync(Limit);
         await watching.UntilPrintedAsync("before");
 
         link.FreezeOpenConnections();

@@ -19,7 +19,21 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     [Fact]
     public async Task Progress_IsShownOnATerminal_AndNowhereElse()
     {
-        string[] words = ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", "bench", "put", "--duration", "2s", "--warm-up", "0s", "--rate", "50"];
+        string[] words =
+        [
+            "--endpoints",
+            member.Endpoint,
+            "--dial-timeout=1m",
+            "--command-timeout=1m",
+            "bench",
+            "put",
+            "--duration",
+            "2s",
+            "--warm-up",
+            "0s",
+            "--rate",
+            "50",
+        ];
         using var terminal = Start(words);
         await terminal.WaitForExitAsync(Limit);
         terminal.ExitCode.Should().Be(0);
@@ -37,7 +51,14 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         member.Server.Process.Signal(ChildProcess.SignalStop);
         try
         {
-            using var terminal = Start("--endpoints", member.Endpoint, "--dial-timeout=1m", "snapshot", "save", folder.Combine("saved.db"));
+            using var terminal = Start(
+                "--endpoints",
+                member.Endpoint,
+                "--dial-timeout=1m",
+                "snapshot",
+                "save",
+                folder.Combine("saved.db")
+            );
             await UntilShownAsync(terminal, $"{Wiped}0 B");
             member.Server.Process.Signal(ChildProcess.SignalContinue);
             await terminal.WaitForExitAsync(Limit);
@@ -57,7 +78,14 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         await UntilShownAsync(terminal, $"{Wiped}[0-9]+ / 9000 \\[=*> +\\] [0-9]+ %");
         await InterruptAsync(terminal);
         terminal.ExitCode.Should().Be(130);
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--command-timeout=1m", "get", "--prefix", "/etcdctl-check-perf/"])).Output.Should().Be("");
+        (
+            await ChildProcess.RunAsync(
+                Checkout.Ctl,
+                ["--endpoints", member.Endpoint, "--command-timeout=1m", "get", "--prefix", "/etcdctl-check-perf/"]
+            )
+        )
+            .Output.Should()
+            .Be("");
     }
 
     [Fact]
@@ -65,7 +93,16 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     {
         string[] at = ["--endpoints", member.Endpoint, "--command-timeout=1m"];
         (await ChildProcess.RunAsync(Checkout.Ctl, [.. at, "put", "here/k", "v"])).ExitCode.Should().Be(0);
-        using var terminal = Start([.. at, "make-mirror", member.Endpoint, "--prefix", "here/", "--dest-prefix", "there/", "--dest-insecure-transport"]);
+        using var terminal = Start([
+            .. at,
+            "make-mirror",
+            member.Endpoint,
+            "--prefix",
+            "here/",
+            "--dest-prefix",
+            "there/",
+            "--dest-insecure-transport",
+        ]);
         await UntilShownAsync(terminal, $"{Wiped}1 mirrored, source at revision [0-9]+");
         await InterruptAsync(terminal);
         terminal.ExitCode.Should().Be(130);
@@ -83,9 +120,7 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         await UntilShownAsync(terminal, $"{Wiped}0 B read");
         // Nothing is written: the command may have ended by then, and a write would meet a broken pipe. Nor is the pipe locked, or the command
         // might find it in use.
-        await using (File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
-        {
-        }
+        await using (File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite)) { }
 
         await terminal.WaitForExitAsync(Limit);
         terminal.ExitCode.Should().Be(1);
@@ -105,7 +140,10 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
 
     /// <summary>The tests may have been started in the background of a script, whose programs ignore interrupts, as do theirs unless told otherwise.</summary>
     private static ChildProcess Start(params string[] words) =>
-        ChildProcess.Start("script", ["-qefc", $"exec env --default-signal=INT {Checkout.Ctl} {string.Join(' ', words)}", "/dev/null"]);
+        ChildProcess.Start(
+            "script",
+            ["-qefc", $"exec env --default-signal=INT {Checkout.Ctl} {string.Join(' ', words)}", "/dev/null"]
+        );
 
     private static async Task InterruptAsync(ChildProcess terminal)
     {

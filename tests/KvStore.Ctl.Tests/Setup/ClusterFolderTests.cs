@@ -9,7 +9,14 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ClusterFolderTests : IDisposable
 {
-    private static readonly string[] Three = ["cluster", "create", "member1=10.0.0.1", "member2=10.0.0.2", "member3=10.0.0.3"];
+    private static readonly string[] Three =
+    [
+        "cluster",
+        "create",
+        "member1=10.0.0.1",
+        "member2=10.0.0.2",
+        "member3=10.0.0.3",
+    ];
 
     private readonly SetupMachine _machine = new();
 
@@ -17,13 +24,29 @@ public sealed class ClusterFolderTests : IDisposable
     public async Task Create_WritesPrivateFiles_WithTheSettingsOfTheExample_Once()
     {
         await _machine.ChangesOnceAsync(In(Three));
-        (await _machine.ShellAsync("stat -c %a cluster cluster/* | uniq; ls -A cluster | xargs")).Should().Be(
-            "700\n600\nca.crt ca.key client.crt client.key cluster.json kvctl.env "
-            + string.Concat(Enumerable.Range(1, 3).Select(static n => $"member{n}.crt member{n}.key member{n}.member ")) + "root.crt root.key\n");
+        (await _machine.ShellAsync("stat -c %a cluster cluster/* | uniq; ls -A cluster | xargs"))
+            .Should()
+            .Be(
+                "700\n600\nca.crt ca.key client.crt client.key cluster.json kvctl.env "
+                    + string.Concat(
+                        Enumerable.Range(1, 3).Select(static n => $"member{n}.crt member{n}.key member{n}.member ")
+                    )
+                    + "root.crt root.key\n"
+            );
         var example = EnvironmentFile.Read(Path.Combine(Checkout.Root, "deploy/systemd/kvstore.env")).Values;
-        Member("member1").Settings.Should().Contain(example.Where(static setting => setting.Key != "ETCD_INITIAL_CLUSTER_TOKEN"));
-        (await _machine.ShellAsync(". cluster/kvctl.env; echo $KVCTL_ENDPOINTS $INITIAL_CLUSTER; openssl verify -x509_strict -CAfile $KVCTL_CACERT -purpose sslclient $KVCTL_CERT"))
-            .Should().StartWith($"https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379 {example["ETCD_INITIAL_CLUSTER"]}\n").And.EndWith("OK\n");
+        Member("member1")
+            .Settings.Should()
+            .Contain(example.Where(static setting => setting.Key != "ETCD_INITIAL_CLUSTER_TOKEN"));
+        (
+            await _machine.ShellAsync(
+                ". cluster/kvctl.env; echo $KVCTL_ENDPOINTS $INITIAL_CLUSTER; openssl verify -x509_strict -CAfile $KVCTL_CACERT -purpose sslclient $KVCTL_CERT"
+            )
+        )
+            .Should()
+            .StartWith(
+                $"https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379 {example["ETCD_INITIAL_CLUSTER"]}\n"
+            )
+            .And.EndWith("OK\n");
         Certificate("client").MatchesHostname("localhost").Should().BeFalse("it would open the peer port");
 
         (await _machine.RefusedAsync(In(Three[..^1]))).Should().Contain("cluster with other members");
@@ -35,33 +58,58 @@ public sealed class ClusterFolderTests : IDisposable
     public async Task Create_NamesTheNextStep_AndMistypedSettings()
     {
         await _machine.ShellAsync(
-            "mkdir cluster; printf '%s\\n' ETCD_QUOTA_BACKEND_BYTE=8GiB etcd_log_level=debug ETC_LOG_FORMAT=json AWS_REGION=x ETCD_WAL_DIR=/proc/only/there > cluster/settings.env");
+            "mkdir cluster; printf '%s\\n' ETCD_QUOTA_BACKEND_BYTE=8GiB etcd_log_level=debug ETC_LOG_FORMAT=json AWS_REGION=x ETCD_WAL_DIR=/proc/only/there > cluster/settings.env"
+        );
         var result = await _machine.AttemptAsync(In(Three));
         result.Output.Should().StartWith("changed: ").And.EndWith("run \"kvctl member install NAME.member\" there\n");
-        result.Errors.Replace(PathOf("settings.env"), "FILE", StringComparison.Ordinal).Should().Be(
-            "warning: FILE: etcd_log_level has no effect; write it in capital letters\nwarning: FILE: unrecognized environment variable ETCD_QUOTA_BACKEND_BYTE\n"
-            + "warning: FILE: ETC_LOG_FORMAT is no setting; their names begin with ETCD_\n");
-        await _machine.ShellAsync("printf '%s\\n' ETCD_AUTO_COMPACTION_MODE=periodc ETCD_AUTO_COMPACTION_RETENTION=1h > cluster/settings.env");
+        result
+            .Errors.Replace(PathOf("settings.env"), "FILE", StringComparison.Ordinal)
+            .Should()
+            .Be(
+                "warning: FILE: etcd_log_level has no effect; write it in capital letters\nwarning: FILE: unrecognized environment variable ETCD_QUOTA_BACKEND_BYTE\n"
+                    + "warning: FILE: ETC_LOG_FORMAT is no setting; their names begin with ETCD_\n"
+            );
+        await _machine.ShellAsync(
+            "printf '%s\\n' ETCD_AUTO_COMPACTION_MODE=periodc ETCD_AUTO_COMPACTION_RETENTION=1h > cluster/settings.env"
+        );
         (await _machine.AttemptAsync(In(Three))).Errors.Should().Contain("periodc");
         await _machine.ShellAsync("echo ETCD_QUOTA_BACKEND_BYTES=much > cluster/settings.env");
-        (await _machine.AttemptAsync(In(Three))).Errors.Should().Contain("invalid value \"much\" for ETCD_QUOTA_BACKEND_BYTES");
+        (await _machine.AttemptAsync(In(Three)))
+            .Errors.Should()
+            .Contain("invalid value \"much\" for ETCD_QUOTA_BACKEND_BYTES");
     }
 
     [Fact]
     public async Task Create_CorrectsMistypedMembers_UnlessOneRunsOrHasJoined()
     {
-        string[] right = ["cluster", "create", _machine.Address("member1"), _machine.Address("member2"), "member3=127.0.0.3"];
+        string[] right =
+        [
+            "cluster",
+            "create",
+            _machine.Address("member1"),
+            _machine.Address("member2"),
+            "member3=127.0.0.3",
+        ];
         await _machine.InFolderAsync([.. right[..3], _machine.Address("membr2"), _machine.Address("member3")]);
         var (authority, settings) = (await File.ReadAllTextAsync(PathOf("ca.crt")), Member("member1").Settings);
         (await _machine.RefusedAsync(In(right))).Should().Contain("add --correct");
-        using (var started = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, new Uri(settings["ETCD_LISTEN_PEER_URLS"]).Port))
+        using (
+            var started = new System.Net.Sockets.TcpListener(
+                System.Net.IPAddress.Loopback,
+                new Uri(settings["ETCD_LISTEN_PEER_URLS"]).Port
+            )
+        )
         {
             started.Start();
-            (await _machine.RefusedAsync(In([.. right[..2], "other=127.0.0.3", "--correct"]))).Should().Contain("member1 has started already");
+            (await _machine.RefusedAsync(In([.. right[..2], "other=127.0.0.3", "--correct"])))
+                .Should()
+                .Contain("member1 has started already");
         }
 
         await _machine.ChangesOnceAsync(In([.. right, "--correct"]));
-        (await _machine.ShellAsync("cat cluster/ca.crt; ls cluster | grep -c membr || :")).Should().Be(authority + "0\n");
+        (await _machine.ShellAsync("cat cluster/ca.crt; ls cluster | grep -c membr || :"))
+            .Should()
+            .Be(authority + "0\n");
         Certificate("member3").MatchesHostname("127.0.0.3").Should().BeTrue();
         Member("member1").Settings["ETCD_INITIAL_CLUSTER_TOKEN"].Should().NotBe(settings["ETCD_INITIAL_CLUSTER_TOKEN"]);
 
@@ -87,7 +135,13 @@ public sealed class ClusterFolderTests : IDisposable
     [InlineData("a=h --days=0", "--days must be")]
     public async Task Create_WithWrongInput_MakesNothing(string words, string error)
     {
-        (await _machine.RefusedAsync(In(["cluster", "create", .. words.Split(' ', StringSplitOptions.RemoveEmptyEntries)]))).Should().Contain(error);
+        (
+            await _machine.RefusedAsync(
+                In(["cluster", "create", .. words.Split(' ', StringSplitOptions.RemoveEmptyEntries)])
+            )
+        )
+            .Should()
+            .Contain(error);
         Path.Exists(_machine.Cluster).Should().BeFalse();
     }
 
@@ -95,10 +149,18 @@ public sealed class ClusterFolderTests : IDisposable
     [InlineData("[fd00::1]:4000", "https://[fd00::1]:4001", "https://[fd00::1]:4001", "fd00::1")]
     [InlineData("fd00::1", "https://[fd00::1]:2380", "https://[fd00::1]:2380", "fd00::1")]
     [InlineData("KV.example,10.0.0.7", "https://kv.example:2380", "https://0.0.0.0:2380", "10.0.0.7")]
-    public async Task Create_TakesOtherFormsOfAddresses(string hosts, string advertised, string listened, string certified)
+    public async Task Create_TakesOtherFormsOfAddresses(
+        string hosts,
+        string advertised,
+        string listened,
+        string certified
+    )
     {
         await _machine.InFolderAsync("cluster", "create", "a=" + hosts);
-        Member("a").Settings.Should().Contain("ETCD_INITIAL_ADVERTISE_PEER_URLS", advertised).And.Contain("ETCD_LISTEN_PEER_URLS", listened);
+        Member("a")
+            .Settings.Should()
+            .Contain("ETCD_INITIAL_ADVERTISE_PEER_URLS", advertised)
+            .And.Contain("ETCD_LISTEN_PEER_URLS", listened);
         Certificate("a").MatchesHostname(certified).Should().BeTrue();
     }
 
@@ -107,12 +169,19 @@ public sealed class ClusterFolderTests : IDisposable
     {
         await _machine.InFolderAsync(Three);
         await _machine.ChangesOnceAsync(In("cluster", "remove", "member3", "--offline"));
-        (await _machine.RefusedAsync(In("cluster", "add", "member4=10.0.0.1", "--offline"))).Should().Contain("member1 has the address");
-        (await _machine.RefusedAsync(In("cluster", "add", "member1=10.0.0.4", "--offline"))).Should().Contain("has the name member1");
+        (await _machine.RefusedAsync(In("cluster", "add", "member4=10.0.0.1", "--offline")))
+            .Should()
+            .Contain("member1 has the address");
+        (await _machine.RefusedAsync(In("cluster", "add", "member1=10.0.0.4", "--offline")))
+            .Should()
+            .Contain("has the name member1");
         (await _machine.RefusedAsync(In("cluster", "remove", "root", "--offline"))).Should().Contain("is a client");
         await _machine.ChangesOnceAsync(In("cluster", "add", "member4=10.0.0.4", "--offline"));
         Member("member4").Settings.Should().Contain("ETCD_INITIAL_CLUSTER_STATE", "existing");
-        (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster")).Should().Contain("member4=").And.NotContain("member3");
+        (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster"))
+            .Should()
+            .Contain("member4=")
+            .And.NotContain("member3");
     }
 
     [Theory]
@@ -126,8 +195,9 @@ public sealed class ClusterFolderTests : IDisposable
 
         (await _machine.RefusedAsync(Replace("membr3"))).Should().Contain("membr3 is not a member");
         await _machine.ChangesOnceAsync(Replace("member3"));
-        (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster/*.member | wc -l")).Should().Be(
-            $"member1=https://10.0.0.1:2380,member2=https://10.0.0.2:2380,{name}=https://{address}:2380\n3\n");
+        (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster/*.member | wc -l"))
+            .Should()
+            .Be($"member1=https://10.0.0.1:2380,member2=https://10.0.0.2:2380,{name}=https://{address}:2380\n3\n");
         Certificate(name).MatchesHostname(address).Should().BeTrue();
     }
 
@@ -155,7 +225,9 @@ public sealed class ClusterFolderTests : IDisposable
         var renewed = Certificate("member1");
         renewed.NotAfter.Should().BeAfter(old.NotAfter.AddDays(339));
         renewed.GetPublicKey().Should().NotEqual(old.GetPublicKey());
-        (renewed.Subject, renewed.MatchesHostname("10.0.0.1"), renewed.MatchesHostname("localhost")).Should().Be(("CN=member1", true, true));
+        (renewed.Subject, renewed.MatchesHostname("10.0.0.1"), renewed.MatchesHostname("localhost"))
+            .Should()
+            .Be(("CN=member1", true, true));
         Certificates.IsIssuedBy(renewed, [authority]).Should().BeTrue();
         Member("member1").Settings.Should().BeEmpty();
         File.Exists(PathOf("root.member")).Should().BeFalse();
@@ -163,7 +235,9 @@ public sealed class ClusterFolderTests : IDisposable
 
         await _machine.ChangesOnceAsync(In("cert", "client", "shop"));
         (await _machine.RefusedAsync(In("cert", "client", "member1"))).Should().Contain("certificate of a member");
-        (await _machine.RefusedAsync(In("cert", "renew", "root", "nobody"))).Should().Contain("no certificate nobody.crt");
+        (await _machine.RefusedAsync(In("cert", "renew", "root", "nobody")))
+            .Should()
+            .Contain("no certificate nobody.crt");
         File.Copy(PathOf("root.key"), PathOf("ca.key"), overwrite: true);
         (await _machine.RefusedAsync(In("cert", "renew"))).Should().Contain("ca.key is not the RSA or ECDSA key");
     }
@@ -181,7 +255,9 @@ public sealed class ClusterFolderTests : IDisposable
         await _machine.ChangesOnceAsync(In("cert", "new-ca", "finish"));
         var trusted = Certificates.Parse(Member("member1").Authorities, "");
         trusted.Should().ContainSingle().Which.Thumbprint.Should().NotBe(old.Thumbprint);
-        Assert.All(["member3", "root", "late"], name => Certificates.IsIssuedBy(Certificate(name), trusted).Should().BeTrue());
+        Assert.All(["member3", "root", "late"], name =>
+            Certificates.IsIssuedBy(Certificate(name), trusted).Should().BeTrue()
+        );
     }
 
     [Fact]
@@ -189,15 +265,24 @@ public sealed class ClusterFolderTests : IDisposable
     {
         await _machine.InFolderAsync(Three);
         await _machine.RunAsync("cluster", "create", "a=h", "--dir", _machine.PathOf("other"));
-        await _machine.ShellAsync("for x in crt key; do cp other/ca.$x cluster/apps-ca.$x; cp other/client.$x cluster/app.$x; done; cat other/ca.crt >> cluster/ca.crt");
+        await _machine.ShellAsync(
+            "for x in crt key; do cp other/ca.$x cluster/apps-ca.$x; cp other/client.$x cluster/app.$x; done; cat other/ca.crt >> cluster/ca.crt"
+        );
         foreach (var words in new[] { "renew apps-ca", "renew app", "client apps-ca", "client app" })
-            (await _machine.RefusedAsync(In(["cert", .. words.Split(' ')]))).Should().Contain("is a CA, or another CA issued it");
+            (await _machine.RefusedAsync(In(["cert", .. words.Split(' ')])))
+                .Should()
+                .Contain("is a CA, or another CA issued it");
         var old = Certificate("ca");
         foreach (var words in new[] { "renew", "new-ca trust", "new-ca switch", "new-ca finish" })
             (await _machine.InFolderAsync(["cert", .. words.Split(' ')])).Should().StartWith("changed: ");
         await _machine.ShellAsync("cmp other/ca.key cluster/apps-ca.key; cmp other/client.key cluster/app.key");
-        Certificates.Parse(Member("member1").Authorities, "").Select(static authority => authority.Thumbprint)
-            .Should().HaveCount(2).And.Contain(Certificate("apps-ca").Thumbprint).And.NotContain(old.Thumbprint);
+        Certificates
+            .Parse(Member("member1").Authorities, "")
+            .Select(static authority => authority.Thumbprint)
+            .Should()
+            .HaveCount(2)
+            .And.Contain(Certificate("apps-ca").Thumbprint)
+            .And.NotContain(old.Thumbprint);
         File.Copy(PathOf("app.key"), PathOf("client.key"), overwrite: true);
         (await _machine.RefusedAsync(In(Three))).Should().Contain("client.key is not the RSA or ECDSA key");
     }
@@ -238,7 +323,9 @@ public sealed class ClusterFolderTests : IDisposable
         {
             await _machine.InFolderAsync("cert", "client", "shop");
             var file = Member("a");
-            (file.Certificate, file.Key).Should().Be((await File.ReadAllTextAsync(PathOf("a.crt")), await File.ReadAllTextAsync(PathOf("a.key"))));
+            (file.Certificate, file.Key)
+                .Should()
+                .Be((await File.ReadAllTextAsync(PathOf("a.crt")), await File.ReadAllTextAsync(PathOf("a.key"))));
             Certificates.WithKey(Certificate("a"), file.Key).Should().NotBeNull();
             Directory.GetDirectories(_machine.Cluster).Should().BeEmpty();
         });
@@ -253,5 +340,6 @@ public sealed class ClusterFolderTests : IDisposable
 
     private MemberFile Member(string name) => MemberFile.Read(PathOf(name + ".member"));
 
-    private X509Certificate2 Certificate(string name) => X509Certificate2.CreateFromPem(File.ReadAllText(PathOf(name + ".crt")));
+    private X509Certificate2 Certificate(string name) =>
+        X509Certificate2.CreateFromPem(File.ReadAllText(PathOf(name + ".crt")));
 }

@@ -23,11 +23,15 @@ public sealed class DataReplacementTests : IDisposable
         var bump = await BumpAsync();
         (await _machine.RunAsync([.. Restore(bump), "--dry-run"])).Should().StartWith("would change: ");
         (await _machine.AttemptAsync(Restore(bump))).Errors.Should().Contain("a running member uses");
-        (await _machine.AttemptAsync([.. Restore(bump), "--wal-dir", _machine.PathOf("elsewhere")])).Errors.Should().Contain("a running member uses");
+        (await _machine.AttemptAsync([.. Restore(bump), "--wal-dir", _machine.PathOf("elsewhere")]))
+            .Errors.Should()
+            .Contain("a running member uses");
         await _member!.TerminateAsync();
 
         // The second file has a valid structure, and only a wrong hash.
-        await _machine.ShellAsync("head -c 5000 saved.db > cut.db; { head -c -32 saved.db; printf %32s; } > changed.db");
+        await _machine.ShellAsync(
+            "head -c 5000 saved.db > cut.db; { head -c -32 saved.db; printf %32s; } > changed.db"
+        );
         foreach (var damaged in new[] { _machine.PathOf("cut.db"), _machine.PathOf("changed.db") })
         {
             await _machine.RefusedAsync(Restore(bump, damaged));
@@ -37,7 +41,9 @@ public sealed class DataReplacementTests : IDisposable
 
         (await _machine.RefusedAsync(Restore(long.MaxValue))).Should().Contain("cannot be raised that far");
         var old = _machine.Files(Data);
-        (await _machine.RunAsync(Restore(bump))).Should().MatchRegex($"^changed: .*; the old data is in {Data}/before-");
+        (await _machine.RunAsync(Restore(bump)))
+            .Should()
+            .MatchRegex($"^changed: .*; the old data is in {Data}/before-");
         _machine.Files(Directory.GetDirectories(Data, "before-*").Single()).Should().Equal(old);
         (await RestartAndGetAsync()).Should().Be("k\nold\n");
         (await _machine.RunAsync(Restore(bump))).Should().StartWith("unchanged: ");
@@ -84,13 +90,17 @@ public sealed class DataReplacementTests : IDisposable
         await RefusedAsync("restoring, but it is a link");
         FileNames.Obstacle("/").Should().Be("a mount point");
         await _machine.ShellAsync("rm link disk/data/restoring; mv disk/data/member/snap store");
-        (await ChildProcess.RunAsync(Checkout.Server, ["check", "--env-file", _machine.PathOf("member.env")])).Output.Should().Contain("has a log, but no store");
+        (await ChildProcess.RunAsync(Checkout.Server, ["check", "--env-file", _machine.PathOf("member.env")]))
+            .Output.Should()
+            .Contain("has a log, but no store");
         await _machine.ShellAsync("mv store disk/data/member/snap");
 
         await _machine.RunAsync(Restore(1000));
         await RefusedAsync("was restored with --wal-dir", "--wal-dir=");
         // As after a kill that followed the exchange, and damage to the new data.
-        await _machine.ShellAsync("cd disk/data; kept=$(echo before-*); mv $kept restoring; touch restoring/$kept; echo > member/restored");
+        await _machine.ShellAsync(
+            "cd disk/data; kept=$(echo before-*); mv $kept restoring; touch restoring/$kept; echo > member/restored"
+        );
         await RefusedAsync("the only copy of the old data");
         await _machine.ShellAsync("echo ETCD_FORCE_NEW_CLUSTER=true >> member.env");
         await RefusedAsync("a cluster of one");
@@ -127,9 +137,16 @@ public sealed class DataReplacementTests : IDisposable
             Directory.GetDirectories(Data).Should().HaveCount(2);
             Directory.GetDirectories(_machine.PathOf("disk"), "log*").Should().HaveCount(hasOwnLog ? 2 : 0);
             if (hasOwnLog)
-                _machine.Files(_machine.PathOf("disk/log." + Path.GetFileName(Directory.GetDirectories(Data, "before-*")[0]))).Should().Equal(oldLog);
+                _machine
+                    .Files(
+                        _machine.PathOf("disk/log." + Path.GetFileName(Directory.GetDirectories(Data, "before-*")[0]))
+                    )
+                    .Should()
+                    .Equal(oldLog);
         });
-        states.Should().BeEquivalentTo(hasOwnLog ? ["old", "old without log", "new without log", "new"] : ["old", "new"]);
+        states
+            .Should()
+            .BeEquivalentTo(hasOwnLog ? ["old", "old without log", "new without log", "new"] : ["old", "new"]);
         (await RestartAndGetAsync()).Should().Be("k\nold\n");
     }
 
@@ -164,20 +181,34 @@ public sealed class DataReplacementTests : IDisposable
         _member = ServerProcess.OneMember(Checkout.Server, Data, ["--wal-dir=" + log, .. flags]);
         _member.Start();
         await _member.UntilReadyAsync();
-        foreach (var words in new string[][] { ["put", "k", "old"], ["snapshot", "save", Snapshot], ["put", "k", "new"] })
+        foreach (
+            var words in new string[][] { ["put", "k", "old"], ["snapshot", "save", Snapshot], ["put", "k", "new"] }
+        )
             await _machine.RunAsync([.. CtlWords.At(_member.Endpoint), .. words]);
-        await File.WriteAllTextAsync(_machine.PathOf("member.env"), $"ETCD_NAME=single\nETCD_DATA_DIR={Data}\nETCD_WAL_DIR={log}\nETCD_INITIAL_ADVERTISE_PEER_URLS={PeerUrl()}\n");
+        await File.WriteAllTextAsync(
+            _machine.PathOf("member.env"),
+            $"ETCD_NAME=single\nETCD_DATA_DIR={Data}\nETCD_WAL_DIR={log}\nETCD_INITIAL_ADVERTISE_PEER_URLS={PeerUrl()}\n"
+        );
     }
 
     private string PeerUrl() => FormattableString.Invariant($"http://127.0.0.1:{_member!.PeerPort}");
 
-    private async Task<long> BumpAsync() => long.Parse(await _machine.RunAsync("snapshot", "bump", Snapshot), CultureInfo.InvariantCulture);
+    private async Task<long> BumpAsync() =>
+        long.Parse(await _machine.RunAsync("snapshot", "bump", Snapshot), CultureInfo.InvariantCulture);
 
     private string[] Restore(long bump, string? file = null) =>
-    [
-        "snapshot", "restore", file ?? Snapshot, "--replace", "--env-file", _machine.PathOf("member.env"), "--initial-cluster", "single=" + PeerUrl(),
-        FormattableString.Invariant($"--bump-revision={bump}"), "--mark-compacted",
-    ];
+        [
+            "snapshot",
+            "restore",
+            file ?? Snapshot,
+            "--replace",
+            "--env-file",
+            _machine.PathOf("member.env"),
+            "--initial-cluster",
+            "single=" + PeerUrl(),
+            FormattableString.Invariant($"--bump-revision={bump}"),
+            "--mark-compacted",
+        ];
 
     private async Task<string> RestartAndGetAsync()
     {

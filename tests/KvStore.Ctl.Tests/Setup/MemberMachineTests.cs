@@ -13,7 +13,16 @@ public sealed class MemberMachineTests : IDisposable
     {
         await CreateAsync();
         var (text, wrong) = (await File.ReadAllTextAsync(_machine.Install("a")[2]), _machine.PathOf("wrong"));
-        foreach (var damaged in new[] { "", "[]", text[..^200], text.Replace("127.0.0.1", "127.0.0.2", StringComparison.Ordinal), text + "\0" })
+        foreach (
+            var damaged in new[]
+            {
+                "",
+                "[]",
+                text[..^200],
+                text.Replace("127.0.0.1", "127.0.0.2", StringComparison.Ordinal),
+                text + "\0",
+            }
+        )
         {
             await File.WriteAllTextAsync(wrong, damaged);
             (await _machine.RefusedAsync(_machine.Install("a", wrong))).Should().Contain("is damaged");
@@ -21,7 +30,9 @@ public sealed class MemberMachineTests : IDisposable
 
         _machine.Time = new ShiftedTime(days: -2);
         await _machine.InFolderAsync("cert", "renew", "a", "--days=1");
-        (await _machine.RefusedAsync(_machine.Install("a"))).Should().ContainAll("etc-a/certs/a.crt: it has expired", "nothing was changed");
+        (await _machine.RefusedAsync(_machine.Install("a")))
+            .Should()
+            .ContainAll("etc-a/certs/a.crt: it has expired", "nothing was changed");
     }
 
     /// <summary>The address is one for documentation, which no machine has. It is only bound, not dialled.</summary>
@@ -29,7 +40,9 @@ public sealed class MemberMachineTests : IDisposable
     public async Task Install_OnAnotherMachine_SaysWhoseFileItIs()
     {
         await _machine.InFolderAsync("cluster", "create", "far=203.0.113.7");
-        (await _machine.RefusedAsync(_machine.Install("far"))).Should().Contain("far.member is for far at 203.0.113.7, and this machine does not have that address");
+        (await _machine.RefusedAsync(_machine.Install("far")))
+            .Should()
+            .Contain("far.member is for far at 203.0.113.7, and this machine does not have that address");
     }
 
     [Fact]
@@ -38,7 +51,9 @@ public sealed class MemberMachineTests : IDisposable
         await CreateAsync();
         await File.WriteAllTextAsync(_machine.SettingsOf("a"), "# mine\nETCD_LOG_LEVEL=info\nETCD_NAME=default\n");
         await _machine.ChangesOnceAsync(_machine.Install("a"));
-        (await File.ReadAllTextAsync(_machine.SettingsOf("a"))).Should().StartWith("# mine\nETCD_LOG_LEVEL=info\nETCD_NAME=a\n");
+        (await File.ReadAllTextAsync(_machine.SettingsOf("a")))
+            .Should()
+            .StartWith("# mine\nETCD_LOG_LEVEL=info\nETCD_NAME=a\n");
         await _machine.StartAsync("a");
         await _machine.RunAsync([.. _machine.At("a"), "put", "k", "v"]);
         await ConfigureAsync();
@@ -46,20 +61,30 @@ public sealed class MemberMachineTests : IDisposable
 
         _machine.PlaceData("b");
         string[] add = [.. _machine.At("a"), "cluster", "add", _machine.Address("b"), "--dir", _machine.Cluster];
-        (await _machine.RefusedAsync([.. add, "--replace", "nobody"])).Should().Contain("no member has the name nobody");
+        (await _machine.RefusedAsync([.. add, "--replace", "nobody"]))
+            .Should()
+            .Contain("no member has the name nobody");
         // As after a kill between the call and the files.
         await _machine.ShellAsync("cp -a cluster kept");
         await _machine.ChangesOnceAsync([.. add, "--replace", "a"]);
         await _machine.ShellAsync("rm -r cluster; mv kept cluster");
-        (await _machine.RefusedAsync([.. _machine.At("a"), "cluster", "remove", "b", "--dir", _machine.Cluster])).Should().Contain("has no name yet");
+        (await _machine.RefusedAsync([.. _machine.At("a"), "cluster", "remove", "b", "--dir", _machine.Cluster]))
+            .Should()
+            .Contain("has no name yet");
         await _machine.ChangesOnceAsync([.. add, "--replace", "a"]);
-        (await _machine.RefusedAsync([.. _machine.At("a"), "cluster", "remove", "a", "--dir", _machine.Cluster])).Should().Contain("b is to replace a");
-        (await _machine.RefusedAsync(_machine.Install("a", _machine.Install("b")[2]))).Should().Contain("this machine has the data of a");
+        (await _machine.RefusedAsync([.. _machine.At("a"), "cluster", "remove", "a", "--dir", _machine.Cluster]))
+            .Should()
+            .Contain("b is to replace a");
+        (await _machine.RefusedAsync(_machine.Install("a", _machine.Install("b")[2])))
+            .Should()
+            .Contain("this machine has the data of a");
         await _machine.RunAsync(_machine.Install("b"));
         await _machine.StartAsync("b");
         (await _machine.InFolderAsync([.. _machine.At("b"), "cluster", "remove", "a"])).Should().StartWith("changed: ");
         (await _machine.RunAsync([.. _machine.At("b"), "get", "k"])).Should().Be("k\nv\n");
-        (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster")).Should().MatchRegex("^b=[^,]*\nb.crt\n");
+        (await _machine.ShellAsync(". cluster/kvctl.env; echo $INITIAL_CLUSTER; ls cluster"))
+            .Should()
+            .MatchRegex("^b=[^,]*\nb.crt\n");
     }
 
     [Fact]
@@ -67,7 +92,9 @@ public sealed class MemberMachineTests : IDisposable
     {
         await CreateAsync();
         (await _machine.AttemptAsync(_machine.Install("a"))).Errors.Should().Contain("would start a new cluster");
-        await _machine.ShellAsync("printf '%s\\n' ETCD_DATA_DIR=$PWD/disk/data ETCD_INITIAL_CLUSTER_STATE=existing >> etc-a/kvstore.env");
+        await _machine.ShellAsync(
+            "printf '%s\\n' ETCD_DATA_DIR=$PWD/disk/data ETCD_INITIAL_CLUSTER_STATE=existing >> etc-a/kvstore.env"
+        );
         var again = await _machine.AttemptAsync(_machine.Install("a"));
         again.Output.Should().StartWith("unchanged: ");
         again.Errors.Should().ContainAll("ETCD_DATA_DIR stays", "ETCD_INITIAL_CLUSTER_STATE stays existing");
@@ -82,14 +109,25 @@ public sealed class MemberMachineTests : IDisposable
     [Fact]
     public async Task Configure_WithALogOfItsOwn_KeepsTheStoreAndTheLog()
     {
-        await _machine.ShellAsync("""
+        await _machine.ShellAsync(
+            """
             mkdir -p etc-a data/member/snap log; touch data/member/snap/file log/file
             printf '%s\n' ETCD_DATA_DIR=$PWD/data ETCD_WAL_DIR=$PWD/log > etc-a/kvstore.env
-            """);
+            """
+        );
         foreach (var variable in new[] { "ETCD_DATA_DIR", "ETCD_WAL_DIR" })
         {
-            (await _machine.RefusedAsync("member", "configure", "--config-dir", _machine.ConfigOf("a"), $"{variable}={_machine.PathOf("typo")}"))
-                .Should().Contain("would start without it");
+            (
+                await _machine.RefusedAsync(
+                    "member",
+                    "configure",
+                    "--config-dir",
+                    _machine.ConfigOf("a"),
+                    $"{variable}={_machine.PathOf("typo")}"
+                )
+            )
+                .Should()
+                .Contain("would start without it");
         }
     }
 
@@ -121,21 +159,43 @@ public sealed class MemberMachineTests : IDisposable
     private async Task ConfigureAsync()
     {
         string[] configure = ["member", "configure", "--config-dir", _machine.ConfigOf("a")];
-        foreach (var (setting, error) in new[]
-        {
-            ("ETCD_MAX_TXN_OPS=5oo", "invalid value \"5oo\" for ETCD_MAX_TXN_OPS"), ("ETCD_QUOTA=1", "no setting ETCD_QUOTA"), ("quota=1", "invalid setting"),
-            ("ETCD_DATA_DIR=" + _machine.PathOf("other"), "would start without it"), ("--undo", "under another name"),
-        })
+        foreach (
+            var (setting, error) in new[]
+            {
+                ("ETCD_MAX_TXN_OPS=5oo", "invalid value \"5oo\" for ETCD_MAX_TXN_OPS"),
+                ("ETCD_QUOTA=1", "no setting ETCD_QUOTA"),
+                ("quota=1", "invalid setting"),
+                ("ETCD_DATA_DIR=" + _machine.PathOf("other"), "would start without it"),
+                ("--undo", "under another name"),
+            }
+        )
         {
             (await _machine.RefusedAsync([.. configure, setting])).Should().Contain(error);
         }
 
         const string Json = """{"maxsize": 7}""";
-        await _machine.ChangesOnceAsync([.. configure, "ETCD_QUOTA_BACKEND_BYTES=8GiB", "ETCD_LOG_ROTATION_CONFIG_JSON=" + Json, "--unset", "ETCD_LOG_LEVEL"]);
-        EnvironmentFile.Read(_machine.SettingsOf("a")).Values.Should().Contain("ETCD_LOG_ROTATION_CONFIG_JSON", Json).And.NotContainKey("ETCD_LOG_LEVEL");
+        await _machine.ChangesOnceAsync([
+            .. configure,
+            "ETCD_QUOTA_BACKEND_BYTES=8GiB",
+            "ETCD_LOG_ROTATION_CONFIG_JSON=" + Json,
+            "--unset",
+            "ETCD_LOG_LEVEL",
+        ]);
+        EnvironmentFile
+            .Read(_machine.SettingsOf("a"))
+            .Values.Should()
+            .Contain("ETCD_LOG_ROTATION_CONFIG_JSON", Json)
+            .And.NotContainKey("ETCD_LOG_LEVEL");
         await _machine.ChangesOnceAsync([.. configure, "--undo"]);
-        EnvironmentFile.Read(_machine.SettingsOf("a") + ".undone").Values.Should().ContainKey("ETCD_QUOTA_BACKEND_BYTES");
-        EnvironmentFile.Read(_machine.SettingsOf("a")).Values.Should().ContainKey("ETCD_LOG_LEVEL").And.NotContainKey("ETCD_QUOTA_BACKEND_BYTES");
+        EnvironmentFile
+            .Read(_machine.SettingsOf("a") + ".undone")
+            .Values.Should()
+            .ContainKey("ETCD_QUOTA_BACKEND_BYTES");
+        EnvironmentFile
+            .Read(_machine.SettingsOf("a"))
+            .Values.Should()
+            .ContainKey("ETCD_LOG_LEVEL")
+            .And.NotContainKey("ETCD_QUOTA_BACKEND_BYTES");
         await _machine.RunAsync([.. configure, "ETCD_FORCE_NEW_CLUSTER=true"]);
         await _machine.RunAsync([.. configure, "--unset", "ETCD_FORCE_NEW_CLUSTER"]);
         (await _machine.RunAsync([.. configure, "--undo"])).Should().StartWith("unchanged: ");
@@ -145,7 +205,9 @@ public sealed class MemberMachineTests : IDisposable
     {
         var settings = await File.ReadAllTextAsync(_machine.SettingsOf("a"));
         await _machine.RunAsync("cluster", "create", _machine.Address("a"), "--dir", _machine.PathOf("other"));
-        (await _machine.RefusedAsync(_machine.Install("a", _machine.PathOf("other/a.member")))).Should().Contain("do not trust each other");
+        (await _machine.RefusedAsync(_machine.Install("a", _machine.PathOf("other/a.member"))))
+            .Should()
+            .Contain("do not trust each other");
         await _machine.InFolderAsync("cert", "new-ca", "trust");
         await _machine.ShellAsync("cp cluster/a.member trust.member");
         await _machine.InFolderAsync("cert", "new-ca", "switch");

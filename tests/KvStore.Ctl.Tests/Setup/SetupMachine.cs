@@ -65,10 +65,15 @@ internal sealed class SetupMachine : IDisposable
 
     /// <summary>The flags with which root reaches a member.</summary>
     public string[] At(string name) =>
-    [
-        .. CtlWords.At(FormattableString.Invariant($"https://127.0.0.1:{_ports[name]}")),
-        "--cacert", Path.Combine(Cluster, "ca.crt"), "--cert", Path.Combine(Cluster, "root.crt"), "--key", Path.Combine(Cluster, "root.key"),
-    ];
+        [
+            .. CtlWords.At(FormattableString.Invariant($"https://127.0.0.1:{_ports[name]}")),
+            "--cacert",
+            Path.Combine(Cluster, "ca.crt"),
+            "--cert",
+            Path.Combine(Cluster, "root.crt"),
+            "--key",
+            Path.Combine(Cluster, "root.key"),
+        ];
 
     /// <summary>Runs a command that must fail and change no file, and returns its standard error.</summary>
     public async Task<string> RefusedAsync(params string[] words)
@@ -96,7 +101,14 @@ internal sealed class SetupMachine : IDisposable
     /// <summary>Starts a member as its unit does.</summary>
     public async Task<ServerProcess> StartAsync(string name)
     {
-        var member = new ServerProcess(Checkout.Server, name, _ports[name], _ports[name] + 1, [], EnvironmentFile.Read(SettingsOf(name)).Values);
+        var member = new ServerProcess(
+            Checkout.Server,
+            name,
+            _ports[name],
+            _ports[name] + 1,
+            [],
+            EnvironmentFile.Read(SettingsOf(name)).Values
+        );
         _started.Add(member);
         member.Start();
         await member.UntilReadyAsync();
@@ -120,8 +132,17 @@ internal sealed class SetupMachine : IDisposable
                 await ShellAsync($"rm -rf {string.Join(' ', changed)} && cp -a original/. .");
                 var result = await ChildProcess.RunAsync(
                     "/usr/bin/strace",
-                    ["-fqq", "-o/dev/null", $"-etrace={calls}", string.Create(CultureInfo.InvariantCulture, $"-einject={calls}:signal=KILL:when={count}"), Checkout.Ctl, .. words],
-                    environment: new Dictionary<string, string> { ["PATH"] = ServerFolder }, limit: TimeSpan.FromMinutes(3));
+                    [
+                        "-fqq",
+                        "-o/dev/null",
+                        $"-etrace={calls}",
+                        string.Create(CultureInfo.InvariantCulture, $"-einject={calls}:signal=KILL:when={count}"),
+                        Checkout.Ctl,
+                        .. words,
+                    ],
+                    environment: new Dictionary<string, string> { ["PATH"] = ServerFolder },
+                    limit: TimeSpan.FromMinutes(3)
+                );
                 if (result.ExitCode == 0)
                     break;
                 result.ExitCode.Should().Be(128 + ChildProcess.SignalKill, result.Errors);
@@ -141,11 +162,14 @@ internal sealed class SetupMachine : IDisposable
 
     /// <summary>The names and hashes of all files below a folder. Without one, of all but the data of members, which may run.</summary>
     public List<string> Files(string? folder = null) =>
-    [
-        .. Directory.EnumerateFiles(folder ?? _folder.Path, "*", SearchOption.AllDirectories).Select(path => (Path: path, Name: Path.GetRelativePath(folder ?? _folder.Path, path)))
-            .Where(file => folder is not null || !file.Name.StartsWith("data-", StringComparison.Ordinal))
-            .Select(static file => $"{file.Name} {HashOf(file.Path)}").Order(StringComparer.Ordinal),
-    ];
+        [
+            .. Directory
+                .EnumerateFiles(folder ?? _folder.Path, "*", SearchOption.AllDirectories)
+                .Select(path => (Path: path, Name: Path.GetRelativePath(folder ?? _folder.Path, path)))
+                .Where(file => folder is not null || !file.Name.StartsWith("data-", StringComparison.Ordinal))
+                .Select(static file => $"{file.Name} {HashOf(file.Path)}")
+                .Order(StringComparer.Ordinal),
+        ];
 
     public void Dispose()
     {

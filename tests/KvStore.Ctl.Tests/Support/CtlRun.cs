@@ -23,24 +23,35 @@ internal sealed class CtlRun
 
     public string Errors => _errors.ToString();
 
-    public CtlEnvironment Environment => new()
-    {
-        Input = Input,
-        Output = _output,
-        Errors = _errors,
-        HasTerminal = HasTerminal,
-        Variables = Variables,
-        AskPassword = _ => "",
-        Names = () => Names is null ? throw new InvalidOperationException("nothing was to be looked up") : new DnsServiceLookup([Names.Endpoint]),
-        Time = Time,
-    };
+    public CtlEnvironment Environment =>
+        new()
+        {
+            Input = Input,
+            Output = _output,
+            Errors = _errors,
+            HasTerminal = HasTerminal,
+            Variables = Variables,
+            AskPassword = _ => "",
+            Names = () =>
+                Names is null
+                    ? throw new InvalidOperationException("nothing was to be looked up")
+                    : new DnsServiceLookup([Names.Endpoint]),
+            Time = Time,
+        };
 
-    public async Task<int> RunAsync(params string[] words) => (int)await Ctl.Program.RunAsync([.. words], Environment, CancellationToken.None);
+    public async Task<int> RunAsync(params string[] words) =>
+        (int)await Ctl.Program.RunAsync([.. words], Environment, CancellationToken.None);
 
     /// <summary>Runs a command at a member that answers, however busy the machine is.</summary>
-    public Task<int> RunAtAsync(string endpoint, params string[] words) => RunAsync([.. CtlWords.At(endpoint), .. words]);
+    public Task<int> RunAtAsync(string endpoint, params string[] words) =>
+        RunAsync([.. CtlWords.At(endpoint), .. words]);
 
     /// <summary>A command as it would be run, for parts of it.</summary>
     public Invocation Parse(params string[] words) =>
-        new() { Line = CommandLine.Parse(CommandTree.Root, words), Environment = Environment, Stopping = CancellationToken.None };
+        new()
+        {
+            Line = CommandLine.Parse(CommandTree.Root, words),
+            Environment = Environment,
+            Stopping = CancellationToken.None,
+        };
 }

@@ -14,7 +14,8 @@ public sealed class TopCommandTests(OneMember member)
     {
         using var folder = new TestFolder();
         var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
-        using ServerProcess first = members[0], second = members[1];
+        using ServerProcess first = members[0],
+            second = members[1];
         first.Start();
         second.Start();
         foreach (var each in members)
@@ -26,13 +27,18 @@ public sealed class TopCommandTests(OneMember member)
         string[] top = ["top", "/a", "-w", "json", "--window=5m", "--interval=0"];
         JsonNode? report = null;
         // The first member may not have applied the second one's URL yet.
-        await UntilAsync(async () => (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2);
+        await UntilAsync(async () =>
+            (report = JsonNode.Parse(await RunAsync(first.Endpoint, top)))!["members"]!.AsArray().Count == 2
+        );
         ((int)report!["prefixes"]![0]!["reads"]!).Should().Be(2);
 
         await second.KillAsync();
         var run = new CtlRun();
         // The short time limit may also end the call to the member that is up.
-        await UntilAsync(async () => await (run = new CtlRun()).RunAsync(["--endpoints", first.Endpoint, "--command-timeout=1s", .. top]) == 1 && run.Output.Length > 0);
+        await UntilAsync(async () =>
+            await (run = new CtlRun()).RunAsync(["--endpoints", first.Endpoint, "--command-timeout=1s", .. top]) == 1
+            && run.Output.Length > 0
+        );
         report = JsonNode.Parse(run.Output)!;
         ((int)report["total"]!["reads"]!).Should().Be(1);
         report["members"]!.AsArray().Select(each => $"{each!["error"]}".Length > 0).Should().Equal(false, true);
@@ -45,7 +51,9 @@ public sealed class TopCommandTests(OneMember member)
         using var folder = new TestFolder();
         var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", _ => []);
         var secure = "https://" + members[0].Endpoint;
-        using ServerProcess first = members[0].With("--auto-tls", "--listen-client-urls", secure, "--advertise-client-urls", secure), second = members[1];
+        using ServerProcess first = members[0]
+                .With("--auto-tls", "--listen-client-urls", secure, "--advertise-client-urls", secure),
+            second = members[1];
         first.Start();
         second.Start();
         await Task.WhenAll(first.UntilReadyAsync(), second.UntilReadyAsync());
@@ -59,7 +67,10 @@ public sealed class TopCommandTests(OneMember member)
             return JsonNode.Parse(run.Output)!["members"]!.AsArray().Count == 2;
         });
 
-        JsonNode.Parse(run.Output)!["members"]!.AsArray().Select(each => $"{each!["error"]}").Should()
+        JsonNode.Parse(run.Output)!["members"]!
+            .AsArray()
+            .Select(each => $"{each!["error"]}")
+            .Should()
             .Equal("", "the member advertises no address with TLS; add its address to --endpoints");
         run.Errors.Should().Be("Error: the figures are incomplete: no report from m2\n");
         await RunAsync($"{secure},http://{second.Endpoint}", top);
@@ -69,19 +80,38 @@ public sealed class TopCommandTests(OneMember member)
     public async Task Put_OnARealMember_IsInTheTableTheStagesAndTheMetrics()
     {
         using var folder = new TestFolder();
-        using var server = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--metrics-prefix-depth=1", "--metrics-prefix-delimiter=:");
+        using var server = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--metrics-prefix-depth=1",
+            "--metrics-prefix-delimiter=:"
+        );
         server.Start();
         await server.UntilReadyAsync();
         await RunAsync(server.Endpoint, "put", "a:k", "value");
 
-        (await RunAsync(server.Endpoint, "top", "--delimiter=:", "--window=5m", "--interval=100ms")).Should().MatchRegex(@"\na: +1 +8 B +0 B ").And.Contain("\nPut a:k ").And.NotContain("\e");
-        var stages = JsonNode.Parse(await RunAsync(server.Endpoint, "top", "a", "--window=5m", "--interval=0", "-w", "json"))!["slowest"]![0]!["stages_ms"]!.AsObject();
+        (await RunAsync(server.Endpoint, "top", "--delimiter=:", "--window=5m", "--interval=100ms"))
+            .Should()
+            .MatchRegex(@"\na: +1 +8 B +0 B ")
+            .And.Contain("\nPut a:k ")
+            .And.NotContain("\e");
+        var stages = JsonNode.Parse(
+            await RunAsync(server.Endpoint, "top", "a", "--window=5m", "--interval=0", "-w", "json")
+        )!["slowest"]![0]!["stages_ms"]!.AsObject();
         // A sync may take no time on a file system in memory.
-        stages.Where(stage => (double)stage.Value! > 0).Select(stage => stage.Key).Should().Contain(["receive", "consensus", "apply", "answer"]);
+        stages
+            .Where(stage => (double)stage.Value! > 0)
+            .Select(stage => stage.Key)
+            .Should()
+            .Contain(["receive", "consensus", "apply", "answer"]);
         using var http = new HttpClient();
-        (await http.GetStringAsync(new Uri($"http://{server.Endpoint}/metrics"))).Should().Contain("\nkvstore_prefix_bytes{prefix=\"a:\"} 8\n");
+        (await http.GetStringAsync(new Uri($"http://{server.Endpoint}/metrics")))
+            .Should()
+            .Contain("\nkvstore_prefix_bytes{prefix=\"a:\"} 8\n");
         await RunAsync(member.Endpoint, "put", "top/secret", "value");
-        (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"))).Should().NotContain("kvstore_prefix_bytes{");
+        (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics")))
+            .Should()
+            .NotContain("kvstore_prefix_bytes{");
     }
 
     [Fact]
@@ -95,12 +125,22 @@ public sealed class TopCommandTests(OneMember member)
             await RunAsync(server.Endpoint, "put", key, "value");
         await RunAsync(server.Endpoint, "get", "/registry/pods/shop/web");
         await using (var console = await RunningConsole.StartAsync(server.Endpoint))
-            await console.LinesAsync("measure", new { prefix = "", delimiter = RunningConsole.Base64("/"), folders = RunningConsole.Base64("/registry/") });
+            await console.LinesAsync(
+                "measure",
+                new
+                {
+                    prefix = "",
+                    delimiter = RunningConsole.Base64("/"),
+                    folders = RunningConsole.Base64("/registry/"),
+                }
+            );
 
         string[] top = ["top", "--window=5m", "--interval=0"];
         (await RunAsync(server.Endpoint, top)).Should().ContainAll("\n/registry/pods/ ", "\n/registry/secrets/ ");
         (await RunAsync(server.Endpoint, [.. top, "--depth=1"])).Should().Contain("\n/registry/ ");
-        ((int)JsonNode.Parse(await RunAsync(server.Endpoint, [.. top, "-w", "json"]))!["total"]!["reads"]!).Should().Be(1);
+        ((int)JsonNode.Parse(await RunAsync(server.Endpoint, [.. top, "-w", "json"]))!["total"]!["reads"]!)
+            .Should()
+            .Be(1);
     }
 
     [Fact]
@@ -114,7 +154,8 @@ public sealed class TopCommandTests(OneMember member)
 
         (await run.RunAsync(["--endpoints", etcd.Endpoint, .. Patient, "top"])).Should().Be(4);
 
-        run.Errors.Should().Be("Error: the server does not support top: it is etcd, a gRPC proxy or an older KvStore\n");
+        run.Errors.Should()
+            .Be("Error: the server does not support top: it is etcd, a gRPC proxy or an older KvStore\n");
     }
 
     [Theory]
@@ -123,16 +164,26 @@ public sealed class TopCommandTests(OneMember member)
     public async Task LiveView_AfterKeysAndAResize_RestoresTheTerminal(string key, int code)
     {
         using var folder = new TestFolder();
-        await File.WriteAllTextAsync(folder.Combine("steps"), $"""
+        await File.WriteAllTextAsync(
+            folder.Combine("steps"),
+            $"""
             trap : INT
             stty cols 50 rows 20
             tty >tty
             before=$(stty -g)
-            TERM=xterm env --default-signal {Checkout.Ctl} --endpoints {member.Endpoint} {string.Join(' ', Patient)} top --interval=1h
+            TERM=xterm env --default-signal {Checkout.Ctl} --endpoints {member.Endpoint} {string.Join(
+                ' ',
+                Patient
+            )} top --interval=1h
             code=$?
             [ "$(stty -g)" = "$before" ] && echo "unchanged after $code"
-            """);
-        using var terminal = ChildProcess.Start("script", ["-qefc", "exec bash steps", "/dev/null"], folder: folder.Path);
+            """
+        );
+        using var terminal = ChildProcess.Start(
+            "script",
+            ["-qefc", "exec bash steps", "/dev/null"],
+            folder: folder.Path
+        );
         await UntilShownAsync("PREFIX");
         terminal.Output.Should().NotContain("OUT/s");
         await ChildProcess.RunAsync("sh", ["-c", $"stty -F $(cat {folder.Combine("tty")}) cols 150"]);
@@ -144,7 +195,8 @@ public sealed class TopCommandTests(OneMember member)
         await terminal.WaitForExitAsync(TimeSpan.FromMinutes(1));
         terminal.Output.Should().ContainAll("\e[?25h\e[?1049l", $"unchanged after {code}");
 
-        Task UntilShownAsync(string text) => UntilAsync(() => Task.FromResult(terminal.Output.Contains(text, StringComparison.Ordinal)));
+        Task UntilShownAsync(string text) =>
+            UntilAsync(() => Task.FromResult(terminal.Output.Contains(text, StringComparison.Ordinal)));
 
         async Task TypeAsync(string keys)
         {

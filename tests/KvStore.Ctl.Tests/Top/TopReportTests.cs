@@ -10,12 +10,32 @@ public sealed class TopReportTests
     public void Members_WithDifferentWindows_HaveTheirRatesSummedAndTheNewestSizes()
     {
         var before = Report(null, Member(revision: 1, seconds: 1, Row("/a/", bytes: 100, writes: 0)));
-        var report = Report(before, Member(revision: 2, seconds: 10, Row("/a/", 200, 50)), Member(revision: 3, seconds: 2, Row("/a/", 300, 40), Row("/new/", 8, 60)));
+        var report = Report(
+            before,
+            Member(revision: 2, seconds: 10, Row("/a/", 200, 50)),
+            Member(revision: 3, seconds: 2, Row("/a/", 300, 40), Row("/new/", 8, 60))
+        );
 
-        report.Prefixes.Select(line => (line.Name.ToStringUtf8(), line.Bytes, line.Growth!.Value.Bytes, line.Writes)).Should()
+        report
+            .Prefixes.Select(line => (line.Name.ToStringUtf8(), line.Bytes, line.Growth!.Value.Bytes, line.Writes))
+            .Should()
             .Equal(("/new/", 8, 4, new TopFigure(60, 30)), ("/a/", 300, 100, new TopFigure(90, 25)));
-        var deeper = new TopReport(new TopQuery { Depth = 2, Sort = "bytes", Rows = 1 }, default, report.Members, before);
-        deeper.Prefixes.Should().ContainSingle().Which.Should().Match<TopLine>(line => line.Bytes == 300 && !line.Growth.HasValue);
+        var deeper = new TopReport(
+            new TopQuery
+            {
+                Depth = 2,
+                Sort = "bytes",
+                Rows = 1,
+            },
+            default,
+            report.Members,
+            before
+        );
+        deeper
+            .Prefixes.Should()
+            .ContainSingle()
+            .Which.Should()
+            .Match<TopLine>(line => line.Bytes == 300 && !line.Growth.HasValue);
     }
 
     [Theory]
@@ -39,38 +59,78 @@ public sealed class TopReportTests
     [InlineData(200, 60)]
     public void Text_OfLongNamesWithEscapes_FitsTheScreenAndHasNoControlCharacters(int width, int height)
     {
-        var report = Report(null, Member(1, 10, [.. Enumerable.Range(0, 30).Select(row => Row($"\e[2J\n\u009b{new string('é', row * 4)}", row, row))]));
+        var report = Report(
+            null,
+            Member(
+                1,
+                10,
+                [.. Enumerable.Range(0, 30).Select(row => Row($"\e[2J\n\u009b{new string('é', row * 4)}", row, row))]
+            )
+        );
 
         var lines = TopText.Lines(report, width, height);
 
-        lines.Should().HaveCount(Math.Min(height, 46)).And.NotContain(line => line.Length > width || line.Any(char.IsControl));
+        lines
+            .Should()
+            .HaveCount(Math.Min(height, 46))
+            .And.NotContain(line => line.Length > width || line.Any(char.IsControl));
     }
 
     [Fact]
     public void NewWatchers_MakeARowBusy_AndHaveARateInTextAndJson()
     {
-        var report = Report(null, Member(1, seconds: 10, Row("/written/", bytes: 9, writes: 20), new TopRow(Row("/loop/", 0, 0)) { Watchers = 1, NewWatchers = 300 }));
+        var report = Report(
+            null,
+            Member(
+                1,
+                seconds: 10,
+                Row("/written/", bytes: 9, writes: 20),
+                new TopRow(Row("/loop/", 0, 0)) { Watchers = 1, NewWatchers = 300 }
+            )
+        );
 
         var row = JsonNode.Parse(TopJson.Of(report))!["prefixes"]![0]!;
-        $"{row["name"]} {row["watchers"]} {row["new_watchers"]} {row["new_watchers_per_second"]}".Should().Be("/loop/ 1 300 30");
-        string.Join('\n', TopText.Lines(report)).Should().MatchRegex(@"\nUSER .* WATCHERS  ERRORS/s .* OUT/s  NEW-WATCHERS/s\n/loop/ .* 1 +0 .* 30\n");
+        $"{row["name"]} {row["watchers"]} {row["new_watchers"]} {row["new_watchers_per_second"]}"
+            .Should()
+            .Be("/loop/ 1 300 30");
+        string.Join('\n', TopText.Lines(report))
+            .Should()
+            .MatchRegex(@"\nUSER .* WATCHERS  ERRORS/s .* OUT/s  NEW-WATCHERS/s\n/loop/ .* 1 +0 .* 30\n");
     }
 
     [Fact]
     public void Json_OfABinaryName_HasTextAndBytes()
     {
-        var row = JsonNode.Parse(TopJson.Of(Report(null, Member(1, 10, new TopRow { Name = ByteString.CopyFrom(0xff, 0x1b, 0xc3, 0xa9) }))))!["prefixes"]![0]!;
+        var row = JsonNode.Parse(
+            TopJson.Of(Report(null, Member(1, 10, new TopRow { Name = ByteString.CopyFrom(0xff, 0x1b, 0xc3, 0xa9) })))
+        )!["prefixes"]![0]!;
 
         $"{row["name"]} {row["name_base64"]}".Should().Be(@"\xff\x1bé /xvDqQ==");
     }
 
-    private static TopReport Report(TopReport? previous, params TopMember[] members) => new(new TopQuery(), default, members, previous);
+    private static TopReport Report(TopReport? previous, params TopMember[] members) =>
+        new(new TopQuery(), default, members, previous);
 
-    private static TopRow Row(string name, long bytes, long writes) => new() { Name = ByteString.CopyFromUtf8(name), Bytes = bytes, Writes = writes };
+    private static TopRow Row(string name, long bytes, long writes) =>
+        new()
+        {
+            Name = ByteString.CopyFromUtf8(name),
+            Bytes = bytes,
+            Writes = writes,
+        };
 
-    private static TopMember Member(int revision, int seconds, params TopRow[] rows) => new("endpoint")
-    {
-        Answered = TimeSpan.FromSeconds(revision),
-        Answer = new TopResponse { Header = new() { Revision = revision }, Counting = true, WindowMicros = seconds * 1_000_000L, Total = new(), Prefixes = { rows }, Users = { rows } },
-    };
+    private static TopMember Member(int revision, int seconds, params TopRow[] rows) =>
+        new("endpoint")
+        {
+            Answered = TimeSpan.FromSeconds(revision),
+            Answer = new TopResponse
+            {
+                Header = new() { Revision = revision },
+                Counting = true,
+                WindowMicros = seconds * 1_000_000L,
+                Total = new(),
+                Prefixes = { rows },
+                Users = { rows },
+            },
+        };
 }

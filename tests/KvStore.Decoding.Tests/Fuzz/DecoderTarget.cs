@@ -8,13 +8,31 @@ namespace KvStore.Decoding.Tests;
 public sealed class DecoderTarget : FuzzTarget
 {
     public override IEnumerable<string> Words =>
-        ["Deployment", "apps/v1", "SecretList", "\"items\"", "\"stringData\"", "\"managedFields\"", "\"annotations\"", "\\u202e", "\\ud800", "1e400", "kms"];
+        [
+            "Deployment",
+            "apps/v1",
+            "SecretList",
+            "\"items\"",
+            "\"stringData\"",
+            "\"managedFields\"",
+            "\"annotations\"",
+            "\\u202e",
+            "\\ud800",
+            "1e400",
+            "kms",
+        ];
 
     public override IEnumerable<byte[]> StartingInputs() =>
-    [
-        Parts.Join(Pod(), Pod(image: "web:2")), Secret(), Parts.Join(JsonSecret(), Secret()), Cbor("Widget", "spec", "ab"), Stored("x/v1", "New", Pod()[4..]),
-        Parts.Join(ConfigMap("a", "b\nc"), ConfigMap("a", "b\nd")), Utf8("k8s:enc:aescbc:v1:key:12:data"), Parts.Join("""[{"name":"a"},1.5]""", """[{"name":"b"}]"""),
-    ];
+        [
+            Parts.Join(Pod(), Pod(image: "web:2")),
+            Secret(),
+            Parts.Join(JsonSecret(), Secret()),
+            Cbor("Widget", "spec", "ab"),
+            Stored("x/v1", "New", Pod()[4..]),
+            Parts.Join(ConfigMap("a", "b\nc"), ConfigMap("a", "b\nd")),
+            Utf8("k8s:enc:aescbc:v1:key:12:data"),
+            Parts.Join("""[{"name":"a"},1.5]""", """[{"name":"b"}]"""),
+        ];
 
     protected override bool Read(byte[] input)
     {
@@ -26,7 +44,10 @@ public sealed class DecoderTarget : FuzzTarget
         if (next.ToJson() is { } json)
         {
             var options = new JsonDocumentOptions { MaxDepth = 1000 };
-            Assert.Equal(node?.ToJsonString(), System.Text.Json.Nodes.JsonNode.Parse(json, documentOptions: options)?.ToJsonString());
+            Assert.Equal(
+                node?.ToJsonString(),
+                System.Text.Json.Nodes.JsonNode.Parse(json, documentOptions: options)?.ToJsonString()
+            );
         }
 
         return value.Kind != ValueKind.Bytes;

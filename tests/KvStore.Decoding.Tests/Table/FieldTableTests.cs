@@ -13,7 +13,9 @@ public sealed class FieldTableTests
     public void Table_IsMadeFromKubernetesDefinitions()
     {
         Assert.SkipWhen(Packages is null, "run ./build.sh kubernetes-table");
-        var table = new TableMaker(Sources).Make(string.Join(", ", File.ReadAllLines(Path.Combine(Packages!, "versions"))));
+        var table = new TableMaker(Sources).Make(
+            string.Join(", ", File.ReadAllLines(Path.Combine(Packages!, "versions")))
+        );
         if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
             File.WriteAllText(TableFile(), table);
         File.ReadAllText(TableFile()).Should().Be(table);
@@ -26,23 +28,52 @@ public sealed class FieldTableTests
         Assert.SkipWhen(Packages is null, "run ./build.sh kubernetes-table");
         var samples = new[] { "k8s.io/api", "k8s.io/apiextensions-apiserver/pkg/apis" }
             .SelectMany(static root => Directory.EnumerateFiles(Path.Combine(Sources, root, "testdata/HEAD"), "*.pb"))
-            .Where(static file => JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(file, "json")))!["metadata"]?["uid"] is not null).ToList();
+            .Where(static file =>
+                JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(file, "json")))!["metadata"]?["uid"] is not null
+            )
+            .ToList();
 
-        samples.Should().HaveCountGreaterThan(150).And.AllSatisfy(static file =>
-        {
-            var value = DecodedValue.Of([], File.ReadAllBytes(file), showSecrets: true).WithManagedFields();
-            value.ToYaml().Should().Be(File.ReadAllText(Path.ChangeExtension(file, "yaml")), file);
-            JsonNode.DeepEquals(JsonNode.Parse(value.ToJson()!), JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(file, "json")))).Should().BeTrue(file);
-        });
+        samples
+            .Should()
+            .HaveCountGreaterThan(150)
+            .And.AllSatisfy(static file =>
+            {
+                var value = DecodedValue.Of([], File.ReadAllBytes(file), showSecrets: true).WithManagedFields();
+                value.ToYaml().Should().Be(File.ReadAllText(Path.ChangeExtension(file, "yaml")), file);
+                JsonNode
+                    .DeepEquals(
+                        JsonNode.Parse(value.ToJson()!),
+                        JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(file, "json")))
+                    )
+                    .Should()
+                    .BeTrue(file);
+            });
     }
 
     [Fact]
     public void EveryField_HasATypeThatTheDecoderKnows()
     {
-        string[] simple = ["string", "bytes", "bool", "int", "double", "time", "microtime", "duration", "quantity", "intorstring", "strings", "json"];
+        string[] simple =
+        [
+            "string",
+            "bytes",
+            "bool",
+            "int",
+            "double",
+            "time",
+            "microtime",
+            "duration",
+            "quantity",
+            "intorstring",
+            "strings",
+            "json",
+        ];
         var (section, fields) = ("", new List<MessageField>());
-        foreach (var line in File.ReadLines(TableFile()).Concat(File.ReadLines(TableFile().Replace("-fields", "-retired-fields", StringComparison.Ordinal)))
-            .Where(static line => line is not ([] or ['#', ..])))
+        foreach (
+            var line in File.ReadLines(TableFile())
+                .Concat(File.ReadLines(TableFile().Replace("-fields", "-retired-fields", StringComparison.Ordinal)))
+                .Where(static line => line is not ([] or ['#', ..]))
+        )
         {
             if (line is ['[', .. var name, ']'])
                 section = name;
@@ -51,7 +82,12 @@ public sealed class FieldTableTests
         }
 
         fields.Should().HaveCountGreaterThan(3000);
-        fields.Where(field => FieldTable.Find(field.Type) is null && (field.Name.Length == 0 || !simple.Contains(field.Type))).Should().BeEmpty();
+        fields
+            .Where(field =>
+                FieldTable.Find(field.Type) is null && (field.Name.Length == 0 || !simple.Contains(field.Type))
+            )
+            .Should()
+            .BeEmpty();
     }
 
     private static string TableFile()

@@ -13,14 +13,28 @@ internal sealed partial class GoPackage
     {
         foreach (var file in Directory.EnumerateFiles(folder, "*.go").Order(StringComparer.Ordinal))
         {
-            if (file.EndsWith("_test.go", StringComparison.Ordinal) || file.Contains("generated", StringComparison.Ordinal))
+            if (
+                file.EndsWith("_test.go", StringComparison.Ordinal)
+                || file.Contains("generated", StringComparison.Ordinal)
+            )
                 continue;
             var code = WithoutComments(File.ReadAllText(file));
-            var imports = Import().Matches(code).DistinctBy(static import => import.Groups["path"].Value).ToDictionary(
-                static import => import.Groups["alias"].Success ? import.Groups["alias"].Value : Path.GetFileName(import.Groups["path"].Value),
-                static import => import.Groups["path"].Value);
+            var imports = Import()
+                .Matches(code)
+                .DistinctBy(static import => import.Groups["path"].Value)
+                .ToDictionary(
+                    static import =>
+                        import.Groups["alias"].Success
+                            ? import.Groups["alias"].Value
+                            : Path.GetFileName(import.Groups["path"].Value),
+                    static import => import.Groups["path"].Value
+                );
             foreach (Match type in Declaration().Matches(code))
-                Types[type.Groups["name"].Value] = new GoType(type.Groups["other"].Value, [.. Field().Matches(type.Groups["fields"].Value).Select(FieldOf)], imports);
+                Types[type.Groups["name"].Value] = new GoType(
+                    type.Groups["other"].Value,
+                    [.. Field().Matches(type.Groups["fields"].Value).Select(FieldOf)],
+                    imports
+                );
             if (Group().Match(code) is { Success: true } group)
                 ApiVersion = $"{group.Groups[1].Value}/{Path.GetFileName(folder)}".TrimStart('/');
         }
@@ -28,8 +42,13 @@ internal sealed partial class GoPackage
         var proto = Path.Combine(folder, "generated.proto");
         foreach (Match message in Message().Matches(File.Exists(proto) ? WithoutComments(File.ReadAllText(proto)) : ""))
         {
-            Numbers[message.Groups["name"].Value] = Numbered().Matches(message.Groups["fields"].Value).ToDictionary(
-                static field => field.Groups[1].Value, static field => int.Parse(field.Groups[2].Value, CultureInfo.InvariantCulture), StringComparer.OrdinalIgnoreCase);
+            Numbers[message.Groups["name"].Value] = Numbered()
+                .Matches(message.Groups["fields"].Value)
+                .ToDictionary(
+                    static field => field.Groups[1].Value,
+                    static field => int.Parse(field.Groups[2].Value, CultureInfo.InvariantCulture),
+                    StringComparer.OrdinalIgnoreCase
+                );
         }
     }
 
@@ -44,8 +63,11 @@ internal sealed partial class GoPackage
     {
         var (type, tags) = (field.Groups["type"].Value, field.Groups["tags"].Value);
         return new GoField(
-            field.Groups["name"].Success ? field.Groups["name"].Value : type.Split('.')[^1], type,
-            JsonTag().Match(tags) is { Success: true } json ? json.Groups[1].Value.Split(',') : null, ProtobufName().Match(tags).Groups[1].Value);
+            field.Groups["name"].Success ? field.Groups["name"].Value : type.Split('.')[^1],
+            type,
+            JsonTag().Match(tags) is { Success: true } json ? json.Groups[1].Value.Split(',') : null,
+            ProtobufName().Match(tags).Groups[1].Value
+        );
     }
 
     private static string WithoutComments(string code) => Comment().Replace(code, "");
@@ -56,7 +78,10 @@ internal sealed partial class GoPackage
     [GeneratedRegex(@"^(?:\t|import )(?:(?<alias>\w+) )?""(?<path>k8s\.io/[^""]+)""$", RegexOptions.Multiline)]
     private static partial Regex Import();
 
-    [GeneratedRegex(@"^type (?<name>\w+) (?:struct ?\{(?<fields>[^}]*)\}|(?:= )?(?<other>\S+)$)", RegexOptions.Multiline)]
+    [GeneratedRegex(
+        @"^type (?<name>\w+) (?:struct ?\{(?<fields>[^}]*)\}|(?:= )?(?<other>\S+)$)",
+        RegexOptions.Multiline
+    )]
     private static partial Regex Declaration();
 
     [GeneratedRegex(@"^\t(?:(?<name>\w+) +)?(?<type>[^\s`]+) +`(?<tags>.*)`", RegexOptions.Multiline)]

@@ -36,13 +36,18 @@ internal sealed class TableMaker(string sources)
     public string Make(string versions)
     {
         var paths = new[] { "k8s.io/api", "k8s.io/apiextensions-apiserver/pkg/apis" }
-            .SelectMany(root => Directory.EnumerateFiles(Path.Combine(sources, root), "generated.proto", SearchOption.AllDirectories))
+            .SelectMany(root =>
+                Directory.EnumerateFiles(Path.Combine(sources, root), "generated.proto", SearchOption.AllDirectories)
+            )
             .Select(file => Path.GetRelativePath(sources, Path.GetDirectoryName(file)!));
         foreach (var path in paths)
         {
             foreach (var (name, type) in Package(path).Types)
             {
-                if (type.Fields.Any(static field => field.Name == "TypeMeta") && type.Fields.Any(static field => field.Type.EndsWith(".ObjectMeta", StringComparison.Ordinal)))
+                if (
+                    type.Fields.Any(static field => field.Name == "TypeMeta")
+                    && type.Fields.Any(static field => field.Type.EndsWith(".ObjectMeta", StringComparison.Ordinal))
+                )
                     Add(path, name);
             }
         }
@@ -53,7 +58,10 @@ internal sealed class TableMaker(string sources)
         return table.ToString();
     }
 
-    private GoPackage Package(string path) => _packages.TryGetValue(path, out var package) ? package : _packages[path] = new GoPackage(Path.Combine(sources, path));
+    private GoPackage Package(string path) =>
+        _packages.TryGetValue(path, out var package)
+            ? package
+            : _packages[path] = new GoPackage(Path.Combine(sources, path));
 
     private void Add(string path, string name)
     {
@@ -65,17 +73,25 @@ internal sealed class TableMaker(string sources)
         var (type, numbers) = (package.Types[name], package.Numbers[name]);
         var fields = type.Fields.Where(static field => field.Name != "TypeMeta").ToList();
         if (fields.Count != numbers.Count)
-            throw new InvalidDataException($"{path}.{name} has {fields.Count} fields in Go and {numbers.Count} in protobuf");
+            throw new InvalidDataException(
+                $"{path}.{name} has {fields.Count} fields in Go and {numbers.Count} in protobuf"
+            );
         foreach (var field in fields)
         {
             // A field without a JSON tag belongs to a message with a form of its own, in which an empty field is not chosen.
             var json = field.Json ?? [field.Name, "omitempty"];
-            var number = new[] { field.ProtobufName, json[0], field.Name }.Where(numbers.ContainsKey).Select(key => numbers[key]).FirstOrDefault();
+            var number = new[] { field.ProtobufName, json[0], field.Name }
+                .Where(numbers.ContainsKey)
+                .Select(key => numbers[key])
+                .FirstOrDefault();
             if (number == 0)
                 throw new InvalidDataException($"{path}.{name}.{field.Name} has no number");
-            var target = TypeOf(path, type, field.Type).Replace($"<{package.ApiVersion}>", "", StringComparison.Ordinal)
-                .Replace("<", "", StringComparison.Ordinal).Replace('>', '.');
-            messages[name] += $" {number}:{json[0]}:{target}{(json.Contains("omitzero") ? "!" : json.Contains("omitempty") ? "?" : "")}";
+            var target = TypeOf(path, type, field.Type)
+                .Replace($"<{package.ApiVersion}>", "", StringComparison.Ordinal)
+                .Replace("<", "", StringComparison.Ordinal)
+                .Replace('>', '.');
+            messages[name] +=
+                $" {number}:{json[0]}:{target}{(json.Contains("omitzero") ? "!" : json.Contains("omitempty") ? "?" : "")}";
         }
     }
 

@@ -13,7 +13,10 @@ public sealed class MemberUrlTests
     [Fact]
     public void Url_IsAcceptedOrRefusedAsByEtcd()
     {
-        foreach (var line in File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Grpc.Tests/Addresses/etcd-urls.txt")).Where(static line => line[0] != '#'))
+        foreach (
+            var line in File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Grpc.Tests/Addresses/etcd-urls.txt"))
+                .Where(static line => line[0] != '#')
+        )
         {
             var url = JsonSerializer.Deserialize<string>(line.Split('\t')[0])!;
             var expected = line.Split('\t', 2)[1];
@@ -104,7 +107,9 @@ public sealed class MemberUrlTests
         for (var i = 0; i < 5_000; i++)
         {
             var text = OddUrls.Next(chance);
-            text = chance.Chance(1, 2) ? text : text[(text.IndexOf("://", StringComparison.Ordinal) is >= 0 and var at ? at + 3 : 0)..];
+            text = chance.Chance(1, 2)
+                ? text
+                : text[(text.IndexOf("://", StringComparison.Ordinal) is >= 0 and var at ? at + 3 : 0)..];
             try
             {
                 AssertCanBeDialled(EndpointName.Parse(text));
@@ -136,11 +141,15 @@ public sealed class MemberUrlTests
         switch (name.ToDial())
         {
             case IPEndPoint ip:
-                (ip.Address.Equals(IPAddress.Any) || ip.Address.Equals(IPAddress.IPv6Any) || ip.Port == 0).Should().BeFalse(name.Text);
+                (ip.Address.Equals(IPAddress.Any) || ip.Address.Equals(IPAddress.IPv6Any) || ip.Port == 0)
+                    .Should()
+                    .BeFalse(name.Text);
                 break;
             case DnsEndPoint dns:
                 // The platform's DNS look-up accepts such names without throwing an unexpected kind of exception.
-                (dns.Host.Length is > 0 and <= 254 && dns.Port > 0 && dns.Host.All(char.IsAscii)).Should().BeTrue(name.Text);
+                (dns.Host.Length is > 0 and <= 254 && dns.Port > 0 && dns.Host.All(char.IsAscii))
+                    .Should()
+                    .BeTrue(name.Text);
                 break;
             default:
                 name.ToDial().Should().BeOfType<UnixDomainSocketEndPoint>();

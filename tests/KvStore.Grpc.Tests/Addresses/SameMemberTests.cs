@@ -18,5 +18,15 @@ public sealed class SameMemberTests
     [InlineData(false, "unix:a", "unix:b")]
     [InlineData(false, "http://:2380", "http://127.0.0.1:2380")]
     public async Task Urls_AreComparedByTheirAddresses(bool isSame, string left, string right) =>
-        (await SameMember.IsAtAsync(left.Split(','), right.Split(','), TimeSpan.Zero, problem => Assert.Fail(problem), CancellationToken.None)).Should().Be(isSame);
+        (
+            await SameMember.IsAtAsync(
+                left.Split(','),
+                right.Split(','),
+                TimeSpan.Zero,
+                problem => Assert.Fail(problem),
+                CancellationToken.None
+            )
+        )
+            .Should()
+            .Be(isSame);
 }

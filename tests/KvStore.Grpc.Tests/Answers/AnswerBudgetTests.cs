@@ -180,7 +180,8 @@ public sealed class AnswerBudgetTests
 
     private static Holder On(string? connection) => new(static () => { }, connection);
 
-    private Task<HeldAnswer?> WaitAsync(long bytes, string connection) => _budget.TakeInTurnAsync(bytes, On(connection), _limit, default).AsTask();
+    private Task<HeldAnswer?> WaitAsync(long bytes, string connection) =>
+        _budget.TakeInTurnAsync(bytes, On(connection), _limit, default).AsTask();
 
     /// <summary>An answer whose call ends as soon as it is told to.</summary>
     private HeldAnswer Hold(long bytes, string? connection)

@@ -18,15 +18,24 @@ public sealed class LargeAnswerTests
     [InlineData(256, 1, 100, 32)]
     [InlineData(256, 500, 4096, 32)]
     public void Turns_GrowOnlyForQuickClientsOfLargeAnswers(int turnKiB, int tookMs, int answerKiB, int nextKiB) =>
-        AnswerTurns.Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), new EncodedAnswer { Body = new byte[answerKiB * KiB] })
-            .Should().Be(nextKiB * KiB);
+        AnswerTurns
+            .Next(
+                turnKiB * KiB,
+                TimeSpan.FromMilliseconds(tookMs),
+                new EncodedAnswer { Body = new byte[answerKiB * KiB] }
+            )
+            .Should()
+            .Be(nextKiB * KiB);
 
     [Theory]
     [InlineData(32, 1, 64)]
     [InlineData(128, 1, 128)]
     [InlineData(128, 500, 32)]
     public void Turns_OfAnAnswerThatIsMadeWhileItIsSent_Grow(int turnKiB, int tookMs, int nextKiB) =>
-        AnswerTurns.Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), new EmptyPieces()).Should().Be(nextKiB * KiB);
+        AnswerTurns
+            .Next(turnKiB * KiB, TimeSpan.FromMilliseconds(tookMs), new EmptyPieces())
+            .Should()
+            .Be(nextKiB * KiB);
 
     [Fact]
     public async Task TlsRecords_AreSentTogether_AtTheFlush()
@@ -34,7 +43,14 @@ public sealed class LargeAnswerTests
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
         var records = new GatheredRecords(pipe.Writer) { Gathers = true };
         var random = new Random(1);
-        foreach (var lengths in (int[][])[[30, 16_406, 16_406, 16_406, 16_406, 16_406, 9], [5], [4096, 4097]])
+        foreach (
+            var lengths in (int[][])
+                [
+                    [30, 16_406, 16_406, 16_406, 16_406, 16_406, 9],
+                    [5],
+                    [4096, 4097],
+                ]
+        )
         {
             List<byte> written = [];
             foreach (var length in lengths)

@@ -53,7 +53,11 @@ public sealed class ReadAheadStreamTests
         using (var response = new HttpResponseMessage { Content = new StreamContent(body) })
         {
             response.Content.Headers.TryAddWithoutValidation("Content-Type", "application/grpc+proto");
-            ReadAheadStream.WrapBodyOf(response, call: null).Content.Headers.GetValues("Content-Type").Should().Equal("application/grpc+proto");
+            ReadAheadStream
+                .WrapBodyOf(response, call: null)
+                .Content.Headers.GetValues("Content-Type")
+                .Should()
+                .Equal("application/grpc+proto");
         }
 
         body.CanRead.Should().BeFalse();

@@ -27,7 +27,9 @@ public sealed class ClosingServerTests : IDisposable
 
         await client.GetStream().WriteAsync(new byte[] { 21, 3, 3, 0, 2, 2, alert });
 
-        (await Awaiting(() => call).Should().ThrowExactlyAsync<GrpcException>()).Which.Status.Message.Should().Contain(text);
+        (await Awaiting(() => call).Should().ThrowExactlyAsync<GrpcException>())
+            .Which.Status.Message.Should()
+            .Contain(text);
     }
 
     [Fact]
@@ -39,7 +41,7 @@ public sealed class ClosingServerTests : IDisposable
         var stream = client.GetStream();
         await stream.WriteAsync(new byte[] { 0, 0, 0, 4, 0, 0, 0, 0, 0 });
         await stream.ReadExactlyAsync(new byte[24]);
-        for (var head = new byte[9]; head[3] != Headers;)
+        for (var head = new byte[9]; head[3] != Headers; )
         {
             await stream.ReadExactlyAsync(head);
             if (((head[1] << 8) | head[2]) is > 0 and var length)
@@ -55,7 +57,14 @@ public sealed class ClosingServerTests : IDisposable
         failed.Code.Should().Be(StatusCode.Unavailable);
     }
 
-    private GrpcChannel Connect(string scheme) => new(
-        $"{scheme}://{_listener.LocalEndpoint}",
-        new GrpcChannelOptions { RepeatsMax = 0, ConnectTimeout = TimeSpan.FromMinutes(1), Tls = scheme == "https" ? new() { InsecureSkipVerify = true } : null });
+    private GrpcChannel Connect(string scheme) =>
+        new(
+            $"{scheme}://{_listener.LocalEndpoint}",
+            new GrpcChannelOptions
+            {
+                RepeatsMax = 0,
+                ConnectTimeout = TimeSpan.FromMinutes(1),
+                Tls = scheme == "https" ? new() { InsecureSkipVerify = true } : null,
+            }
+        );
 }

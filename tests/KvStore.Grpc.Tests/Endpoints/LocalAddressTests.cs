@@ -12,7 +12,10 @@ public sealed class LocalAddressTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         var endpoint = $"http://{(IPEndPoint)listener.LocalEndpoint}";
-        using var channel = new GrpcChannel(endpoint, new GrpcChannelOptions { LocalAddress = IPAddress.Parse("127.0.0.2") });
+        using var channel = new GrpcChannel(
+            endpoint,
+            new GrpcChannelOptions { LocalAddress = IPAddress.Parse("127.0.0.2") }
+        );
         using var ended = new CancellationTokenSource();
         var call = channel.UnaryAsync("/some/Method", ReadOnlyMemory<byte>.Empty, cancellationToken: ended.Token);
         using (var accepted = await listener.AcceptSocketAsync(TestContext.Current.CancellationToken))

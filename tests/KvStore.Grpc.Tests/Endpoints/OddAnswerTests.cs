@@ -20,12 +20,18 @@ public sealed class OddAnswerTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
+                kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)
+            );
         _app = builder.Build();
         _app.Run(AnswerAsync);
         await _app.StartAsync();
         _channel = new GrpcChannel(
-            _app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single(), new GrpcChannelOptions { ReceiveBytesMax = 2 });
+            _app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single(),
+            new GrpcChannelOptions { ReceiveBytesMax = 2 }
+        );
     }
 
     public async ValueTask DisposeAsync()
@@ -38,18 +44,26 @@ public sealed class OddAnswerTests : IAsyncLifetime
     [InlineData("/no/Status", StatusCode.Internal, "server closed the stream without sending trailers")]
     [InlineData("/no/End", StatusCode.Internal, "unexpected EOF")]
     [InlineData("/too/Long", StatusCode.ResourceExhausted, "grpc: received message larger than max (3 vs. 2)")]
-    [InlineData("/a/Page", StatusCode.Unavailable, "unexpected HTTP status code received from server: 503; transport: received unexpected content-type \"text/html\"")]
+    [InlineData(
+        "/a/Page",
+        StatusCode.Unavailable,
+        "unexpected HTTP status code received from server: 503; transport: received unexpected content-type \"text/html\""
+    )]
     public async Task Call_AnsweredOddly_SaysSoAsEtcdsClient(string path, StatusCode code, string text)
     {
-        var unary = (await Awaiting(() => _channel.UnaryAsync(path, default)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var unary = (
+            await Awaiting(() => _channel.UnaryAsync(path, default)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         unary.Status.Should().Be(new GrpcStatus(code, text));
         using var stream = _channel.OpenStream(path);
-        var streamed = (await Awaiting(async () =>
-        {
-            while (await stream.MoveNextAsync())
-            {
-            }
-        }).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var streamed = (
+            await Awaiting(async () =>
+                {
+                    while (await stream.MoveNextAsync()) { }
+                })
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         streamed.Status.Should().Be(new GrpcStatus(code, text));
     }
 
@@ -57,7 +71,9 @@ public sealed class OddAnswerTests : IAsyncLifetime
     [Fact]
     public async Task Call_WhoseStreamIsReset_IsUnavailable()
     {
-        var reset = (await Awaiting(() => _channel.UnaryAsync("/a/Reset", default)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var reset = (
+            await Awaiting(() => _channel.UnaryAsync("/a/Reset", default)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         (reset.Code, reset.NeverSent).Should().Be((StatusCode.Unavailable, false));
         reset.Message.Should().Contain("ENHANCE_YOUR_CALM");
     }

@@ -21,7 +21,9 @@ public sealed class SilentEndpointTests : IDisposable
         _folder.Sign("server", forClient: false);
     }
 
-    private string Silent => "127.0.0.1:" + ((IPEndPoint)_silent.LocalEndpoint).Port.ToString(System.Globalization.CultureInfo.InvariantCulture);
+    private string Silent =>
+        "127.0.0.1:"
+        + ((IPEndPoint)_silent.LocalEndpoint).Port.ToString(System.Globalization.CultureInfo.InvariantCulture);
 
     public void Dispose()
     {
@@ -42,7 +44,9 @@ public sealed class SilentEndpointTests : IDisposable
         // More calls than endpoints: every turn is had.
         for (var i = (byte)0; i < 4; i++)
         {
-            var answer = await channel.UnaryAsync(TestMethods.Echo.Path, new[] { i }, new CallOptions { Repeat = rule }).WaitAsync(Patience);
+            var answer = await channel
+                .UnaryAsync(TestMethods.Echo.Path, new[] { i }, new CallOptions { Repeat = rule })
+                .WaitAsync(Patience);
             answer.ToArray().Should().Equal(i);
         }
 
@@ -60,10 +64,20 @@ public sealed class SilentEndpointTests : IDisposable
     public async Task Call_WhenAllEndpointsAreSilent_IsNeverSentAndSaysSo(bool tls)
     {
         using var channel = Channel(TimeSpan.FromMilliseconds(20), (tls ? "https://" : "http://") + Silent);
-        var thrown = (await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default).WaitAsync(Patience)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default).WaitAsync(Patience))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.NeverSent.Should().BeTrue();
-        thrown.Status.Should().Be(
-            new GrpcStatus(StatusCode.Unavailable, $"connection error: desc = \"transport: Error while dialing: dial tcp {Silent}: i/o timeout\""));
+        thrown
+            .Status.Should()
+            .Be(
+                new GrpcStatus(
+                    StatusCode.Unavailable,
+                    $"connection error: desc = \"transport: Error while dialing: dial tcp {Silent}: i/o timeout\""
+                )
+            );
     }
 
     [Fact]
@@ -74,7 +88,11 @@ public sealed class SilentEndpointTests : IDisposable
         (await _silent.AcceptSocketAsync().WaitAsync(Patience)).Shutdown(SocketShutdown.Send);
         var thrown = (await Awaiting(() => call.WaitAsync(Patience)).Should().ThrowExactlyAsync<GrpcException>()).Which;
         thrown.NeverSent.Should().BeTrue();
-        thrown.Status.Should().Be(new GrpcStatus(StatusCode.Unavailable, "connection error: desc = \"error reading server preface: EOF\""));
+        thrown
+            .Status.Should()
+            .Be(
+                new GrpcStatus(StatusCode.Unavailable, "connection error: desc = \"error reading server preface: EOF\"")
+            );
     }
 
     [Fact]
@@ -97,7 +115,11 @@ public sealed class SilentEndpointTests : IDisposable
         // It said the preface and no more; a server ends it in time, and a put must not be what finds out.
         var time = new ManualTime();
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll);
-        using var endpoint = new Endpoint(EndpointName.Parse(host.Endpoint), new GrpcChannelOptions { Time = time }, []);
+        using var endpoint = new Endpoint(
+            EndpointName.Parse(host.Endpoint),
+            new GrpcChannelOptions { Time = time },
+            []
+        );
         endpoint.IsReady.Should().BeFalse();
         await endpoint.ConnectAsync().WaitAsync(Patience);
         endpoint.IsReady.Should().BeTrue();
@@ -114,18 +136,29 @@ public sealed class SilentEndpointTests : IDisposable
         do
         {
             read = await socket.ReceiveAsync(buffer).WaitAsync(Patience);
-        }
-        while (read > 0);
+        } while (read > 0);
         return read;
     }
 
-    private Task<GrpcHost> StartAsync(bool tls) => GrpcHost.StartAsync(
-        TestMethods.AddAll,
-        tls: tls ? new TlsServerOptions { CertificateFile = _folder.PathOf("server.pem"), KeyFile = _folder.PathOf("server.key") } : null);
+    private Task<GrpcHost> StartAsync(bool tls) =>
+        GrpcHost.StartAsync(
+            TestMethods.AddAll,
+            tls: tls
+                ? new TlsServerOptions
+                {
+                    CertificateFile = _folder.PathOf("server.pem"),
+                    KeyFile = _folder.PathOf("server.key"),
+                }
+                : null
+        );
 
-    private GrpcChannel Channel(TimeSpan connectTimeout, params string[] endpoints) => new(endpoints, new GrpcChannelOptions
-    {
-        ConnectTimeout = connectTimeout,
-        Tls = new TlsClientOptions { CaFile = _folder.CaFile },
-    });
+    private GrpcChannel Channel(TimeSpan connectTimeout, params string[] endpoints) =>
+        new(
+            endpoints,
+            new GrpcChannelOptions
+            {
+                ConnectTimeout = connectTimeout,
+                Tls = new TlsClientOptions { CaFile = _folder.CaFile },
+            }
+        );
 }

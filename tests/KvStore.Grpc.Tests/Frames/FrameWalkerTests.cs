@@ -15,7 +15,7 @@ public sealed class FrameWalkerTests
             var (bytes, expected) = Frames(prng);
             var walker = new FrameWalker(prefaceBytes: 24);
             var found = new List<FrameHead>();
-            for (var at = 0; at < bytes.Length;)
+            for (var at = 0; at < bytes.Length; )
             {
                 var length = Math.Min(1 + prng.Below(round % 2 == 0 ? 5 : 400), bytes.Length - at);
                 ReadOnlySpan<byte> part = bytes.AsSpan(at, length);
@@ -36,7 +36,12 @@ public sealed class FrameWalkerTests
         var heads = new List<FrameHead>();
         for (var i = prng.Below(30); i >= 0; i--)
         {
-            var head = new FrameHead(prng.Below(300), (byte)prng.Below(12), (byte)prng.Below(256), prng.Below(int.MaxValue));
+            var head = new FrameHead(
+                prng.Below(300),
+                (byte)prng.Below(12),
+                (byte)prng.Below(256),
+                prng.Below(int.MaxValue)
+            );
             heads.Add(head);
             bytes.AddRange(Http2Wire.Frame(head.Type, head.Flags, head.Stream, new byte[head.PayloadBytes]));
         }

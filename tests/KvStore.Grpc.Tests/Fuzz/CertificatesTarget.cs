@@ -14,22 +14,49 @@ public sealed class CertificatesTarget : FuzzTarget
     public override IEnumerable<byte[]> StartingInputs()
     {
         // One case for each fault, at the CA in the middle.
-        foreach (var made in Faults.All.Select(static (_, i) => ChainCase.Of((3 * i) + 1)).Where(static made => !made.Story.Contains("unreadable", StringComparison.Ordinal)))
+        foreach (
+            var made in Faults
+                .All.Select(static (_, i) => ChainCase.Of((3 * i) + 1))
+                .Where(static made => !made.Story.Contains("unreadable", StringComparison.Ordinal))
+        )
         {
-            if (Parts.Join([[(byte)'c'], .. made.Sent, .. made.Trusted]) is { Length: < 2000 } input && Read(input))
+            if (
+                Parts.Join([
+                    [(byte)'c'],
+                    .. made.Sent,
+                    .. made.Trusted,
+                ])
+                    is { Length: < 2000 } input
+                && Read(input)
+            )
                 yield return input;
         }
 
         string[] rules = ["dns:.example.com", "mail:a@example.com", "uri:example.com", "ip:10.0.0.0/255.0.0.0"];
-        var names = TestNames.Alternative("dns:*.example.com", "mail:a@example.com", "uri:spiffe://example.com/a", "ip:10.1.2.3");
-        yield return Parts.Join([(byte)'n'], TestNames.Constraints(rules, ["dns:b.example.org"]), names, "a.example.com"u8.ToArray());
+        var names = TestNames.Alternative(
+            "dns:*.example.com",
+            "mail:a@example.com",
+            "uri:spiffe://example.com/a",
+            "ip:10.1.2.3"
+        );
+        yield return Parts.Join(
+            [(byte)'n'],
+            TestNames.Constraints(rules, ["dns:b.example.org"]),
+            names,
+            "a.example.com"u8.ToArray()
+        );
 
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var list = new CertificateRevocationListBuilder();
         list.AddEntry([1, 2]);
         var der = list.Build(
-            new X500DistinguishedName("CN=ca"), X509SignatureGenerator.CreateForECDsa(key), 1, DateTimeOffset.UtcNow.AddDays(1), HashAlgorithmName.SHA256,
-            X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier([1]));
+            new X500DistinguishedName("CN=ca"),
+            X509SignatureGenerator.CreateForECDsa(key),
+            1,
+            DateTimeOffset.UtcNow.AddDays(1),
+            HashAlgorithmName.SHA256,
+            X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier([1])
+        );
         yield return Parts.Join([(byte)'r'], der);
         yield return Parts.Join("r", PemEncoding.WriteString("X509 CRL", der));
         yield return Parts.Join("p", PemEncoding.WriteString("CERTIFICATE", ChainCase.Of(ChainCase.Plain).Trusted[0]));
@@ -41,8 +68,14 @@ public sealed class CertificatesTarget : FuzzTarget
         {
             return Parts.Split(input) switch
             {
-                [[(byte)'c'], .. { Count: > 1 and < 10 } chain] => CheckChain(chain.ConvertAll(static der => CertificateFacts.Read(der))),
-                [[(byte)'n'], var constraints, var names, var host] => CheckNames(constraints, names, Encoding.Latin1.GetString(host)),
+                [[(byte)'c'], .. { Count: > 1 and < 10 } chain] => CheckChain(
+                    chain.ConvertAll(static der => CertificateFacts.Read(der))
+                ),
+                [[(byte)'n'], var constraints, var names, var host] => CheckNames(
+                    constraints,
+                    names,
+                    Encoding.Latin1.GetString(host)
+                ),
                 [[(byte)'r'], var list] => RevocationList.Parse(list).Count > 0,
                 [[(byte)'p'], var file] => CheckFile(Encoding.Latin1.GetString(file)),
                 _ => false,
@@ -61,7 +94,15 @@ public sealed class CertificatesTarget : FuzzTarget
         CertificateNames.HostRefusal(chain[0], "a.example.com");
         foreach (var issuer in chain[1..])
             issuer.Constraints?.Refusal(chain[0].Names ?? AlternativeNames.None);
-        CertificateCheck.Refusal(chain[0], chain[1..^1], new TrustedCertificates(chain[^1..]), revoked: null, CertificateRole.Client, host: null, chain[0].NotBefore);
+        CertificateCheck.Refusal(
+            chain[0],
+            chain[1..^1],
+            new TrustedCertificates(chain[^1..]),
+            revoked: null,
+            CertificateRole.Client,
+            host: null,
+            chain[0].NotBefore
+        );
         return true;
     }
 

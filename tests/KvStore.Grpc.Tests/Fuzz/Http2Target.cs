@@ -18,11 +18,29 @@ public sealed class Http2Target : FuzzTarget
     public override IEnumerable<byte[]> StartingInputs()
     {
         var (settings, ping) = (Frame(Http2Frame.Settings, 0, 0, []), Frame(Http2Frame.Ping, 0, 0, new byte[8]));
-        byte[][] authorities = [[3, .. "a:1"u8], [10, .. "http://a:1"u8], [10, .. "[::1%e0]:1"u8], [0x82, 0x1D, 0xC7]];
+        byte[][] authorities =
+        [
+            [3, .. "a:1"u8],
+            [10, .. "http://a:1"u8],
+            [10, .. "[::1%e0]:1"u8],
+            [0x82, 0x1D, 0xC7],
+        ];
         foreach (var authority in authorities)
         {
-            var headers = Frame(Http2Frame.Headers, Http2Frame.EndHeaders, 1, [0x83, 0x86, 0x44, 2, .. "/a"u8, 0x41, .. authority, 0, 1, .. "k"u8, 1, .. "v"u8]);
-            yield return Parts.Join(settings, headers[..12], headers[12..], Frame(Http2Frame.Data, Http2Frame.EndStream, 1, new byte[5]), ping, ping);
+            var headers = Frame(
+                Http2Frame.Headers,
+                Http2Frame.EndHeaders,
+                1,
+                [0x83, 0x86, 0x44, 2, .. "/a"u8, 0x41, .. authority, 0, 1, .. "k"u8, 1, .. "v"u8]
+            );
+            yield return Parts.Join(
+                settings,
+                headers[..12],
+                headers[12..],
+                Frame(Http2Frame.Data, Http2Frame.EndStream, 1, new byte[5]),
+                ping,
+                ping
+            );
         }
     }
 
@@ -38,10 +56,12 @@ public sealed class Http2Target : FuzzTarget
         Assert.Equal(Frames(sent).Select(WithoutHeaders), Frames(inPieces).Select(WithoutHeaders));
         return true;
 
-        static string WithoutHeaders(byte[] frame) => Convert.ToHexString(frame[3] == Http2Frame.Headers ? frame[3..FrameHead.Bytes] : frame);
+        static string WithoutHeaders(byte[] frame) =>
+            Convert.ToHexString(frame[3] == Http2Frame.Headers ? frame[3..FrameHead.Bytes] : frame);
     }
 
-    private static byte[] Frame(byte type, byte flags, byte stream, byte[] payload) => [0, 0, (byte)payload.Length, type, flags, 0, 0, 0, stream, .. payload];
+    private static byte[] Frame(byte type, byte flags, byte stream, byte[] payload) =>
+        [0, 0, (byte)payload.Length, type, flags, 0, 0, 0, stream, .. payload];
 
     private static IEnumerable<byte[]> Frames(byte[] bytes)
     {
@@ -56,10 +76,25 @@ public sealed class Http2Target : FuzzTarget
     /// <summary>All on this thread. Null if the guard has ended the connection.</summary>
     private static byte[]? Receive(byte[][] pieces)
     {
-        var pipe = new Pipe(new PipeOptions(readerScheduler: PipeScheduler.Inline, pauseWriterThreshold: 0, minimumSegmentSize: 16, useSynchronizationContext: false));
+        var pipe = new Pipe(
+            new PipeOptions(
+                readerScheduler: PipeScheduler.Inline,
+                pauseWriterThreshold: 0,
+                minimumSegmentSize: 16,
+                useSynchronizationContext: false
+            )
+        );
         var (time, exit) = (new ManualTime(), new FrameExit());
         var backlog = new CallBacklog(max: 2, time);
-        var reading = ReadAllAsync(new GuardedInput(new FirstHeadersReader(pipe.Reader), new ClientPings(TimeSpan.FromSeconds(5), time), backlog, exit), backlog);
+        var reading = ReadAllAsync(
+            new GuardedInput(
+                new FirstHeadersReader(pipe.Reader),
+                new ClientPings(TimeSpan.FromSeconds(5), time),
+                backlog,
+                exit
+            ),
+            backlog
+        );
         foreach (var piece in pieces)
             Assert.True(pipe.Writer.WriteAsync(piece).AsTask().IsCompletedSuccessfully);
         pipe.Writer.Complete();
@@ -77,7 +112,10 @@ public sealed class Http2Target : FuzzTarget
             while (backlog.IsFull)
                 backlog.OnBegun();
             var read = await reader.ReadAsync().ConfigureAwait(false);
-            var taken = read.Buffer.Slice(0, read.IsCompleted ? read.Buffer.Length : WholeFrames(read.Buffer.ToArray(), received.Count == 0));
+            var taken = read.Buffer.Slice(
+                0,
+                read.IsCompleted ? read.Buffer.Length : WholeFrames(read.Buffer.ToArray(), received.Count == 0)
+            );
             received.AddRange(taken.ToArray());
             reader.AdvanceTo(taken.End, read.Buffer.End);
             if (read.IsCompleted)
@@ -85,6 +123,9 @@ public sealed class Http2Target : FuzzTarget
         }
     }
 
-    private static int WholeFrames(byte[] bytes, bool isFirst) => isFirst && bytes.Length < _preface.Length ? 0
-        : (isFirst ? _preface.Length : 0) + Frames(isFirst ? bytes : [.. _preface, .. bytes]).Sum(static frame => frame.Length);
+    private static int WholeFrames(byte[] bytes, bool isFirst) =>
+        isFirst && bytes.Length < _preface.Length
+            ? 0
+            : (isFirst ? _preface.Length : 0)
+                + Frames(isFirst ? bytes : [.. _preface, .. bytes]).Sum(static frame => frame.Length);
 }

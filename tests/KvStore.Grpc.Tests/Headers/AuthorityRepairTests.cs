@@ -6,7 +6,9 @@ namespace KvStore.Grpc.Tests;
 public sealed class AuthorityRepairTests
 {
     // The headers that etcdctl 3.4 sends for `--endpoints http://127.0.0.1:34561 endpoint status`, up to and including :authority.
-    private static readonly byte[] _status = Convert.FromHexString("8386459760a924882d9dcb6571afa066a925a87510ac6e48d36a3f41909d29aee30c044eae05c0b86e32d36e07");
+    private static readonly byte[] _status = Convert.FromHexString(
+        "8386459760a924882d9dcb6571afa066a925a87510ac6e48d36a3f41909d29aee30c044eae05c0b86e32d36e07"
+    );
 
     [Fact]
     public void Scheme_InACodedAuthority_IsTakenOut()
@@ -32,7 +34,10 @@ public sealed class AuthorityRepairTests
     [InlineData("https://host")]
     [InlineData("")]
     public void Authority_ThatIsNoEndpointInClearText_StaysAsItIs(string authority) =>
-        AuthorityRepair.Mend([0x83, 0x41, (byte)authority.Length, .. Encoding.Latin1.GetBytes(authority), 0x86]).Should().BeNull();
+        AuthorityRepair
+            .Mend([0x83, 0x41, (byte)authority.Length, .. Encoding.Latin1.GetBytes(authority), 0x86])
+            .Should()
+            .BeNull();
 
     [Fact]
     public void Garbage_IsNotMendedAndThrowsNothing()
@@ -62,7 +67,10 @@ public sealed class AuthorityRepairTests
     public void Huffman_BracketsAndNames_AreRead()
     {
         // "[::1]:80" and "a-B.z"
-        AuthorityHuffman.Decode(Bits("1111111111011 1011100 1011100 00001 1111111111100 1011100 011110 00000")).Should().Be("[::1]:80");
+        AuthorityHuffman
+            .Decode(Bits("1111111111011 1011100 1011100 00001 1111111111100 1011100 011110 00000"))
+            .Should()
+            .Be("[::1]:80");
         AuthorityHuffman.Decode(Bits("00011 010110 1011101 010111 1111011")).Should().Be("a-B.z");
     }
 

@@ -37,7 +37,8 @@ public sealed class HeaderTests
     [InlineData("1s")]
     [InlineData("1.5S")]
     [InlineData("٣S")]
-    public void Timeout_Invalid_IsRefused(string text) => TimeoutGrammar.TryParse(text, out _, out _).Should().BeFalse();
+    public void Timeout_Invalid_IsRefused(string text) =>
+        TimeoutGrammar.TryParse(text, out _, out _).Should().BeFalse();
 
     [Fact]
     public void Timeout_FormattedAndRead_IsNeverShorterAndAtMostOneUnitLonger()
@@ -50,7 +51,9 @@ public sealed class HeaderTests
             text.Length.Should().BeLessThanOrEqualTo(9);
             TimeoutGrammar.TryParse(text, out var read, out _).Should().BeTrue();
             read.Should().BeGreaterThanOrEqualTo(timeout);
-            (read - timeout).Should().BeLessThanOrEqualTo(TimeSpan.FromSeconds(Math.Max(1, timeout.TotalSeconds / 1_000_000)));
+            (read - timeout)
+                .Should()
+                .BeLessThanOrEqualTo(TimeSpan.FromSeconds(Math.Max(1, timeout.TotalSeconds / 1_000_000)));
         }
     }
 
@@ -70,7 +73,8 @@ public sealed class HeaderTests
     [InlineData("%", "%")]
     [InlineData("%4", "%4")]
     [InlineData("%zz%41", "%zzA")]
-    public void Message_BadEscapes_AreKept(string encoded, string text) => PercentEncoding.Decode(encoded).Should().Be(text);
+    public void Message_BadEscapes_AreKept(string encoded, string text) =>
+        PercentEncoding.Decode(encoded).Should().Be(text);
 
     [Fact]
     public void Message_Garbage_NeverThrows()
@@ -78,9 +82,14 @@ public sealed class HeaderTests
         var prng = new Prng(11);
         for (var i = 0; i < 10_000; i++)
         {
-            var text = new string([.. Enumerable.Range(0, prng.Below(20)).Select(_ => prng.Chance(1, 3) ? '%' : (char)prng.Below(0x110))]);
+            var text = new string([
+                .. Enumerable.Range(0, prng.Below(20)).Select(_ => prng.Chance(1, 3) ? '%' : (char)prng.Below(0x110)),
+            ]);
             PercentEncoding.Decode(text);
-            PercentEncoding.Encode(PercentEncoding.Decode(PercentEncoding.Encode(text))).Should().Be(PercentEncoding.Encode(text));
+            PercentEncoding
+                .Encode(PercentEncoding.Decode(PercentEncoding.Encode(text)))
+                .Should()
+                .Be(PercentEncoding.Encode(text));
         }
     }
 
@@ -115,8 +124,10 @@ public sealed class HeaderTests
     [InlineData("te")]
     [InlineData("a b")]
     [InlineData("")]
-    public void Metadata_NamesOfTheTransport_AreRefused(string name) => Invoking(() => new Metadata().Add(name, "x")).Should().ThrowExactly<ArgumentException>();
+    public void Metadata_NamesOfTheTransport_AreRefused(string name) =>
+        Invoking(() => new Metadata().Add(name, "x")).Should().ThrowExactly<ArgumentException>();
 
     [Fact]
-    public void Metadata_UnprintableValue_IsRefused() => Invoking(() => new Metadata().Add("a", "x\r\ny: z")).Should().ThrowExactly<ArgumentException>();
+    public void Metadata_UnprintableValue_IsRefused() =>
+        Invoking(() => new Metadata().Add("a", "x\r\ny: z")).Should().ThrowExactly<ArgumentException>();
 }

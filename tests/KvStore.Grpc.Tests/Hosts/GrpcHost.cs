@@ -18,7 +18,10 @@ internal sealed class GrpcHost : IAsyncDisposable
     {
         _app = app;
         Middleware = middleware;
-        var address = app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.Single();
+        var address = app
+            .Services.GetRequiredService<IServer>()
+            .Features.Get<IServerAddressesFeature>()!
+            .Addresses.Single();
         Port = new Uri(address).Port;
     }
 
@@ -31,33 +34,47 @@ internal sealed class GrpcHost : IAsyncDisposable
     public string TlsEndpoint => $"https://127.0.0.1:{Port}";
 
     public static async Task<GrpcHost> StartAsync(
-        Action<GrpcServiceTable> fill, GrpcMiddlewareOptions? room = null, GrpcKestrelOptions? kestrel = null, TlsServerOptions? tls = null, int port = 0,
-        RequestDelegate? rest = null)
+        Action<GrpcServiceTable> fill,
+        GrpcMiddlewareOptions? room = null,
+        GrpcKestrelOptions? kestrel = null,
+        TlsServerOptions? tls = null,
+        int port = 0,
+        RequestDelegate? rest = null
+    )
     {
         var table = new GrpcServiceTable();
         fill(table);
         var limits = kestrel ?? new GrpcKestrelOptions();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(options =>
-        {
-            GrpcKestrel.Configure(options, limits);
-            options.Listen(IPAddress.Loopback, port, listen =>
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(options =>
             {
-                if (tls is null)
-                    listen.UseClearText(limits);
-                else
-                    listen.UseTls(tls, limits);
+                GrpcKestrel.Configure(options, limits);
+                options.Listen(IPAddress.Loopback, port, listen =>
+                {
+                    if (tls is null)
+                        listen.UseClearText(limits);
+                    else
+                        listen.UseTls(tls, limits);
+                });
             });
-        });
-        builder.Services.Configure<Microsoft.Extensions.Hosting.HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromSeconds(1));
+        builder.Services.Configure<Microsoft.Extensions.Hosting.HostOptions>(options =>
+            options.ShutdownTimeout = TimeSpan.FromSeconds(1)
+        );
         var app = builder.Build();
         var made = new GrpcMiddleware(table, room ?? new GrpcMiddlewareOptions());
         app.UseGrpc(made);
-        app.Run(rest ?? (context =>
-        {
-            context.Response.StatusCode = StatusCodes.Status404NotFound;
-            return context.Response.WriteAsync("plain " + context.Request.Protocol);
-        }));
+        app.Run(
+            rest
+                ?? (
+                    context =>
+                    {
+                        context.Response.StatusCode = StatusCodes.Status404NotFound;
+                        return context.Response.WriteAsync("plain " + context.Request.Protocol);
+                    }
+                )
+        );
         await app.StartAsync();
         return new GrpcHost(app, made);
     }

@@ -8,7 +8,13 @@ internal sealed class RawCall : IDisposable
     private readonly HttpMessageInvoker _http = new(new SocketsHttpHandler { UseProxy = false }, disposeHandler: true);
 
     public async Task<RawAnswer> SendAsync(
-        string endpoint, string path, byte[]? body, string? contentType = "application/grpc", HttpMethod? method = null, params (string Name, string Value)[] headers)
+        string endpoint,
+        string path,
+        byte[]? body,
+        string? contentType = "application/grpc",
+        HttpMethod? method = null,
+        params (string Name, string Value)[] headers
+    )
     {
         using var request = new HttpRequestMessage(method ?? HttpMethod.Post, endpoint + path)
         {
@@ -24,8 +30,15 @@ internal sealed class RawCall : IDisposable
         var bytes = await response.Content.ReadAsByteArrayAsync();
         string? Header(string name) =>
             response.TrailingHeaders.TryGetValues(name, out var trailing) ? trailing.First()
-            : response.Headers.TryGetValues(name, out var leading) ? leading.First() : null;
-        return new RawAnswer((int)response.StatusCode, bytes, Header("grpc-status"), Header("grpc-message"), response.Content.Headers.ContentType?.ToString());
+            : response.Headers.TryGetValues(name, out var leading) ? leading.First()
+            : null;
+        return new RawAnswer(
+            (int)response.StatusCode,
+            bytes,
+            Header("grpc-status"),
+            Header("grpc-message"),
+            response.Content.Headers.ContentType?.ToString()
+        );
     }
 
     public static byte[] Frame(byte[] message, byte flag = 0, int? length = null)

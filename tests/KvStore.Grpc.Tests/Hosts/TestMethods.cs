@@ -15,10 +15,17 @@ internal static class TestMethods
     public static readonly RpcMethod Chat = new("test.Test", "Chat", RpcShape.Duplex);
     public static readonly RpcMethod Hang = new("test.Test", "Hang", RpcShape.Unary);
 
-    public static void Unary(this GrpcServiceTable table, RpcMethod method, UnaryServerMethod<EncodedRequest, EncodedAnswer> handler) =>
-        table.MapGrpcService([method], () => [ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(method), handler).Build()]);
+    public static void Unary(
+        this GrpcServiceTable table,
+        RpcMethod method,
+        UnaryServerMethod<EncodedRequest, EncodedAnswer> handler
+    ) =>
+        table.MapGrpcService([method], () =>
+            [ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(method), handler).Build()]
+        );
 
-    public static Task<EncodedAnswer> Answer(ReadOnlyMemory<byte> message = default) => Task.FromResult(new EncodedAnswer { Body = message });
+    public static Task<EncodedAnswer> Answer(ReadOnlyMemory<byte> message = default) =>
+        Task.FromResult(new EncodedAnswer { Body = message });
 
     /// <summary>Ends the call without an exception.</summary>
     public static Task<EncodedAnswer> Refuse(this ServerCallContext context, StatusCode code, string text)
@@ -36,31 +43,41 @@ internal static class TestMethods
     public static byte[] OfLength(int length) => [.. Enumerable.Range(0, length).Select(i => (byte)(i + length))];
 
     public static void AddChat(this GrpcServiceTable table) =>
-        table.MapGrpcService([Chat], () => [ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(Chat), ChatAsync).Build()]);
+        table.MapGrpcService([Chat], () =>
+            [ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(Chat), ChatAsync).Build()]
+        );
 
     /// <summary>Waits until the call's token ends; tells when it has begun.</summary>
-    public static void AddHang(this GrpcServiceTable table, TaskCompletionSource begun) => table.Unary(Hang, async (_, context) =>
-    {
-        begun.TrySetResult();
-        await Task.Delay(Timeout.Infinite, context.CancellationToken);
-        return EncodedAnswer.None;
-    });
+    public static void AddHang(this GrpcServiceTable table, TaskCompletionSource begun) =>
+        table.Unary(Hang, async (_, context) =>
+        {
+            begun.TrySetResult();
+            await Task.Delay(Timeout.Infinite, context.CancellationToken);
+            return EncodedAnswer.None;
+        });
 
     public static void AddAll(GrpcServiceTable table)
     {
         table.AddEcho();
         table.AddChat();
         table.MapGrpcService([Repeat, Lengths], () =>
-        [
-            ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(Repeat), RepeatAsync).AddMethod(EncodedMethod.Of(Lengths), LengthsAsync).Build(),
-        ]);
+            [
+                ServerServiceDefinition
+                    .CreateBuilder()
+                    .AddMethod(EncodedMethod.Of(Repeat), RepeatAsync)
+                    .AddMethod(EncodedMethod.Of(Lengths), LengthsAsync)
+                    .Build(),
+            ]
+        );
         table.AddSum(static _ => { });
     }
 
     /// <summary>Answers once with the number of bytes of all requests; tells each.</summary>
     public static void AddSum(this GrpcServiceTable table, Action<byte[]> onRequest)
     {
-        table.MapGrpcService([Sum], () => [ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(Sum), SumAsync).Build()]);
+        table.MapGrpcService([Sum], () =>
+            [ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(Sum), SumAsync).Build()]
+        );
 
         async Task<EncodedAnswer> SumAsync(IAsyncStreamReader<EncodedRequest> requests, ServerCallContext context)
         {
@@ -76,14 +93,22 @@ internal static class TestMethods
     }
 
     /// <summary>Answers with each byte of the request as a message of its own.</summary>
-    private static async Task RepeatAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    private static async Task RepeatAsync(
+        EncodedRequest request,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         for (var i = 0; i < request.Bytes.Length; i++)
             await responses.WriteAsync(new EncodedAnswer { Body = request.Bytes.Slice(i, 1) });
     }
 
     /// <summary>Answers with a message of each length that the request names. Only large ones are flushed before the next.</summary>
-    private static async Task LengthsAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    private static async Task LengthsAsync(
+        EncodedRequest request,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         responses.WriteOptions = new WriteOptions(WriteFlags.BufferHint);
         var lengths = System.Runtime.InteropServices.MemoryMarshal.Cast<byte, int>(request.Bytes.Span).ToArray();
@@ -96,7 +121,11 @@ internal static class TestMethods
     }
 
     /// <summary>Echoes until the half-close, then says "bye".</summary>
-    private static async Task ChatAsync(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    private static async Task ChatAsync(
+        IAsyncStreamReader<EncodedRequest> requests,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         while (await requests.MoveNext(CancellationToken.None))
             await responses.WriteAsync(new EncodedAnswer { Body = requests.Current.Bytes });

@@ -25,21 +25,38 @@ public sealed class LocalChannelTests
         }
 
         middleware.CallsInFlight.Should().Be(0);
-        middleware.Table.Counters.Single(counters => counters.Method == TestMethods.Echo).Handled(StatusCode.OK).Should().Be(4);
+        middleware
+            .Table.Counters.Single(counters => counters.Method == TestMethods.Echo)
+            .Handled(StatusCode.OK)
+            .Should()
+            .Be(4);
     }
 
     [Fact]
     public async Task Unary_Refused_HasTheStatus()
     {
-        await using var channel = Open(Room(table => table.Unary(TestMethods.Fail, (_, context) => context.Refuse(StatusCode.NotFound, "nicht da: ä%"))));
-        (await RefusalAsync(channel, TestMethods.Fail, new byte[LargeBytes])).Should().Be(new GrpcStatus(StatusCode.NotFound, "nicht da: ä%"));
+        await using var channel = Open(
+            Room(table =>
+                table.Unary(TestMethods.Fail, (_, context) => context.Refuse(StatusCode.NotFound, "nicht da: ä%"))
+            )
+        );
+        (await RefusalAsync(channel, TestMethods.Fail, new byte[LargeBytes]))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.NotFound, "nicht da: ä%"));
     }
 
     [Fact]
     public async Task Unary_NotAdmitted_NeverReadsItsRequest()
     {
-        await using var channel = Open(Room(TestMethods.AddAll, new GrpcMiddlewareOptions { Admit = _ => new GrpcStatus(StatusCode.Unavailable, "closed") }));
-        (await RefusalAsync(channel, TestMethods.Echo, new byte[LargeBytes])).Should().Be(new GrpcStatus(StatusCode.Unavailable, "closed"));
+        await using var channel = Open(
+            Room(
+                TestMethods.AddAll,
+                new GrpcMiddlewareOptions { Admit = _ => new GrpcStatus(StatusCode.Unavailable, "closed") }
+            )
+        );
+        (await RefusalAsync(channel, TestMethods.Echo, new byte[LargeBytes]))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.Unavailable, "closed"));
     }
 
     [Fact]
@@ -53,14 +70,20 @@ public sealed class LocalChannelTests
     public async Task Unary_OfAnUnknownMethod_IsUnimplemented()
     {
         await using var channel = Open(Room(TestMethods.AddAll));
-        (await RefusalAsync(channel, new RpcMethod("test.Test", "Nothing", RpcShape.Unary), [])).Should().Be(GrpcTexts.UnknownMethod("Nothing", "test.Test"));
+        (await RefusalAsync(channel, new RpcMethod("test.Test", "Nothing", RpcShape.Unary), []))
+            .Should()
+            .Be(GrpcTexts.UnknownMethod("Nothing", "test.Test"));
     }
 
     [Fact]
     public async Task Duplex_MessagesBothWays_UntilTheHalfClose()
     {
         await using var channel = Open(Room(TestMethods.AddAll));
-        using var call = channel.Invoker.AsyncDuplexStreamingCall(Bytes(TestMethods.Chat, MethodType.DuplexStreaming), host: null, default);
+        using var call = channel.Invoker.AsyncDuplexStreamingCall(
+            Bytes(TestMethods.Chat, MethodType.DuplexStreaming),
+            host: null,
+            default
+        );
         foreach (var word in new[] { "one", "", "three" })
         {
             await call.RequestStream.WriteAsync(Encoding.UTF8.GetBytes(word));
@@ -91,8 +114,15 @@ public sealed class LocalChannelTests
     public async Task Timeout_OfTheCaller_Ends()
     {
         var middleware = Room(table => table.AddHang(new TaskCompletionSource()));
-        await using var channel = LocalChannel.Open(middleware, new HeaderDictionary(), timeout: "20m", new DefaultHttpContext());
-        (await RefusalAsync(channel, TestMethods.Hang, [])).Should().Be(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
+        await using var channel = LocalChannel.Open(
+            middleware,
+            new HeaderDictionary(),
+            timeout: "20m",
+            new DefaultHttpContext()
+        );
+        (await RefusalAsync(channel, TestMethods.Hang, []))
+            .Should()
+            .Be(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded));
     }
 
     /// <summary>As the JSON gateway makes them: the answer, and what is made of it.</summary>
@@ -130,11 +160,21 @@ public sealed class LocalChannelTests
             });
         });
         using var key = System.Security.Cryptography.ECDsa.Create();
-        using var certificate = new CertificateRequest("CN=root", key, System.Security.Cryptography.HashAlgorithmName.SHA256)
-            .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddHours(1));
+        using var certificate = new CertificateRequest(
+            "CN=root",
+            key,
+            System.Security.Cryptography.HashAlgorithmName.SHA256
+        ).CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddHours(1));
         var connection = new DefaultHttpContext();
         connection.Features.Set<ITlsConnectionFeature>(new TlsConnectionFeature { ClientCertificate = certificate });
-        await using (var gateway = LocalChannel.Open(middleware, new HeaderDictionary { ["token"] = "t" }, timeout: null, connection))
+        await using (
+            var gateway = LocalChannel.Open(
+                middleware,
+                new HeaderDictionary { ["token"] = "t" },
+                timeout: null,
+                connection
+            )
+        )
             await AskAsync(gateway, inner, []);
         seen.Should().Equal(("t", false));
 
@@ -158,14 +198,17 @@ public sealed class LocalChannelTests
         return new GrpcMiddleware(table, options ?? new GrpcMiddlewareOptions());
     }
 
-    private static LocalChannel Open(GrpcMiddleware middleware) => LocalChannel.Open(middleware, new HeaderDictionary(), timeout: null, new DefaultHttpContext());
+    private static LocalChannel Open(GrpcMiddleware middleware) =>
+        LocalChannel.Open(middleware, new HeaderDictionary(), timeout: null, new DefaultHttpContext());
 
     private static async Task<byte[]> AskAsync(LocalChannel channel, RpcMethod method, byte[] request) =>
         await channel.Invoker.AsyncUnaryCall(Bytes(method, MethodType.Unary), host: null, default, request);
 
     private static async Task<GrpcStatus> RefusalAsync(LocalChannel channel, RpcMethod method, byte[] request)
     {
-        var refused = (await Awaiting(() => AskAsync(channel, method, request)).Should().ThrowExactlyAsync<RpcException>()).Which;
+        var refused = (
+            await Awaiting(() => AskAsync(channel, method, request)).Should().ThrowExactlyAsync<RpcException>()
+        ).Which;
         return new GrpcStatus((StatusCode)(int)refused.StatusCode, refused.Status.Detail);
     }
 

@@ -16,8 +16,11 @@ public sealed class CallSpansTests
     public async Task Call_HasTheAttributesOfEtcdsSpans(StatusCode code, string name, ActivityStatusCode outcome)
     {
         var spans = new ConcurrentQueue<Activity>();
-        await using var host = await GrpcHost.StartAsync(table => table.Unary(
-            TestMethods.Fail, (_, context) => code == StatusCode.OK ? TestMethods.Answer() : context.Refuse(code, "no")));
+        await using var host = await GrpcHost.StartAsync(table =>
+            table.Unary(TestMethods.Fail, (_, context) =>
+                code == StatusCode.OK ? TestMethods.Answer() : context.Refuse(code, "no")
+            )
+        );
         using var listener = new ActivityListener
         {
             ShouldListenTo = source => source.Name == CallSpans.SourceName,
@@ -34,15 +37,31 @@ public sealed class CallSpansTests
 
         // Other tests' servers have spans, too. The span ends after the answer.
         Activity? span = null;
-        SpinWait.SpinUntil(() => (span = spans.FirstOrDefault(span => Equals(span.GetTagItem("server.port"), host.Port))) is not null, TimeSpan.FromSeconds(20)).Should().BeTrue();
+        SpinWait
+            .SpinUntil(
+                () =>
+                    (span = spans.FirstOrDefault(span => Equals(span.GetTagItem("server.port"), host.Port)))
+                        is not null,
+                TimeSpan.FromSeconds(20)
+            )
+            .Should()
+            .BeTrue();
         var path = TestMethods.Fail.Path[1..];
         (span!.OperationName, span.Kind, span.Status).Should().Be((path, ActivityKind.Server, outcome));
-        foreach (var (attribute, value) in new (string, object)[]
-        {
-            ("rpc.system.name", "grpc"), ("rpc.method", path), ("server.address", "127.0.0.1"), ("server.port", host.Port), ("rpc.response.status_code", name),
-            // Of the conventions before.
-            ("rpc.system", "grpc"), ("rpc.service", path[..path.LastIndexOf('/')]), ("rpc.grpc.status_code", (int)code),
-        })
+        foreach (
+            var (attribute, value) in new (string, object)[]
+            {
+                ("rpc.system.name", "grpc"),
+                ("rpc.method", path),
+                ("server.address", "127.0.0.1"),
+                ("server.port", host.Port),
+                ("rpc.response.status_code", name),
+                // Of the conventions before.
+                ("rpc.system", "grpc"),
+                ("rpc.service", path[..path.LastIndexOf('/')]),
+                ("rpc.grpc.status_code", (int)code),
+            }
+        )
             (attribute, span.GetTagItem(attribute)).Should().Be((attribute, value));
     }
 }

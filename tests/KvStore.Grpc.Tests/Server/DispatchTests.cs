@@ -10,7 +10,8 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     private readonly RawCall _raw = new();
     private GrpcHost _host = null!;
 
-    public async ValueTask InitializeAsync() => _host = await GrpcHost.StartAsync(TestMethods.AddAll, new GrpcMiddlewareOptions { ReceiveBytesMax = 1000 });
+    public async ValueTask InitializeAsync() =>
+        _host = await GrpcHost.StartAsync(TestMethods.AddAll, new GrpcMiddlewareOptions { ReceiveBytesMax = 1000 });
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
 
@@ -53,7 +54,9 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     public async Task ContentType_Wrong_Is415(string contentType)
     {
         var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([]), contentType);
-        (answer.HttpStatus, answer.Status, answer.Message).Should().Be((415, "3", $"invalid gRPC request content-type \"{contentType}\""));
+        (answer.HttpStatus, answer.Status, answer.Message)
+            .Should()
+            .Be((415, "3", $"invalid gRPC request content-type \"{contentType}\""));
     }
 
     [Theory]
@@ -70,7 +73,14 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     public async Task Request_WithoutAPath_IsPassedOn()
     {
         var http = new DefaultHttpContext();
-        http.Features.Set<IHttpRequestFeature>(new HttpRequestFeature { Protocol = HttpProtocol.Http2, Method = HttpMethods.Connect, Path = null! });
+        http.Features.Set<IHttpRequestFeature>(
+            new HttpRequestFeature
+            {
+                Protocol = HttpProtocol.Http2,
+                Method = HttpMethods.Connect,
+                Path = null!,
+            }
+        );
         var passedOn = 0;
         await new GrpcMiddleware(new GrpcServiceTable(), new GrpcMiddlewareOptions()).InvokeAsync(http, _ =>
         {
@@ -84,7 +94,9 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     public async Task HttpMethod_NotPost_Is405()
     {
         var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([]), method: HttpMethod.Put);
-        (answer.HttpStatus, answer.Status, answer.Message).Should().Be((405, "13", "Received a HEADERS frame with :method \"PUT\" which should be POST"));
+        (answer.HttpStatus, answer.Status, answer.Message)
+            .Should()
+            .Be((405, "13", "Received a HEADERS frame with :method \"PUT\" which should be POST"));
     }
 
     [Theory]
@@ -93,22 +105,36 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     [InlineData("10x", "malformed grpc-timeout: transport: timeout unit is not recognized: \"10x\"")]
     public async Task Timeout_Malformed_Is400Internal(string timeout, string message)
     {
-        var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([]), headers: ("grpc-timeout", timeout));
+        var answer = await _raw.SendAsync(
+            _host.Endpoint,
+            "/test.Test/Echo",
+            RawCall.Frame([]),
+            headers: ("grpc-timeout", timeout)
+        );
         (answer.HttpStatus, answer.Status, answer.Message).Should().Be((400, "13", message));
     }
 
     [Fact]
     public async Task Encoding_Unknown_IsUnimplementedWhateverTheFlag()
     {
-        var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([1]), headers: ("grpc-encoding", "deflate"));
-        (answer.Status, answer.Message).Should().Be(("12", "grpc: Decompressor is not installed for grpc-encoding \"deflate\""));
+        var answer = await _raw.SendAsync(
+            _host.Endpoint,
+            "/test.Test/Echo",
+            RawCall.Frame([1]),
+            headers: ("grpc-encoding", "deflate")
+        );
+        (answer.Status, answer.Message)
+            .Should()
+            .Be(("12", "grpc: Decompressor is not installed for grpc-encoding \"deflate\""));
     }
 
     [Fact]
     public async Task Flag_CompressedWithoutEncoding_IsInternal()
     {
         var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([1], flag: 1));
-        (answer.Status, answer.Message).Should().Be(("13", "grpc: compressed flag set with identity or empty encoding"));
+        (answer.Status, answer.Message)
+            .Should()
+            .Be(("13", "grpc: compressed flag set with identity or empty encoding"));
     }
 
     [Fact]
@@ -131,7 +157,9 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     public async Task Message_AnnouncedHuge_IsRefusedByItsPrefixAlone()
     {
         var answer = await _raw.SendAsync(_host.Endpoint, "/test.Test/Echo", RawCall.Frame([1], length: int.MaxValue));
-        (answer.Status, answer.Message).Should().Be(("8", "grpc: received message larger than max (2147483647 vs. 1000)"));
+        (answer.Status, answer.Message)
+            .Should()
+            .Be(("8", "grpc: received message larger than max (2147483647 vs. 1000)"));
     }
 
     [Theory]
@@ -156,7 +184,9 @@ public sealed class DispatchTests : IAsyncLifetime, IDisposable
     public async Task OtherRequests_GoOnToTheRestOfThePipeline()
     {
         using var http = new HttpClient();
-        (await (await http.GetAsync(_host.Endpoint + "/version")).Content.ReadAsStringAsync()).Should().Be("plain HTTP/1.1");
+        (await (await http.GetAsync(_host.Endpoint + "/version")).Content.ReadAsStringAsync())
+            .Should()
+            .Be("plain HTTP/1.1");
         var answer = await _raw.SendAsync(_host.Endpoint, "/version", body: null, method: HttpMethod.Get);
         System.Text.Encoding.ASCII.GetString(answer.Body).Should().Be("plain HTTP/2");
     }

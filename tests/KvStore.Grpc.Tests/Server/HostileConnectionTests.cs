@@ -39,17 +39,27 @@ public sealed class HostileConnectionTests
                 TestMethods.AddAll(table);
                 table.AddHang(begun);
             },
-            kestrel: new GrpcKestrelOptions { StreamsPerConnectionMax = 100 });
-        await Task.WhenAll(Enumerable.Range(0, 30).Select(async _ =>
-        {
-            using var socket = await Http2Wire.ConnectAsync(host.Port);
-            await socket.SendAsync([.. Http2Wire.Preface, .. Frame(type: 4, flags: 0, stream: 0, [])]);
-            var head = Head(TestMethods.Hang.Path);
-            for (var stream = 1; stream < 1200; stream += 2)
-                await socket.SendAsync([.. Frame(1, 0x4, stream, head), .. Frame(0, 0, stream, RawCall.Frame([])), .. Frame(3, 0, stream, [0, 0, 0, 8])]);
-            socket.HalfClose();
-            await socket.DrainAsync();
-        })).WaitAsync(Patience);
+            kestrel: new GrpcKestrelOptions { StreamsPerConnectionMax = 100 }
+        );
+        await Task.WhenAll(
+                Enumerable
+                    .Range(0, 30)
+                    .Select(async _ =>
+                    {
+                        using var socket = await Http2Wire.ConnectAsync(host.Port);
+                        await socket.SendAsync([.. Http2Wire.Preface, .. Frame(type: 4, flags: 0, stream: 0, [])]);
+                        var head = Head(TestMethods.Hang.Path);
+                        for (var stream = 1; stream < 1200; stream += 2)
+                            await socket.SendAsync([
+                                .. Frame(1, 0x4, stream, head),
+                                .. Frame(0, 0, stream, RawCall.Frame([])),
+                                .. Frame(3, 0, stream, [0, 0, 0, 8]),
+                            ]);
+                        socket.HalfClose();
+                        await socket.DrainAsync();
+                    })
+            )
+            .WaitAsync(Patience);
         await AssertServesAsync(host);
         host.Middleware.CallsInFlight.Should().BeLessThanOrEqualTo(30 * 200);
     }
@@ -60,7 +70,11 @@ public sealed class HostileConnectionTests
         // CVE-2023-45288: headers without end.
         await using var host = await GrpcHost.StartAsync(TestMethods.AddAll);
         using var socket = await Http2Wire.ConnectAsync(host.Port);
-        await socket.SendAsync([.. Http2Wire.Preface, .. Frame(4, 0, 0, []), .. Frame(1, 0, 1, Head(TestMethods.Echo.Path))]);
+        await socket.SendAsync([
+            .. Http2Wire.Preface,
+            .. Frame(4, 0, 0, []),
+            .. Frame(1, 0, 1, Head(TestMethods.Echo.Path)),
+        ]);
         var filler = Enumerable.Range(0, 100).SelectMany(_ => Literal("x-filler", new string('a', 100))).ToArray();
         for (var i = 0; i < 200; i++)
             await socket.SendAsync(Frame(9, 0, 1, filler));
@@ -73,7 +87,10 @@ public sealed class HostileConnectionTests
     {
         // CVE-2026-73500, on the listener without TLS: many silent connections, all closed at the same limit.
         var time = new ManualTime();
-        await using var host = await GrpcHost.StartAsync(TestMethods.AddAll, kestrel: new GrpcKestrelOptions { Time = time });
+        await using var host = await GrpcHost.StartAsync(
+            TestMethods.AddAll,
+            kestrel: new GrpcKestrelOptions { Time = time }
+        );
         var sockets = await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => Http2Wire.ConnectAsync(host.Port)));
         while (time.TimerCount < sockets.Length)
             await Task.Yield();
@@ -89,11 +106,18 @@ public sealed class HostileConnectionTests
     public async Task SlowHeaders_AreCutAtTheirTime()
     {
         // #22143: a head that never ends. Kestrel's own clock checks it, so this waits for the real second.
-        await using var host = await GrpcHost.StartAsync(TestMethods.AddAll, kestrel: new GrpcKestrelOptions { HeadersTimeout = TimeSpan.FromSeconds(1) });
+        await using var host = await GrpcHost.StartAsync(
+            TestMethods.AddAll,
+            kestrel: new GrpcKestrelOptions { HeadersTimeout = TimeSpan.FromSeconds(1) }
+        );
         using var http1 = await Http2Wire.ConnectAsync(host.Port);
         await http1.SendAsync("GET /health HTTP/1.1\r\nhost: x\r\n"u8.ToArray());
         using var http2 = await Http2Wire.ConnectAsync(host.Port);
-        await http2.SendAsync([.. Http2Wire.Preface, .. Frame(4, 0, 0, []), .. Frame(1, 0, 1, Head(TestMethods.Echo.Path))]);
+        await http2.SendAsync([
+            .. Http2Wire.Preface,
+            .. Frame(4, 0, 0, []),
+            .. Frame(1, 0, 1, Head(TestMethods.Echo.Path)),
+        ]);
         await http1.DrainAsync();
         await http2.DrainAsync();
         await AssertServesAsync(host);
@@ -105,15 +129,20 @@ public sealed class HostileConnectionTests
         // Ada Logics 2022: client-api-version with invalid UTF-8.
         string? seen = null;
         await using var host = await GrpcHost.StartAsync(table => table.Unary(TestMethods.Echo, (_, context) =>
-        {
-            seen = GrpcCall.Of(context).Header("client-api-version");
-            return TestMethods.Answer();
-        }));
+            {
+                seen = GrpcCall.Of(context).Header("client-api-version");
+                return TestMethods.Answer();
+            }));
         using var channel = new GrpcChannel(host.Endpoint);
         await channel.UnaryAsync(TestMethods.Echo.Path, default);
         using var socket = await Http2Wire.ConnectAsync(host.Port);
         var head = Head(TestMethods.Echo.Path).Concat(Literal("client-api-version", "3.\u00ff\u00fe")).ToArray();
-        await socket.SendAsync([.. Http2Wire.Preface, .. Frame(4, 0, 0, []), .. Frame(1, 0x4, 1, head), .. Frame(0, 0x1, 1, RawCall.Frame([]))]);
+        await socket.SendAsync([
+            .. Http2Wire.Preface,
+            .. Frame(4, 0, 0, []),
+            .. Frame(1, 0x4, 1, head),
+            .. Frame(0, 0x1, 1, RawCall.Frame([])),
+        ]);
         while (Volatile.Read(ref seen) is null)
             await Task.Yield();
         seen.Should().Be("3.\u00ff\u00fe");
@@ -130,19 +159,41 @@ public sealed class HostileConnectionTests
         var calls = 0;
         var authorities = new List<string>();
         await using var host = await GrpcHost.StartAsync(table => table.Unary(TestMethods.Echo, (_, context) =>
-        {
-            lock (authorities)
-                authorities.Add(GrpcCall.Of(context).Http.Request.Host.Value!);
-            Interlocked.Increment(ref calls);
-            return TestMethods.Answer();
-        }));
+            {
+                lock (authorities)
+                    authorities.Add(GrpcCall.Of(context).Http.Request.Host.Value!);
+                Interlocked.Increment(ref calls);
+                return TestMethods.Answer();
+            }));
         using var socket = await Http2Wire.ConnectAsync(host.Port);
-        byte[] first = [0x83, 0x86, .. Literal(":path", TestMethods.Echo.Path), 0x41, 16, .. "http://host:2379"u8, .. Literal("content-type", "application/grpc"), .. Literal("te", "trailers")];
-        byte[] second = [0x83, 0x86, .. Literal(":path", TestMethods.Echo.Path), 0xbe, .. Literal("content-type", "application/grpc"), .. Literal("te", "trailers")];
+        byte[] first =
+        [
+            0x83,
+            0x86,
+            .. Literal(":path", TestMethods.Echo.Path),
+            0x41,
+            16,
+            .. "http://host:2379"u8,
+            .. Literal("content-type", "application/grpc"),
+            .. Literal("te", "trailers"),
+        ];
+        byte[] second =
+        [
+            0x83,
+            0x86,
+            .. Literal(":path", TestMethods.Echo.Path),
+            0xbe,
+            .. Literal("content-type", "application/grpc"),
+            .. Literal("te", "trailers"),
+        ];
         byte[] all =
         [
-            .. Http2Wire.Preface, .. Frame(4, 0, 0, []), .. Frame(1, 0x4, 1, first), .. Frame(0, 0x1, 1, RawCall.Frame([])),
-            .. Frame(1, 0x4, 3, second), .. Frame(0, 0x1, 3, RawCall.Frame([])),
+            .. Http2Wire.Preface,
+            .. Frame(4, 0, 0, []),
+            .. Frame(1, 0x4, 1, first),
+            .. Frame(0, 0x1, 1, RawCall.Frame([])),
+            .. Frame(1, 0x4, 3, second),
+            .. Frame(0, 0x1, 3, RawCall.Frame([])),
         ];
         for (var at = 0; at < all.Length; at += bytesAtOnce)
             await socket.SendAsync(all[at..Math.Min(all.Length, at + bytesAtOnce)]);
@@ -151,7 +202,8 @@ public sealed class HostileConnectionTests
         authorities.Should().Equal("host:2379", "host:2379");
     }
 
-    private static byte[] Frame(byte type, byte flags, int stream, byte[] payload) => Http2Wire.Frame(type, flags, stream, payload);
+    private static byte[] Frame(byte type, byte flags, int stream, byte[] payload) =>
+        Http2Wire.Frame(type, flags, stream, payload);
 
     private static byte[] Head(string path) => Http2Wire.Head(path);
 

@@ -16,7 +16,15 @@ public sealed class KeepAliveTests
     {
         using var files = new CertificateFolder();
         files.Sign("server");
-        await using var host = await StartAsync(tls ? new TlsServerOptions { CertificateFile = files.PathOf("server.pem"), KeyFile = files.PathOf("server.key") } : null);
+        await using var host = await StartAsync(
+            tls
+                ? new TlsServerOptions
+                {
+                    CertificateFile = files.PathOf("server.pem"),
+                    KeyFile = files.PathOf("server.key"),
+                }
+                : null
+        );
         using var wire = await Http2Wire.ConnectAsync(host.Port, tls);
         await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, TestMethods.Echo.Path, [1, 2])]);
         await wire.UntilAnsweredAsync(1);
@@ -67,8 +75,12 @@ public sealed class KeepAliveTests
             (await channel.UnaryAsync(TestMethods.Echo.Path, large)).Length.Should().Be(large.Length);
     }
 
-    private static Task<GrpcHost> StartAsync(TlsServerOptions? tls) => GrpcHost.StartAsync(
-        TestMethods.AddAll, kestrel: new GrpcKestrelOptions { ClientPingTimeMin = TimeSpan.FromSeconds(5) }, tls: tls);
+    private static Task<GrpcHost> StartAsync(TlsServerOptions? tls) =>
+        GrpcHost.StartAsync(
+            TestMethods.AddAll,
+            kestrel: new GrpcKestrelOptions { ClientPingTimeMin = TimeSpan.FromSeconds(5) },
+            tls: tls
+        );
 
     private static byte[] Ping(int number)
     {

@@ -18,7 +18,14 @@ public sealed class RequestBodyTests
     {
         var table = new GrpcServiceTable();
         table.AddSum(_taken.Add);
-        _middleware = new GrpcMiddleware(table, new GrpcMiddlewareOptions { ReceiveBytesMax = LengthMax, OnUnhandledException = (_, exception) => _unhandled.Add(exception) });
+        _middleware = new GrpcMiddleware(
+            table,
+            new GrpcMiddlewareOptions
+            {
+                ReceiveBytesMax = LengthMax,
+                OnUnhandledException = (_, exception) => _unhandled.Add(exception),
+            }
+        );
     }
 
     [Fact]
@@ -27,12 +34,15 @@ public sealed class RequestBodyTests
         var prng = new Prng(20260101);
         for (var round = 0; round < 500; round++)
         {
-            var messages = Enumerable.Range(0, prng.Below(6)).Select(_ =>
-            {
-                var message = new byte[prng.Chance(1, 4) ? 0 : prng.Below(300)];
-                prng.Fill(message);
-                return message;
-            }).ToList();
+            var messages = Enumerable
+                .Range(0, prng.Below(6))
+                .Select(_ =>
+                {
+                    var message = new byte[prng.Chance(1, 4) ? 0 : prng.Below(300)];
+                    prng.Fill(message);
+                    return message;
+                })
+                .ToList();
             _taken.Clear();
             (await StatusAsync([.. messages.SelectMany(message => RawCall.Frame(message))], prng)).Should().Be("0");
             _taken.Select(Convert.ToHexString).Should().Equal(messages.Select(Convert.ToHexString));
@@ -72,6 +82,8 @@ public sealed class RequestBodyTests
     private sealed class Pieces(byte[] bytes, Prng prng) : MemoryStream(bytes)
     {
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-            ValueTask.FromResult(Read(buffer.Span[..Math.Min(buffer.Length, 1 + prng.Below(prng.Chance(1, 2) ? 4 : 200))]));
+            ValueTask.FromResult(
+                Read(buffer.Span[..Math.Min(buffer.Length, 1 + prng.Below(prng.Chance(1, 2) ? 4 : 200))])
+            );
     }
 }

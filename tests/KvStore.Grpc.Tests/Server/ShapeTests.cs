@@ -34,7 +34,9 @@ public sealed class ShapeTests : IAsyncLifetime
         new KvStore.Primitives.Prng(7).Fill(message);
         var answer = await _channel.UnaryAsync(TestMethods.Echo.Path, message);
         message.AsSpan().SequenceEqual(answer.Span).Should().BeTrue();
-        (await _channel.UnaryAsync(TestMethods.Echo.Path, message, read => message.AsSpan().SequenceEqual(read.Span))).Should().BeTrue();
+        (await _channel.UnaryAsync(TestMethods.Echo.Path, message, read => message.AsSpan().SequenceEqual(read.Span)))
+            .Should()
+            .BeTrue();
     }
 
     /// <summary>The connection is sound: the call is not for another member to answer.</summary>
@@ -43,8 +45,18 @@ public sealed class ShapeTests : IAsyncLifetime
     {
         var cut = new byte[] { 0x0a, 0x05 };
         var again = new CallOptions { Repeat = RepeatRule.IfUnavailable };
-        var thrown = (await Awaiting(() => _channel.UnaryAsync(TestMethods.Echo.Path, cut, read => BytesValue.Parser.ParseFrom(read.Span), again))
-            .Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() =>
+                    _channel.UnaryAsync(
+                        TestMethods.Echo.Path,
+                        cut,
+                        read => BytesValue.Parser.ParseFrom(read.Span),
+                        again
+                    )
+                )
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.Code.Should().Be(StatusCode.Internal);
         _host.Middleware.Table.Counters.Single(counters => counters.Method == TestMethods.Echo).Started.Should().Be(1);
     }
@@ -52,11 +64,17 @@ public sealed class ShapeTests : IAsyncLifetime
     [Fact]
     public async Task Unary_ManyAtOnce_EachGetsItsOwn()
     {
-        var answers = await Task.WhenAll(Enumerable.Range(0, 500).Select(i => _channel.UnaryAsync(TestMethods.Echo.Path, BitConverter.GetBytes(i))));
+        var answers = await Task.WhenAll(
+            Enumerable.Range(0, 500).Select(i => _channel.UnaryAsync(TestMethods.Echo.Path, BitConverter.GetBytes(i)))
+        );
         answers.Select(answer => BitConverter.ToInt32(answer.Span)).Should().Equal(Enumerable.Range(0, 500));
         var counters = _host.Middleware.Table.Counters.Single(counters => counters.Method == TestMethods.Echo);
-        (counters.Started, counters.Handled(StatusCode.OK), counters.MessagesReceived, counters.MessagesSent).Should().Be((500, 500, 500, 500));
-        (_host.Middleware.BytesReceived, _host.Middleware.BytesSent, _host.Middleware.CallsInFlight).Should().Be((4500, 4500, 0));
+        (counters.Started, counters.Handled(StatusCode.OK), counters.MessagesReceived, counters.MessagesSent)
+            .Should()
+            .Be((500, 500, 500, 500));
+        (_host.Middleware.BytesReceived, _host.Middleware.BytesSent, _host.Middleware.CallsInFlight)
+            .Should()
+            .Be((4500, 4500, 0));
     }
 
     [Fact]
@@ -102,7 +120,9 @@ public sealed class ShapeTests : IAsyncLifetime
         (await call.MoveNextAsync()).Should().BeTrue();
         (await call.MoveNextAsync()).Should().BeTrue();
         call.Current.Length.Should().Be(10);
-        var refused = (await Awaiting(async () => await call.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(async () => await call.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         refused.Code.Should().Be(StatusCode.ResourceExhausted);
         (await call.MoveNextAsync()).Should().BeFalse();
     }

@@ -17,7 +17,12 @@ public sealed class TimeTests
         var options = new GrpcMiddlewareOptions { Time = time, OnFinished = (_, status) => ended.TrySetResult(status) };
         await using var host = await GrpcHost.StartAsync(table => table.AddHang(begun), options);
         using var raw = new RawCall();
-        var answer = raw.SendAsync(host.Endpoint, TestMethods.Hang.Path, RawCall.Frame([]), headers: ("grpc-timeout", "5S"));
+        var answer = raw.SendAsync(
+            host.Endpoint,
+            TestMethods.Hang.Path,
+            RawCall.Frame([]),
+            headers: ("grpc-timeout", "5S")
+        );
         await begun.Task.WaitAsync(Patience);
         await time.TimerArmed.WaitAsync(Patience);
         time.Advance(TimeSpan.FromSeconds(4.999));
@@ -35,7 +40,11 @@ public sealed class TimeTests
         var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var host = await GrpcHost.StartAsync(table => table.AddHang(begun));
         using var channel = new GrpcChannel(host.Endpoint, new GrpcChannelOptions { Time = time });
-        var call = channel.UnaryAsync(TestMethods.Hang.Path, default, new CallOptions { Timeout = TimeSpan.FromMinutes(1) });
+        var call = channel.UnaryAsync(
+            TestMethods.Hang.Path,
+            default,
+            new CallOptions { Timeout = TimeSpan.FromMinutes(1) }
+        );
         await begun.Task.WaitAsync(Patience);
         time.Advance(TimeSpan.FromMinutes(1));
         var thrown = (await Awaiting(() => call.WaitAsync(Patience)).Should().ThrowExactlyAsync<GrpcException>()).Which;
@@ -47,7 +56,10 @@ public sealed class TimeTests
     {
         var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var ended = new TaskCompletionSource<GrpcStatus>(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var host = await GrpcHost.StartAsync(table => table.AddHang(begun), new GrpcMiddlewareOptions { OnFinished = (_, status) => ended.TrySetResult(status) });
+        await using var host = await GrpcHost.StartAsync(
+            table => table.AddHang(begun),
+            new GrpcMiddlewareOptions { OnFinished = (_, status) => ended.TrySetResult(status) }
+        );
         using var channel = new GrpcChannel(host.Endpoint);
         using var cancel = new CancellationTokenSource();
         var call = channel.UnaryAsync(TestMethods.Hang.Path, default, cancellationToken: cancel.Token);
@@ -63,7 +75,10 @@ public sealed class TimeTests
     {
         // W12: a cancelled stream is counted once and leaves no call behind.
         var ended = new TaskCompletionSource<GrpcStatus>(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using var host = await GrpcHost.StartAsync(TestMethods.AddAll, new GrpcMiddlewareOptions { OnFinished = (_, status) => ended.TrySetResult(status) });
+        await using var host = await GrpcHost.StartAsync(
+            TestMethods.AddAll,
+            new GrpcMiddlewareOptions { OnFinished = (_, status) => ended.TrySetResult(status) }
+        );
         using var channel = new GrpcChannel(host.Endpoint);
         var call = channel.OpenStream(TestMethods.Chat.Path);
         await call.WriteAsync("x"u8.ToArray());
@@ -72,7 +87,9 @@ public sealed class TimeTests
         (await ended.Task.WaitAsync(Patience)).Code.Should().Be(StatusCode.Canceled);
         host.Middleware.CallsInFlight.Should().Be(0);
         var counters = host.Middleware.Table.Counters.Single(counters => counters.Method == TestMethods.Chat);
-        (counters.Started, counters.Handled(StatusCode.Canceled), counters.Handled(StatusCode.OK)).Should().Be((1, 1, 0));
+        (counters.Started, counters.Handled(StatusCode.Canceled), counters.Handled(StatusCode.OK))
+            .Should()
+            .Be((1, 1, 0));
     }
 
     [Fact]
@@ -94,7 +111,8 @@ public sealed class TimeTests
                     return new EncodedAnswer { Body = request.Bytes };
                 });
             },
-            options);
+            options
+        );
         using var channel = new GrpcChannel(host.Endpoint);
         var unary = channel.UnaryAsync(TestMethods.Echo.Path, "x"u8.ToArray());
         using var stream = channel.OpenStream(TestMethods.Chat.Path);
@@ -102,7 +120,9 @@ public sealed class TimeTests
         (await stream.MoveNextAsync()).Should().BeTrue();
         await begun.Task.WaitAsync(Patience);
         await stopping.CancelAsync();
-        var thrown = (await Awaiting(async () => await stream.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(async () => await stream.MoveNextAsync()).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.Status.Should().Be(new GrpcStatus(StatusCode.Unavailable, "etcdserver: server stopped"));
         release.SetResult();
         (await unary.WaitAsync(Patience)).ToArray().Should().Equal("x"u8.ToArray());
@@ -112,9 +132,17 @@ public sealed class TimeTests
     public async Task Call_WithoutAnybodyThere_IsUnavailableAndSafeToRepeat()
     {
         using var channel = new GrpcChannel("http://127.0.0.1:1");
-        var thrown = (await Awaiting(() => channel.UnaryAsync("/a/b", default)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() => channel.UnaryAsync("/a/b", default)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which;
         thrown.NeverSent.Should().BeTrue();
-        thrown.Status.Should().Be(
-            new GrpcStatus(StatusCode.Unavailable, "connection error: desc = \"transport: Error while dialing: dial tcp 127.0.0.1:1: connect: connection refused\""));
+        thrown
+            .Status.Should()
+            .Be(
+                new GrpcStatus(
+                    StatusCode.Unavailable,
+                    "connection error: desc = \"transport: Error while dialing: dial tcp 127.0.0.1:1: connect: connection refused\""
+                )
+            );
     }
 }

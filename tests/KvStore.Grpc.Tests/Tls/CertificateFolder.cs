@@ -16,16 +16,18 @@ internal sealed class CertificateFolder : IDisposable
     private readonly bool _isIntermediate;
 
     public CertificateFolder(string name = "test authority")
-        : this(name, null)
-    {
-    }
+        : this(name, null) { }
 
     private CertificateFolder(string name, X509Certificate2? above)
     {
         _isIntermediate = above is not null;
         var request = new CertificateRequest($"CN={name}", _key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(certificateAuthority: true, false, 0, critical: true)
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
+        );
         var (from, to) = (DateTimeOffset.UtcNow.AddDays(-10), DateTimeOffset.UtcNow.AddDays(10));
         if (above is null)
         {
@@ -50,7 +52,14 @@ internal sealed class CertificateFolder : IDisposable
     public string PathOf(string name) => Path.Combine(_folder, name);
 
     /// <summary>Writes name.pem and name.key; returns the certificate without its key.</summary>
-    public X509Certificate2 Sign(string name, bool forServer = true, bool forClient = true, bool expired = false, string address = "127.0.0.1", params X509Extension[] extensions)
+    public X509Certificate2 Sign(
+        string name,
+        bool forServer = true,
+        bool forClient = true,
+        bool expired = false,
+        string address = "127.0.0.1",
+        params X509Extension[] extensions
+    )
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}, O=tests", key, HashAlgorithmName.SHA256);
@@ -70,7 +79,10 @@ internal sealed class CertificateFolder : IDisposable
         var end = expired ? DateTimeOffset.UtcNow.AddDays(-1) : DateTimeOffset.UtcNow.AddDays(5);
         using var certificate = request.Create(_authority, DateTimeOffset.UtcNow.AddDays(-5), end, serial);
         Replace($"{name}.key", key.ExportPkcs8PrivateKeyPem());
-        Replace($"{name}.pem", certificate.ExportCertificatePem() + "\n" + (_isIntermediate ? _authority.ExportCertificatePem() : ""));
+        Replace(
+            $"{name}.pem",
+            certificate.ExportCertificatePem() + "\n" + (_isIntermediate ? _authority.ExportCertificatePem() : "")
+        );
         return X509CertificateLoader.LoadCertificate(certificate.RawData);
     }
 

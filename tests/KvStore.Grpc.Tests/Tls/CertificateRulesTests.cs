@@ -34,7 +34,11 @@ public sealed class CertificateRulesTests : IDisposable
     public void HostName_CountsOnlyAsAlternativeName(string host, bool isFor)
     {
         var print = new Blueprint { Subject = TestNames.Subject((TestNames.CommonName, "only-in-the-common-name")) };
-        print.Set("2.5.29.17", false, TestNames.Alternative("dns:a.example.com", "dns:*.wild.example.com", "ip:10.1.2.3", "ip:fd00::1"));
+        print.Set(
+            "2.5.29.17",
+            false,
+            TestNames.Alternative("dns:a.example.com", "dns:*.wild.example.com", "ip:10.1.2.3", "ip:fd00::1")
+        );
         using var certificate = X509CertificateLoader.LoadCertificate(print.Sign(print));
         (CertificateNames.Refusal(certificate, [], [host]) is null).Should().Be(isFor);
     }
@@ -60,11 +64,19 @@ public sealed class CertificateRulesTests : IDisposable
         var print = new Blueprint { Subject = TestNames.Subject((TestNames.CommonName, "m1")) };
         print.Set("2.5.29.17", false, TestNames.Alternative("dns:*.example.com"));
         using var certificate = X509CertificateLoader.LoadCertificate(print.Sign(print));
-        var rules = new ClientCertificateRules(new TlsServerOptions
-        {
-            CertificateFile = "", KeyFile = "", ClientCaFile = _folder.CaFile, VerifyRemoteAddress = true, ReverseNames = (_, _) => Task.FromResult<IReadOnlyList<string>>(names),
-        });
-        (await rules.RefusalAsync(certificate, new IPEndPoint(IPAddress.Loopback, 1), CancellationToken.None) is null).Should().Be(isAllowed);
+        var rules = new ClientCertificateRules(
+            new TlsServerOptions
+            {
+                CertificateFile = "",
+                KeyFile = "",
+                ClientCaFile = _folder.CaFile,
+                VerifyRemoteAddress = true,
+                ReverseNames = (_, _) => Task.FromResult<IReadOnlyList<string>>(names),
+            }
+        );
+        (await rules.RefusalAsync(certificate, new IPEndPoint(IPAddress.Loopback, 1), CancellationToken.None) is null)
+            .Should()
+            .Be(isAllowed);
     }
 
     [Fact]
@@ -72,8 +84,10 @@ public sealed class CertificateRulesTests : IDisposable
     {
         var print = new Blueprint
         {
-            Subject = TestNames.Sets(
-                [(TestNames.SerialNumber, System.Formats.Asn1.UniversalTagNumber.PrintableString, "12"u8.ToArray()), (TestNames.CommonName, System.Formats.Asn1.UniversalTagNumber.UTF8String, "root"u8.ToArray())]),
+            Subject = TestNames.Sets([
+                (TestNames.SerialNumber, System.Formats.Asn1.UniversalTagNumber.PrintableString, "12"u8.ToArray()),
+                (TestNames.CommonName, System.Formats.Asn1.UniversalTagNumber.UTF8String, "root"u8.ToArray()),
+            ]),
         };
         using var certificate = X509CertificateLoader.LoadCertificate(print.Sign(print));
         CertificateNames.CommonName(certificate).Should().Be("root");
@@ -114,22 +128,44 @@ public sealed class CertificateRulesTests : IDisposable
         named.Start();
         var url = $"http://{named.LocalEndpoint}/";
         using var stranger = new CertificateFolder("stranger");
-        stranger.Sign("stranger", extensions:
-        [
-            new X509AuthorityInformationAccessExtension([url + "ocsp"], [url + "issuer.crt"]),
-            CertificateRevocationListBuilder.BuildCrlDistributionPointExtension([url + "crl"]),
-        ]);
+        stranger.Sign(
+            "stranger",
+            extensions:
+            [
+                new X509AuthorityInformationAccessExtension([url + "ocsp"], [url + "issuer.crt"]),
+                CertificateRevocationListBuilder.BuildCrlDistributionPointExtension([url + "crl"]),
+            ]
+        );
         _folder.Sign("own");
-        var (server, client) = isClient ? (_folder.PathOf("own"), stranger.PathOf("stranger")) : (stranger.PathOf("stranger"), _folder.PathOf("own"));
+        var (server, client) = isClient
+            ? (_folder.PathOf("own"), stranger.PathOf("stranger"))
+            : (stranger.PathOf("stranger"), _folder.PathOf("own"));
         var refused = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var host = await GrpcHost.StartAsync(
             table => table.AddEcho(),
-            tls: new TlsServerOptions { CertificateFile = server + ".pem", KeyFile = server + ".key", ClientCaFile = _folder.CaFile, OnRejected = (_, reason) => refused.TrySetResult(reason) });
-        using var channel = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions
-        {
-            Tls = new TlsClientOptions { CaFile = _folder.CaFile, CertificateFile = client + ".pem", KeyFile = client + ".key" },
-        });
-        await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default)).Should().ThrowExactlyAsync<GrpcException>();
+            tls: new TlsServerOptions
+            {
+                CertificateFile = server + ".pem",
+                KeyFile = server + ".key",
+                ClientCaFile = _folder.CaFile,
+                OnRejected = (_, reason) => refused.TrySetResult(reason),
+            }
+        );
+        using var channel = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions
+                {
+                    CaFile = _folder.CaFile,
+                    CertificateFile = client + ".pem",
+                    KeyFile = client + ".key",
+                },
+            }
+        );
+        await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
         if (isClient)
             await refused.Task.WaitAsync(TimeSpan.FromSeconds(20));
         named.Pending().Should().BeFalse();
@@ -138,7 +174,9 @@ public sealed class CertificateRulesTests : IDisposable
     private static void AssertRefusedOrWhole(byte[] file, X509Certificate2 revoked)
     {
         if (TryParse(file) is { } list)
-            list.Contains(revoked.SerialNumberBytes.Span).Should().BeTrue("a damaged list lets a revoked certificate in");
+            list.Contains(revoked.SerialNumberBytes.Span)
+                .Should()
+                .BeTrue("a damaged list lets a revoked certificate in");
     }
 
     private static RevocationList? TryParse(byte[] file)

@@ -29,7 +29,13 @@ internal static class Ed25519Certificate
         names.AddIpAddress(IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
         using var signer = authority.GetECDsaPrivateKey()!;
-        return request.Create(authority.SubjectName, X509SignatureGenerator.CreateForECDsa(signer), DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(5), [1, 2, 3, 4]);
+        return request.Create(
+            authority.SubjectName,
+            X509SignatureGenerator.CreateForECDsa(signer),
+            DateTimeOffset.UtcNow.AddDays(-1),
+            DateTimeOffset.UtcNow.AddDays(5),
+            [1, 2, 3, 4]
+        );
     }
 
     private static byte[] PublicKeyInfo(byte[] key)

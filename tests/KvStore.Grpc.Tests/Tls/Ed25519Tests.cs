@@ -17,13 +17,27 @@ public sealed class Ed25519Tests
         Ed25519Certificate.Sign(folder, "alice");
         var tls = new TlsServerOptions
         {
-            CertificateFile = folder.PathOf("server.pem"), KeyFile = folder.PathOf("server.key"), ClientCaFile = folder.CaFile, Protocols = protocol,
+            CertificateFile = folder.PathOf("server.pem"),
+            KeyFile = folder.PathOf("server.key"),
+            ClientCaFile = folder.CaFile,
+            Protocols = protocol,
         };
-        await using var host = await GrpcHost.StartAsync(table => table.AddText(call => CertificateNames.CommonName(call.PeerCertificate!)!), tls: tls);
-        using var channel = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions
-        {
-            Tls = new TlsClientOptions { CaFile = folder.CaFile, CertificateFile = folder.PathOf("alice.pem"), KeyFile = folder.PathOf("alice.key") },
-        });
+        await using var host = await GrpcHost.StartAsync(
+            table => table.AddText(call => CertificateNames.CommonName(call.PeerCertificate!)!),
+            tls: tls
+        );
+        using var channel = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions
+                {
+                    CaFile = folder.CaFile,
+                    CertificateFile = folder.PathOf("alice.pem"),
+                    KeyFile = folder.PathOf("alice.key"),
+                },
+            }
+        );
         (await channel.UnaryAsync(TestMethods.Echo.Path, default)).ToArray().Should().Equal("alice"u8.ToArray());
     }
 }

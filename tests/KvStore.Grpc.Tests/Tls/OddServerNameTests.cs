@@ -15,9 +15,27 @@ public sealed class OddServerNameTests
         using var folder = new CertificateFolder();
         folder.Sign("server", forClient: false);
         await using var host = await GrpcHost.StartAsync(
-            static _ => { }, tls: new TlsServerOptions { CertificateFile = folder.PathOf("server.pem"), KeyFile = folder.PathOf("server.key") });
-        using var channel = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions { Tls = new TlsClientOptions { CaFile = folder.CaFile, ServerName = name } });
+            static _ => { },
+            tls: new TlsServerOptions
+            {
+                CertificateFile = folder.PathOf("server.pem"),
+                KeyFile = folder.PathOf("server.key"),
+            }
+        );
+        using var channel = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions { CaFile = folder.CaFile, ServerName = name },
+            }
+        );
         for (var i = 0; i < 2; i++)
-            (await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default)).Should().ThrowExactlyAsync<GrpcException>()).Which.NeverSent.Should().BeTrue();
+            (
+                await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default))
+                    .Should()
+                    .ThrowExactlyAsync<GrpcException>()
+            )
+                .Which.NeverSent.Should()
+                .BeTrue();
     }
 }

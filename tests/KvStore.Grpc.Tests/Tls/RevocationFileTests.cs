@@ -23,8 +23,12 @@ public sealed class RevocationFileTests : IDisposable
             table => table.AddText(_ => "here"),
             tls: new TlsServerOptions
             {
-                CertificateFile = _folder.PathOf("server.pem"), KeyFile = _folder.PathOf("server.key"), ClientCaFile = _folder.CaFile, CrlFile = _folder.CrlFile,
-            });
+                CertificateFile = _folder.PathOf("server.pem"),
+                KeyFile = _folder.PathOf("server.key"),
+                ClientCaFile = _folder.CaFile,
+                CrlFile = _folder.CrlFile,
+            }
+        );
         (await IsServedAsync(host, revocations: null)).Should().BeFalse();
         _folder.Revoke();
         (await IsServedAsync(host, revocations: null)).Should().BeTrue();
@@ -44,10 +48,19 @@ public sealed class RevocationFileTests : IDisposable
 
     private async Task<bool> IsServedAsync(GrpcHost host, string? revocations)
     {
-        using var channel = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions
-        {
-            Tls = new TlsClientOptions { CaFile = _folder.CaFile, CertificateFile = _folder.PathOf("alice.pem"), KeyFile = _folder.PathOf("alice.key"), CrlFile = revocations },
-        });
+        using var channel = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions
+                {
+                    CaFile = _folder.CaFile,
+                    CertificateFile = _folder.PathOf("alice.pem"),
+                    KeyFile = _folder.PathOf("alice.key"),
+                    CrlFile = revocations,
+                },
+            }
+        );
         try
         {
             await channel.UnaryAsync(TestMethods.Echo.Path, default);

@@ -37,7 +37,10 @@ public sealed class RotationTests : IDisposable
         }
 
         var both = newFirst ? new[] { _new, _old } : [_old, _new];
-        await File.WriteAllTextAsync(Own("ca.pem"), string.Concat(both.Select(authority => File.ReadAllText(authority.CaFile) + "\n")));
+        await File.WriteAllTextAsync(
+            Own("ca.pem"),
+            string.Concat(both.Select(authority => File.ReadAllText(authority.CaFile) + "\n"))
+        );
         await using var oldHost = await StartAsync(Server(_old.PathOf("server"), Own("ca.pem")));
         await using var newHost = await StartAsync(Server(_new.PathOf("server"), Own("ca.pem")));
         foreach (var host in new[] { oldHost, newHost })
@@ -57,13 +60,18 @@ public sealed class RotationTests : IDisposable
     {
         _new.Sign("server", forClient: false);
         _old.Sign("alice", forServer: false);
-        await File.WriteAllTextAsync(Own("ca.pem"), await File.ReadAllTextAsync(_old.CaFile) + "\n" + await File.ReadAllTextAsync(_new.CaFile));
+        await File.WriteAllTextAsync(
+            Own("ca.pem"),
+            await File.ReadAllTextAsync(_old.CaFile) + "\n" + await File.ReadAllTextAsync(_new.CaFile)
+        );
         await using var host = await StartAsync(Server(_new.PathOf("server"), Own("ca.pem")));
         using (var before = Channel(host, _old.PathOf("alice"), _new.CaFile))
             await before.UnaryAsync(TestMethods.Echo.Path, default);
         File.Copy(_new.CaFile, Own("ca.pem"), overwrite: true);
         using var after = Channel(host, _old.PathOf("alice"), _new.CaFile);
-        await Awaiting(() => after.UnaryAsync(TestMethods.Echo.Path, default)).Should().ThrowExactlyAsync<GrpcException>();
+        await Awaiting(() => after.UnaryAsync(TestMethods.Echo.Path, default))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
         _rejected.TryTake(out var reason, Patience).Should().BeTrue();
         reason.Should().StartWith("x509: ");
         _replaced.Should().ContainSingle();
@@ -131,19 +139,30 @@ public sealed class RotationTests : IDisposable
             File.Copy(_old.PathOf(Path.GetFileName(name)), Own(name), overwrite: true);
     }
 
-    private TlsServerOptions Server(string certificate, string authorities) => new()
-    {
-        CertificateFile = certificate + ".pem",
-        KeyFile = certificate + ".key",
-        ClientCaFile = authorities,
-        OnRejected = (_, reason) => _rejected.Add(reason),
-        OnReplaced = material => _replaced.Add(material),
-    };
+    private TlsServerOptions Server(string certificate, string authorities) =>
+        new()
+        {
+            CertificateFile = certificate + ".pem",
+            KeyFile = certificate + ".key",
+            ClientCaFile = authorities,
+            OnRejected = (_, reason) => _rejected.Add(reason),
+            OnReplaced = material => _replaced.Add(material),
+        };
 
-    private static Task<GrpcHost> StartAsync(TlsServerOptions tls) => GrpcHost.StartAsync(table => table.AddText(_ => "here"), tls: tls);
+    private static Task<GrpcHost> StartAsync(TlsServerOptions tls) =>
+        GrpcHost.StartAsync(table => table.AddText(_ => "here"), tls: tls);
 
-    private static GrpcChannel Channel(GrpcHost host, string certificate, string authorities) => new(host.TlsEndpoint, new GrpcChannelOptions
-    {
-        Tls = new TlsClientOptions { CaFile = authorities, CertificateFile = certificate + ".pem", KeyFile = certificate + ".key" },
-    });
+    private static GrpcChannel Channel(GrpcHost host, string certificate, string authorities) =>
+        new(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions
+                {
+                    CaFile = authorities,
+                    CertificateFile = certificate + ".pem",
+                    KeyFile = certificate + ".key",
+                },
+            }
+        );
 }

@@ -43,12 +43,17 @@ public sealed class TlsTests : IDisposable
         var named = new ConcurrentBag<string>();
         using var connection = new TcpClient();
         await connection.ConnectAsync(IPAddress.Loopback, new Uri(host.TlsEndpoint).Port);
-        await using var tls = new SslStream(connection.GetStream(), leaveInnerStreamOpen: false, (_, _, _, _) => true, (_, _, _, _, authorities) =>
-        {
-            foreach (var authority in authorities)
-                named.Add(authority);
-            return null!;
-        });
+        await using var tls = new SslStream(
+            connection.GetStream(),
+            leaveInnerStreamOpen: false,
+            (_, _, _, _) => true,
+            (_, _, _, _, authorities) =>
+            {
+                foreach (var authority in authorities)
+                    named.Add(authority);
+                return null!;
+            }
+        );
         await tls.AuthenticateAsClientAsync("127.0.0.1");
         named.Distinct().Should().Equal(_folder.Authority.Subject);
     }
@@ -68,10 +73,18 @@ public sealed class TlsTests : IDisposable
         using var other = new CertificateFolder("other authority");
         other.Sign("alice");
         await using var host = await StartAsync(Mutual());
-        using var channel = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions
-        {
-            Tls = new TlsClientOptions { CaFile = _folder.CaFile, CertificateFile = other.PathOf("alice.pem"), KeyFile = other.PathOf("alice.key") },
-        });
+        using var channel = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions
+                {
+                    CaFile = _folder.CaFile,
+                    CertificateFile = other.PathOf("alice.pem"),
+                    KeyFile = other.PathOf("alice.key"),
+                },
+            }
+        );
         await AssertRefusedAsync(channel);
         NextRejection().Should().StartWith("x509: ");
     }
@@ -85,7 +98,11 @@ public sealed class TlsTests : IDisposable
         await using var host = await StartAsync(Mutual());
         using var channel = Channel(host, "bob");
         await AssertRefusedAsync(channel);
-        NextRejection().Should().StartWith(expired ? "x509: certificate has expired" : "x509: certificate specifies an incompatible key usage");
+        NextRejection()
+            .Should()
+            .StartWith(
+                expired ? "x509: certificate has expired" : "x509: certificate specifies an incompatible key usage"
+            );
     }
 
     [Fact]
@@ -114,7 +131,13 @@ public sealed class TlsTests : IDisposable
         between.Sign("alice", forServer: false);
         _folder.Revoke();
         await using var host = await StartAsync(Mutual() with { CrlFile = _folder.CrlFile });
-        TlsClientOptions Alice() => new() { CaFile = _folder.CaFile, CertificateFile = between.PathOf("alice.pem"), KeyFile = between.PathOf("alice.key") };
+        TlsClientOptions Alice() =>
+            new()
+            {
+                CaFile = _folder.CaFile,
+                CertificateFile = between.PathOf("alice.pem"),
+                KeyFile = between.PathOf("alice.key"),
+            };
         using (var before = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions { Tls = Alice() }))
             await before.UnaryAsync(TestMethods.Echo.Path, default);
 
@@ -131,8 +154,15 @@ public sealed class TlsTests : IDisposable
         var tls = new TlsClientOptions { CaFile = _folder.CaFile, AllowedCommonNames = ["server"] };
         using (var right = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions { Tls = tls }))
             await right.UnaryAsync(TestMethods.Echo.Path, default);
-        using var wrong = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions { Tls = tls with { AllowedCommonNames = ["somebody"] } });
-        var refused = (await Awaiting(() => wrong.UnaryAsync(TestMethods.Echo.Path, default)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        using var wrong = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions { Tls = tls with { AllowedCommonNames = ["somebody"] } }
+        );
+        var refused = (
+            await Awaiting(() => wrong.UnaryAsync(TestMethods.Echo.Path, default))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         refused.ToString().Should().Contain("common name server is not allowed");
     }
 
@@ -150,7 +180,13 @@ public sealed class TlsTests : IDisposable
     public async Task Certificate_ReplacedByRubbish_KeepsTheOneBeforeAndSaysSo()
     {
         var unreadable = new TaskCompletionSource<Exception>();
-        await using var host = await StartAsync(Mutual() with { ClientCaFile = null, OnUnreadable = exception => unreadable.TrySetResult(exception) });
+        await using var host = await StartAsync(
+            Mutual() with
+            {
+                ClientCaFile = null,
+                OnUnreadable = exception => unreadable.TrySetResult(exception),
+            }
+        );
         var first = await ServerSerialAsync(host);
         await File.WriteAllTextAsync(_folder.PathOf("server.pem"), "rubbish");
         (await ServerSerialAsync(host)).Should().Be(first);
@@ -183,11 +219,35 @@ public sealed class TlsTests : IDisposable
     {
         using var other = new CertificateFolder("other authority");
         await using var host = await StartAsync(Mutual() with { ClientCaFile = null });
-        using var untrusted = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions { Tls = new TlsClientOptions { CaFile = other.CaFile } });
-        (await Awaiting(() => untrusted.UnaryAsync(TestMethods.Echo.Path, default)).Should().ThrowExactlyAsync<GrpcException>()).Which.NeverSent.Should().BeTrue();
-        using var misnamed = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions { Tls = new TlsClientOptions { CaFile = _folder.CaFile, ServerName = "elsewhere" } });
-        (await Awaiting(() => misnamed.UnaryAsync(TestMethods.Echo.Path, default)).Should().ThrowExactlyAsync<GrpcException>()).Which.NeverSent.Should().BeTrue();
-        using var careless = new GrpcChannel(host.TlsEndpoint, new GrpcChannelOptions { Tls = new TlsClientOptions { InsecureSkipVerify = true } });
+        using var untrusted = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions { Tls = new TlsClientOptions { CaFile = other.CaFile } }
+        );
+        (
+            await Awaiting(() => untrusted.UnaryAsync(TestMethods.Echo.Path, default))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        )
+            .Which.NeverSent.Should()
+            .BeTrue();
+        using var misnamed = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions { CaFile = _folder.CaFile, ServerName = "elsewhere" },
+            }
+        );
+        (
+            await Awaiting(() => misnamed.UnaryAsync(TestMethods.Echo.Path, default))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        )
+            .Which.NeverSent.Should()
+            .BeTrue();
+        using var careless = new GrpcChannel(
+            host.TlsEndpoint,
+            new GrpcChannelOptions { Tls = new TlsClientOptions { InsecureSkipVerify = true } }
+        );
         await careless.UnaryAsync(TestMethods.Echo.Path, default);
     }
 
@@ -239,31 +299,47 @@ public sealed class TlsTests : IDisposable
         NextRejection().Should().Be("tls: handshake timed out");
     }
 
-    private TlsServerOptions Mutual() => new()
-    {
-        CertificateFile = _folder.PathOf("server.pem"),
-        KeyFile = _folder.PathOf("server.key"),
-        ClientCaFile = _folder.CaFile,
-        OnRejected = (_, reason) => _rejected.Add(reason),
-    };
-
-    private static Task<GrpcHost> StartAsync(TlsServerOptions tls, GrpcKestrelOptions? kestrel = null) => GrpcHost.StartAsync(
-        table => table.AddText(call => $"{(call.PeerCertificate is { } certificate ? CertificateNames.CommonName(certificate) : null)} {GrpcKestrel.IsEncrypted(call.Http)}"), tls: tls, kestrel: kestrel);
-
-    private GrpcChannel Channel(GrpcHost host, string? certificate) => new(host.TlsEndpoint, new GrpcChannelOptions
-    {
-        Tls = new TlsClientOptions
+    private TlsServerOptions Mutual() =>
+        new()
         {
-            CaFile = _folder.CaFile,
-            CertificateFile = certificate is null ? null : _folder.PathOf($"{certificate}.pem"),
-            KeyFile = certificate is null ? null : _folder.PathOf($"{certificate}.key"),
-        },
-    });
+            CertificateFile = _folder.PathOf("server.pem"),
+            KeyFile = _folder.PathOf("server.key"),
+            ClientCaFile = _folder.CaFile,
+            OnRejected = (_, reason) => _rejected.Add(reason),
+        };
+
+    private static Task<GrpcHost> StartAsync(TlsServerOptions tls, GrpcKestrelOptions? kestrel = null) =>
+        GrpcHost.StartAsync(
+            table =>
+                table.AddText(call =>
+                    $"{(call.PeerCertificate is { } certificate ? CertificateNames.CommonName(certificate) : null)} {GrpcKestrel.IsEncrypted(call.Http)}"
+                ),
+            tls: tls,
+            kestrel: kestrel
+        );
+
+    private GrpcChannel Channel(GrpcHost host, string? certificate) =>
+        new(
+            host.TlsEndpoint,
+            new GrpcChannelOptions
+            {
+                Tls = new TlsClientOptions
+                {
+                    CaFile = _folder.CaFile,
+                    CertificateFile = certificate is null ? null : _folder.PathOf($"{certificate}.pem"),
+                    KeyFile = certificate is null ? null : _folder.PathOf($"{certificate}.key"),
+                },
+            }
+        );
 
     // With TLS 1.3 the client may have sent already when it hears that it is refused; either way nothing was served.
     private static async Task AssertRefusedAsync(GrpcChannel channel)
     {
-        var thrown = (await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default)).Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var thrown = (
+            await Awaiting(() => channel.UnaryAsync(TestMethods.Echo.Path, default))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         // With TLS 1.3 the client is done with the handshake before it is refused; no call may have left by then.
         (thrown.Code, thrown.NeverSent).Should().Be((StatusCode.Unavailable, true));
     }

@@ -27,7 +27,11 @@ public sealed partial class AuthInteropTests
         etcd.Start();
         await etcd.UntilReadyAsync();
         using (var theirs = new GrpcChannel("http://" + etcd.Endpoint))
-            await AskAsync<AuthUserAddResponse>(theirs, "UserAdd", new AuthUserAddRequest { Name = "alice", Password = password });
+            await AskAsync<AuthUserAddResponse>(
+                theirs,
+                "UserAdd",
+                new AuthUserAddRequest { Name = "alice", Password = password }
+            );
         await etcd.TerminateAsync();
         var database = Directory.GetFiles(folder.Combine("etcd"), "db", SearchOption.AllDirectories).Single();
         var hash = Hash().Match(Encoding.Latin1.GetString(await File.ReadAllBytesAsync(database))).Value;
@@ -53,23 +57,51 @@ public sealed partial class AuthInteropTests
         await server.UntilReadyAsync();
         using var channel = new GrpcChannel("http://" + server.Endpoint);
         foreach (var user in new[] { "root", "alice" })
-            await AskAsync<AuthUserAddResponse>(channel, "UserAdd", new AuthUserAddRequest { Name = user, Password = "first" });
-        await AskAsync<AuthUserGrantRoleResponse>(channel, "UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
+            await AskAsync<AuthUserAddResponse>(
+                channel,
+                "UserAdd",
+                new AuthUserAddRequest { Name = user, Password = "first" }
+            );
+        await AskAsync<AuthUserGrantRoleResponse>(
+            channel,
+            "UserGrantRole",
+            new AuthUserGrantRoleRequest { User = "root", Role = "root" }
+        );
         var encoded = Convert.ToBase64String(Encoding.ASCII.GetBytes(hash));
-        await AskAsync<AuthUserChangePasswordResponse>(channel, "UserChangePassword", new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = encoded });
+        await AskAsync<AuthUserChangePasswordResponse>(
+            channel,
+            "UserChangePassword",
+            new AuthUserChangePasswordRequest { Name = "alice", HashedPassword = encoded }
+        );
         await AskAsync<AuthEnableResponse>(channel, "AuthEnable", new AuthEnableRequest());
-        var token = await AskAsync<AuthenticateResponse>(channel, "Authenticate", new AuthenticateRequest { Name = "alice", Password = password });
+        var token = await AskAsync<AuthenticateResponse>(
+            channel,
+            "Authenticate",
+            new AuthenticateRequest { Name = "alice", Password = password }
+        );
         token.Token.Should().NotBeEmpty();
-        var refused = (await Awaiting(() =>
-            AskAsync<AuthenticateResponse>(channel, "Authenticate", new AuthenticateRequest { Name = "alice", Password = "first" }))
-            .Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() =>
+                    AskAsync<AuthenticateResponse>(
+                        channel,
+                        "Authenticate",
+                        new AuthenticateRequest { Name = "alice", Password = "first" }
+                    )
+                )
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         refused.Status.Message.Should().Be("etcdserver: authentication failed, invalid user ID or password");
     }
 
     private static async Task<TResponse> AskAsync<TResponse>(GrpcChannel channel, string method, IMessage request)
         where TResponse : IMessage<TResponse>, new()
     {
-        var answer = await channel.UnaryAsync("/etcdserverpb.Auth/" + method, request.ToByteArray(), new CallOptions { Timeout = TimeSpan.FromSeconds(30) });
+        var answer = await channel.UnaryAsync(
+            "/etcdserverpb.Auth/" + method,
+            request.ToByteArray(),
+            new CallOptions { Timeout = TimeSpan.FromSeconds(30) }
+        );
         return new MessageParser<TResponse>(() => new TResponse()).ParseFrom(answer.Span);
     }
 

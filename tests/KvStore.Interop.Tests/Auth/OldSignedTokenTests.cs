@@ -27,7 +27,11 @@ public sealed class OldSignedTokenTests
         ours.Start();
         var expected = await OutcomesAsync(etcd);
         string.Join('\n', await OutcomesAsync(ours)).Should().Be(string.Join('\n', expected));
-        expected.Where(line => line.Contains(" Range:", StringComparison.Ordinal)).Distinct().Should().Equal(_users.Select(user => $"{user} Range: {Outdated}"));
+        expected
+            .Where(line => line.Contains(" Range:", StringComparison.Ordinal))
+            .Distinct()
+            .Should()
+            .Equal(_users.Select(user => $"{user} Range: {Outdated}"));
         expected.Should().Contain("root UserList: OK");
         expected.Should().Contain("gone LeaseGrant: OK");
     }
@@ -41,7 +45,9 @@ public sealed class OldSignedTokenTests
         foreach (var user in _users)
         {
             foreach (var (path, request) in Requests())
-                outcomes.Add($"{user} {path[(path.IndexOf('/', StringComparison.Ordinal) + 1)..]}: {await OutcomeAsync(channel, path, request, old[user])}");
+                outcomes.Add(
+                    $"{user} {path[(path.IndexOf('/', StringComparison.Ordinal) + 1)..]}: {await OutcomeAsync(channel, path, request, old[user])}"
+                );
         }
 
         return outcomes;
@@ -56,13 +62,30 @@ public sealed class OldSignedTokenTests
             await AskAsync(channel, "Auth/UserAdd", new AuthUserAddRequest { Name = user, Password = "p" });
         await AskAsync(channel, "Auth/RoleAdd", new AuthRoleAddRequest { Name = "keys" });
         var keys = new Permission { PermType = Permission.Types.Type.Readwrite, Key = _key };
-        await AskAsync(channel, "Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = "keys", Perm = keys });
+        await AskAsync(
+            channel,
+            "Auth/RoleGrantPermission",
+            new AuthRoleGrantPermissionRequest { Name = "keys", Perm = keys }
+        );
         foreach (var (user, role) in new[] { ("root", "root"), ("alice", "keys"), ("gone", "keys") })
             await AskAsync(channel, "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = user, Role = role });
         await AskAsync(channel, "Auth/AuthEnable", new AuthEnableRequest());
         var tokens = new Dictionary<string, string>();
         foreach (var user in _users)
-            tokens.Add(user, AuthenticateResponse.Parser.ParseFrom((await AskAsync(channel, "Auth/Authenticate", new AuthenticateRequest { Name = user, Password = "p" })).Span).Token);
+            tokens.Add(
+                user,
+                AuthenticateResponse
+                    .Parser.ParseFrom(
+                        (
+                            await AskAsync(
+                                channel,
+                                "Auth/Authenticate",
+                                new AuthenticateRequest { Name = user, Password = "p" }
+                            )
+                        ).Span
+                    )
+                    .Token
+            );
         await AskAsync(channel, "Auth/UserDelete", new AuthUserDeleteRequest { Name = "gone" }, tokens["root"]);
         return tokens;
     }
@@ -74,7 +97,10 @@ public sealed class OldSignedTokenTests
         yield return ("KV/Put", new PutRequest { Key = _key });
         yield return ("KV/Put", new PutRequest { Key = _key, Lease = 7 });
         yield return ("KV/DeleteRange", new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("z") });
-        yield return ("KV/Txn", new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = _key } } } });
+        yield return (
+            "KV/Txn",
+            new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = _key } } } }
+        );
         yield return ("KV/Compact", new CompactionRequest { Revision = 1 });
         yield return ("Lease/LeaseGrant", new LeaseGrantRequest { ID = 8, TTL = 600 });
         yield return ("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 8 });
@@ -82,7 +108,10 @@ public sealed class OldSignedTokenTests
         yield return ("Lease/LeaseLeases", new LeaseLeasesRequest());
         yield return ("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = 8 });
         yield return ("Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get });
-        yield return ("Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Nospace });
+        yield return (
+            "Maintenance/Alarm",
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Nospace }
+        );
         yield return ("Cluster/MemberList", new MemberListRequest());
         yield return ("Auth/UserList", new AuthUserListRequest());
         yield return ("Auth/UserGet", new AuthUserGetRequest { Name = "alice" });
@@ -104,11 +133,20 @@ public sealed class OldSignedTokenTests
         }
     }
 
-    private static Task<ReadOnlyMemory<byte>> AskAsync(GrpcChannel channel, string path, IMessage request, string? token = null)
+    private static Task<ReadOnlyMemory<byte>> AskAsync(
+        GrpcChannel channel,
+        string path,
+        IMessage request,
+        string? token = null
+    )
     {
         var headers = new Metadata();
         if (token is not null)
             headers.Add("token", token);
-        return channel.UnaryAsync("/etcdserverpb." + path, request.ToByteArray(), new CallOptions { Headers = headers, Timeout = TimeSpan.FromSeconds(30) });
+        return channel.UnaryAsync(
+            "/etcdserverpb." + path,
+            request.ToByteArray(),
+            new CallOptions { Headers = headers, Timeout = TimeSpan.FromSeconds(30) }
+        );
     }
 }

@@ -20,13 +20,28 @@ public sealed class ClusterComparisonTests
         using var certificates = new TestFolder();
         await MakeCertificatesAsync(certificates.Path, "m1", "m2", "m3", "m4");
         await MakeCertificatesAsync(certificates.Combine("other"));
-        var ours = await CtlComparison.RunAsync("cluster", known, (lines, tool, server, folder) => RunAsync(lines, tool, server, folder, certificates.Path), isAlsoAtEtcd: false);
+        var ours = await CtlComparison.RunAsync(
+            "cluster",
+            known,
+            (lines, tool, server, folder) => RunAsync(lines, tool, server, folder, certificates.Path),
+            isAlsoAtEtcd: false
+        );
         ours.Count.Should().BeGreaterThanOrEqualTo(StepsMin, $"{ours.Count} steps");
         known.Where(difference => difference.Uses == 0).Select(difference => difference.Reason).Should().BeEmpty();
-        CtlComparison.Hold(ours, "witnessed-cluster-commands.txt", $"{nameof(ClusterComparisonTests)}.{nameof(ScriptOfACluster_ByBothToolsAgainstBothServers_PrintsTheSame)}");
+        CtlComparison.Hold(
+            ours,
+            "witnessed-cluster-commands.txt",
+            $"{nameof(ClusterComparisonTests)}.{nameof(ScriptOfACluster_ByBothToolsAgainstBothServers_PrintsTheSame)}"
+        );
     }
 
-    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(IReadOnlyList<ScriptLine> script, ScriptTool tool, string program, string folder, string certificates)
+    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(
+        IReadOnlyList<ScriptLine> script,
+        ScriptTool tool,
+        string program,
+        string folder,
+        string certificates
+    )
     {
         foreach (var name in new[] { "ca.crt", "client.crt", "client.key" })
         {
@@ -41,7 +56,12 @@ public sealed class ClusterComparisonTests
 
     private static async Task MakeCertificatesAsync(string folder, params string[] members)
     {
-        string[][] made = [["ca"], ["client", "client"], .. members.Select(name => new[] { "member", name, "127.0.0.1,localhost" })];
+        string[][] made =
+        [
+            ["ca"],
+            ["client", "client"],
+            .. members.Select(name => new[] { "member", name, "127.0.0.1,localhost" }),
+        ];
         foreach (var words in made)
             await TestCertificates.MakeAsync(folder, words);
     }

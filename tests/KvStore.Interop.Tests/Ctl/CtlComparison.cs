@@ -16,26 +16,53 @@ internal static class CtlComparison
     /// <param name="etcdctlStart">Which lines etcdctl runs at this server.</param>
     /// <returns>The output of kvctl against this server.</returns>
     public static async Task<IReadOnlyList<ScriptStep>> RunAsync(
-        string name, IReadOnlyList<KnownDifference> known, RunScript runAsync, bool isAlsoAtEtcd = true, ToolStart etcdctlStart = ToolStart.WhereNew)
+        string name,
+        IReadOnlyList<KnownDifference> known,
+        RunScript runAsync,
+        bool isAlsoAtEtcd = true,
+        ToolStart etcdctlStart = ToolStart.WhereNew
+    )
     {
         var script = ScriptLine.ReadAll(name + ".txt");
         // Lines that need no server do not have to run against both servers.
         var served = script.Where(line => !line.NeedsNoServer).ToList();
         using var folder = new TestFolder();
-        var recorded = RecordedAnswers.OfAsync("Ctl/testdata/" + name, () => RunAsync(script, Checkout.Etcdctl, ToolStart.Always, Checkout.Etcd, "1"));
+        var recorded = RecordedAnswers.OfAsync("Ctl/testdata/" + name, () =>
+            RunAsync(script, Checkout.Etcdctl, ToolStart.Always, Checkout.Etcd, "1")
+        );
         var runs = await Task.WhenAll(
-            recorded,
-            RunAsync(served, Checkout.Etcdctl, etcdctlStart, Checkout.Server, "2"),
-            RunAsync(isAlsoAtEtcd ? served : script, Checkout.Ctl, ToolStart.WhereNeeded, Checkout.Server, "3"),
-            isAlsoAtEtcd ? RunAsync(script, Checkout.Ctl, ToolStart.WhereNeeded, Checkout.Etcd, "4") : recorded).ConfigureAwait(false);
+                recorded,
+                RunAsync(served, Checkout.Etcdctl, etcdctlStart, Checkout.Server, "2"),
+                RunAsync(isAlsoAtEtcd ? served : script, Checkout.Ctl, ToolStart.WhereNeeded, Checkout.Server, "3"),
+                isAlsoAtEtcd ? RunAsync(script, Checkout.Ctl, ToolStart.WhereNeeded, Checkout.Etcd, "4") : recorded
+            )
+            .ConfigureAwait(false);
         var ofServed = runs[0].Where(step => !step.NeedsNoServer).ToList();
-        var differences = ScriptStep.Differences(ofServed, runs[1], known, "etcdctl at this server", isOurServer: true)
-            .Concat(ScriptStep.Differences(isAlsoAtEtcd ? ofServed : runs[0], runs[2], known, "kvctl at this server", isOurServer: true))
-            .Concat(isAlsoAtEtcd ? ScriptStep.Differences(runs[0], runs[3], known, "kvctl at etcd", isOurServer: false) : []).ToList();
+        var differences = ScriptStep
+            .Differences(ofServed, runs[1], known, "etcdctl at this server", isOurServer: true)
+            .Concat(
+                ScriptStep.Differences(
+                    isAlsoAtEtcd ? ofServed : runs[0],
+                    runs[2],
+                    known,
+                    "kvctl at this server",
+                    isOurServer: true
+                )
+            )
+            .Concat(
+                isAlsoAtEtcd ? ScriptStep.Differences(runs[0], runs[3], known, "kvctl at etcd", isOurServer: false) : []
+            )
+            .ToList();
         differences.Count.Should().Be(0, string.Join("\n\n", differences));
         return runs[2];
 
-        Task<IReadOnlyList<ScriptStep>> RunAsync(IReadOnlyList<ScriptLine> lines, string tool, ToolStart started, string server, string run)
+        Task<IReadOnlyList<ScriptStep>> RunAsync(
+            IReadOnlyList<ScriptLine> lines,
+            string tool,
+            ToolStart started,
+            string server,
+            string run
+        )
         {
             var own = Directory.CreateDirectory(folder.Combine(run)).FullName;
             // Named as the other one: names that it prints are compared, too.
@@ -49,10 +76,17 @@ internal static class CtlComparison
     public static void Hold(IReadOnlyList<ScriptStep> steps, string file, string test)
     {
         var tried = new Witness();
-        foreach (var what in steps.Where(step => step.IsDone).SelectMany(step => TriedCommands.Of(step.Title.Split(' '))))
+        foreach (
+            var what in steps.Where(step => step.IsDone).SelectMany(step => TriedCommands.Of(step.Title.Split(' ')))
+        )
             tried.Saw(what);
         tried.Hold("tests/KvStore.Interop.Tests/Ctl/testdata/" + file, test);
     }
 
-    public delegate Task<IReadOnlyList<ScriptStep>> RunScript(IReadOnlyList<ScriptLine> script, ScriptTool tool, string server, string folder);
+    public delegate Task<IReadOnlyList<ScriptStep>> RunScript(
+        IReadOnlyList<ScriptLine> script,
+        ScriptTool tool,
+        string server,
+        string folder
+    );
 }

@@ -22,14 +22,26 @@ public sealed class CtlComparisonTests
         var ours = await CompareAsync("script", known);
         ours.Count.Should().BeGreaterThanOrEqualTo(StepsMin, $"{ours.Count} steps");
         known.Where(difference => difference.Uses == 0).Select(difference => difference.Reason).Should().BeEmpty();
-        CtlComparison.Hold(ours, "witnessed-commands.txt", $"{nameof(CtlComparisonTests)}.{nameof(Script_ByBothToolsAgainstBothServers_PrintsTheSame)}");
+        CtlComparison.Hold(
+            ours,
+            "witnessed-commands.txt",
+            $"{nameof(CtlComparisonTests)}.{nameof(Script_ByBothToolsAgainstBothServers_PrintsTheSame)}"
+        );
     }
 
     [Fact]
     public async Task ScriptOfAlarms_ByBothToolsAgainstBothServers_PrintsTheSame()
     {
-        var ours = await CompareAsync("alarms", KnownDifference.ReadAll("differences.txt"), "--quota-backend-bytes", "1");
-        ours.Should().Contain(step => step.Title == "alarm list" && step.Result.Contains("alarm:NOSPACE", StringComparison.Ordinal));
+        var ours = await CompareAsync(
+            "alarms",
+            KnownDifference.ReadAll("differences.txt"),
+            "--quota-backend-bytes",
+            "1"
+        );
+        ours.Should()
+            .Contain(step =>
+                step.Title == "alarm list" && step.Result.Contains("alarm:NOSPACE", StringComparison.Ordinal)
+            );
     }
 
     /// <summary>Enables authentication and disables it again, comparing each user's permissions and output.</summary>
@@ -38,14 +50,31 @@ public sealed class CtlComparisonTests
     {
         // One command has other answers for other users, so etcdctl runs every line.
         var ours = await CtlComparison.RunAsync(
-            "users", KnownDifference.ReadAll("differences.txt"), (lines, tool, server, folder) => RunAsync(lines, tool, server, folder, []), etcdctlStart: ToolStart.Always);
-        ours.Should().Contain(step => step.Result.Contains("Error: etcdserver: permission denied", StringComparison.Ordinal));
+            "users",
+            KnownDifference.ReadAll("differences.txt"),
+            (lines, tool, server, folder) => RunAsync(lines, tool, server, folder, []),
+            etcdctlStart: ToolStart.Always
+        );
+        ours.Should()
+            .Contain(step => step.Result.Contains("Error: etcdserver: permission denied", StringComparison.Ordinal));
     }
 
-    private static Task<IReadOnlyList<ScriptStep>> CompareAsync(string script, IReadOnlyList<KnownDifference> known, params string[] flags) =>
-        CtlComparison.RunAsync(script, known, (lines, tool, server, folder) => RunAsync(lines, tool, server, folder, flags));
+    private static Task<IReadOnlyList<ScriptStep>> CompareAsync(
+        string script,
+        IReadOnlyList<KnownDifference> known,
+        params string[] flags
+    ) =>
+        CtlComparison.RunAsync(script, known, (lines, tool, server, folder) =>
+            RunAsync(lines, tool, server, folder, flags)
+        );
 
-    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(IReadOnlyList<ScriptLine> script, ScriptTool tool, string program, string folder, string[] flags)
+    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(
+        IReadOnlyList<ScriptLine> script,
+        ScriptTool tool,
+        string program,
+        string folder,
+        string[] flags
+    )
     {
         using var server = await ScriptServer.StartAsync(program, folder, flags);
         return await new ScriptRun(tool, server.Endpoint, folder).RunAsync(script);
@@ -58,13 +87,22 @@ public sealed class CtlComparisonTests
         using var server = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"));
         server.Start();
         await server.UntilReadyAsync();
-        var variables = new Dictionary<string, string> { ["ETCDCTL_ENDPOINTS"] = server.Endpoint, ["ETCDCTL_WRITE_OUT"] = "json", ["ETCDCTL_COMMAND_TIMEOUT"] = "50s" };
+        var variables = new Dictionary<string, string>
+        {
+            ["ETCDCTL_ENDPOINTS"] = server.Endpoint,
+            ["ETCDCTL_WRITE_OUT"] = "json",
+            ["ETCDCTL_COMMAND_TIMEOUT"] = "50s",
+        };
         var json = await ChildProcess.RunAsync(Checkout.Ctl, ["get", "nothing"], environment: variables);
         json.Output.Should().StartWith("{\"header\":{");
         variables["KVCTL_WRITE_OUT"] = "fields";
         var fields = await ChildProcess.RunAsync(Checkout.Ctl, ["get", "nothing"], environment: variables);
         fields.Output.Should().StartWith("\"ClusterID\" : ");
-        var flag = await ChildProcess.RunAsync(Checkout.Ctl, ["get", "nothing", "-w", "simple"], environment: variables);
+        var flag = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["get", "nothing", "-w", "simple"],
+            environment: variables
+        );
         (flag.ExitCode, flag.Output).Should().Be((0, ""));
     }
 
@@ -73,7 +111,10 @@ public sealed class CtlComparisonTests
     {
         var port = FreePorts.Take(1)[0];
         // Time enough for a busy machine to have been refused once.
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", $"127.0.0.1:{port}", "--command-timeout", "3s", "put", "a", "b"]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["--endpoints", $"127.0.0.1:{port}", "--command-timeout", "3s", "put", "a", "b"]
+        );
         (result.ExitCode, result.Output).Should().Be((1, ""));
         // The time limit alone would not say what is wrong; etcd's client puts the cause into such a line, too.
         var lines = result.Errors.Split('\n');
@@ -89,7 +130,11 @@ public sealed class CtlComparisonTests
         server.Start();
         await server.UntilReadyAsync();
         var endpoints = $"127.0.0.1:{FreePorts.Take(1)[0]},{server.Endpoint}";
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "put", "a", "b"])).Should().Be(new ProcessResult(0, "OK\n", ""));
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "get", "a"])).Should().Be(new ProcessResult(0, "a\nb\n", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "put", "a", "b"]))
+            .Should()
+            .Be(new ProcessResult(0, "OK\n", ""));
+        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(endpoints), "get", "a"]))
+            .Should()
+            .Be(new ProcessResult(0, "a\nb\n", ""));
     }
 }

@@ -18,7 +18,10 @@ internal sealed partial class KnownDifference
         _lines = new Regex($"^(?:{lines})$");
         _who = who is "tool" or "server" or "pair" ? who : throw new FormatException($"{reason}: who is {who}");
         _theirs = new Regex(Bytes(theirs));
-        _ours = Control().Replace(Bytes(ours.Replace("\\n", "\n", StringComparison.Ordinal)), match => ((char)Convert.ToByte(match.Groups[1].Value, 16)).ToString());
+        _ours = Control()
+            .Replace(Bytes(ours.Replace("\\n", "\n", StringComparison.Ordinal)), match =>
+                ((char)Convert.ToByte(match.Groups[1].Value, 16)).ToString()
+            );
     }
 
     public string Reason { get; }
@@ -31,7 +34,10 @@ internal sealed partial class KnownDifference
         var found = new List<KnownDifference>();
         var reason = new List<string>();
         var fields = new Dictionary<string, string>(StringComparer.Ordinal);
-        foreach (var line in File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Ctl/testdata", file)).Append(""))
+        foreach (
+            var line in File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Ctl/testdata", file))
+                .Append("")
+        )
         {
             if (line.StartsWith('#'))
             {
@@ -45,7 +51,15 @@ internal sealed partial class KnownDifference
             else
             {
                 if (fields.Count > 0)
-                    found.Add(new KnownDifference(string.Join(' ', reason), fields["lines"], fields["who"], fields["theirs"], fields["ours"]));
+                    found.Add(
+                        new KnownDifference(
+                            string.Join(' ', reason),
+                            fields["lines"],
+                            fields["who"],
+                            fields["theirs"],
+                            fields["ours"]
+                        )
+                    );
                 reason.Clear();
                 fields.Clear();
             }
@@ -63,7 +77,12 @@ internal sealed partial class KnownDifference
     /// <summary>Turns a line's output in 3.5 into the output expected here.</summary>
     public string Apply(ScriptStep step, string expected, bool isOurTool, bool isOurServer)
     {
-        var applies = _who switch { "tool" => isOurTool, "server" => isOurServer, _ => isOurTool && isOurServer };
+        var applies = _who switch
+        {
+            "tool" => isOurTool,
+            "server" => isOurServer,
+            _ => isOurTool && isOurServer,
+        };
         if (!applies || !_lines.IsMatch(step.Title))
             return expected;
         var changed = _theirs.Replace(expected, _ours);

@@ -23,11 +23,30 @@ public sealed class MirrorTests
         using var source = new KvClient(sourceServer.Endpoint);
         using var destination = new KvClient(destinationServer.Endpoint);
         await PutAsync(source, Enumerable.Range(0, 20).Select(each => Key(each)), "old");
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(destinationServer.Endpoint), "limit", "set", "d/", "--writes-per-second=5"])).ExitCode.Should().Be(0);
+        (
+            await ChildProcess.RunAsync(
+                Checkout.Ctl,
+                [.. CtlWords.At(destinationServer.Endpoint), "limit", "set", "d/", "--writes-per-second=5"]
+            )
+        )
+            .ExitCode.Should()
+            .Be(0);
         await using var arriving = await destination.Watch.StartAsync(KeyRange.Prefix("d/"));
 
         using var mirror = ChildProcess.Start(
-            Checkout.Ctl, [.. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--prefix", "m/", "--dest-prefix", "d/", "--max-txn-ops", "1"]);
+            Checkout.Ctl,
+            [
+                .. CtlWords.At(sourceServer.Endpoint),
+                "make-mirror",
+                destinationServer.Endpoint,
+                "--prefix",
+                "m/",
+                "--dest-prefix",
+                "d/",
+                "--max-txn-ops",
+                "1",
+            ]
+        );
 
         (await UntilAsync(arriving, "d/" + Number(19))).Events.Should().ContainSingle();
     }
@@ -50,9 +69,23 @@ public sealed class MirrorTests
         for (var number = 0; number < CopiedCount; number += 100)
             await PutAsync(source, Enumerable.Range(number, 100).Select(each => Key(each)), "old");
         await source.Kv.PutAsync("other", "not under the prefix");
-        await using var arriving = await destination.Watch.StartAsync(KeyRange.Prefix("d/"), new WatchOptions { From = new(1) });
+        await using var arriving = await destination.Watch.StartAsync(
+            KeyRange.Prefix("d/"),
+            new WatchOptions { From = new(1) }
+        );
 
-        string[] words = [.. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--prefix", "m/", "--dest-prefix", "d/", "--max-txn-ops", "7"];
+        string[] words =
+        [
+            .. CtlWords.At(sourceServer.Endpoint),
+            "make-mirror",
+            destinationServer.Endpoint,
+            "--prefix",
+            "m/",
+            "--dest-prefix",
+            "d/",
+            "--max-txn-ops",
+            "7",
+        ];
         using (var mirror = ChildProcess.Start(Checkout.Ctl, words))
         {
             await UntilAsync(arriving, "d/" + Number(CopiedCount - 1));
@@ -69,7 +102,15 @@ public sealed class MirrorTests
             if (mirror.Errors.Contains($"revision {revision - 1};", StringComparison.Ordinal))
                 revision--;
             // As a shell says it of etcdctl, which dies of the signal.
-            (mirror.ExitCode, mirror.Output, mirror.Errors).Should().Be((128 + ChildProcess.SignalTerminate, "", $"mirrored up to revision {revision}; continue with --rev {revision + 1}\n"));
+            (mirror.ExitCode, mirror.Output, mirror.Errors)
+                .Should()
+                .Be(
+                    (
+                        128 + ChildProcess.SignalTerminate,
+                        "",
+                        $"mirrored up to revision {revision}; continue with --rev {revision + 1}\n"
+                    )
+                );
             await PutAsync(source, Enumerable.Range(290, 20).Select(each => Key(each)), "new");
             // 0 means no limit, as in etcdctl.
             words = [.. words, "--max-txn-ops=0", "--rev", (revision + 1).ToString(CultureInfo.InvariantCulture)];
@@ -84,7 +125,10 @@ public sealed class MirrorTests
 
         var expected = await source.Kv.GetRangeAsync(KeyRange.Prefix("m/"));
         var actual = await destination.Kv.GetRangeAsync(KeyRange.All);
-        actual.Entries.Select(pair => (pair.Key.ToString(), pair.Value.ToString())).Should().Equal(expected.Entries.Select(pair => ("d/" + pair.Key.ToString()[2..], pair.Value.ToString())));
+        actual
+            .Entries.Select(pair => (pair.Key.ToString(), pair.Value.ToString()))
+            .Should()
+            .Equal(expected.Entries.Select(pair => ("d/" + pair.Key.ToString()[2..], pair.Value.ToString())));
         actual.Entries.Should().HaveCount(CopiedCount - 100 + 10 + 3);
     }
 
@@ -98,7 +142,14 @@ public sealed class MirrorTests
         using var destination = new KvClient(destinationServer.Endpoint);
         await source.Kv.PutAsync("p/p/a", "1");
         await using var arriving = await destination.Watch.StartAsync(KeyRange.All);
-        string[] words = [.. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--prefix", "p/"];
+        string[] words =
+        [
+            .. CtlWords.At(sourceServer.Endpoint),
+            "make-mirror",
+            destinationServer.Endpoint,
+            "--prefix",
+            "p/",
+        ];
         using (ChildProcess.Start(Checkout.Ctl, words))
             await UntilAsync(arriving, "p/p/a");
         using (ChildProcess.Start(Checkout.Ctl, [.. words, "--no-dest-prefix"]))
@@ -115,21 +166,52 @@ public sealed class MirrorTests
         string File(string name) => Path.Combine(folder.Combine("certs"), name);
         foreach (var words in new[] { new[] { "ca" }, ["client", "client"], ["member", "m1", "127.0.0.1,localhost"] })
             await TestCertificates.MakeAsync(folder.Combine("certs"), words);
-        string[] flags = ["--cert-file", File("m1.crt"), "--key-file", File("m1.key"), "--client-cert-auth", "--trusted-ca-file", File("ca.crt")];
+        string[] flags =
+        [
+            "--cert-file",
+            File("m1.crt"),
+            "--key-file",
+            File("m1.key"),
+            "--client-cert-auth",
+            "--trusted-ca-file",
+            File("ca.crt"),
+        ];
         using var destinationServer = ServerProcess.Cluster(Checkout.Server, folder.Path, 1, "https", _ =>
-            [.. flags, "--peer-cert-file", File("m1.crt"), "--peer-key-file", File("m1.key"), "--peer-client-cert-auth", "--peer-trusted-ca-file", File("ca.crt")])[0];
+            [
+                .. flags,
+                "--peer-cert-file",
+                File("m1.crt"),
+                "--peer-key-file",
+                File("m1.key"),
+                "--peer-client-cert-auth",
+                "--peer-trusted-ca-file",
+                File("ca.crt"),
+            ]
+        )[0];
         destinationServer.Start();
         await destinationServer.UntilReadyAsync();
         var options = new KvClientOptions
         {
             Endpoints = ["https://" + destinationServer.Endpoint],
-            Tls = new TlsClientOptions { CaFile = File("ca.crt"), CertificateFile = File("client.crt"), KeyFile = File("client.key") },
+            Tls = new TlsClientOptions
+            {
+                CaFile = File("ca.crt"),
+                CertificateFile = File("client.crt"),
+                KeyFile = File("client.key"),
+            },
             User = "root",
             Password = "secret",
         };
         using (var open = new KvClient(options with { User = null, Password = null }))
         {
-            await open.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret", Options = new UserAddOptions() });
+            await open.Auth.UserAddAsync(
+                new AuthUserAddRequest
+                {
+                    Name = "root",
+                    Password = "secret",
+                    Options = new UserAddOptions(),
+                }
+            );
             await open.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
             await open.Auth.EnableAsync(new AuthEnableRequest());
         }
@@ -137,11 +219,25 @@ public sealed class MirrorTests
         using var destination = new KvClient(options);
         await using var arriving = await destination.Watch.StartAsync(KeyRange.All);
 
-        using var mirror = ChildProcess.Start(Checkout.Ctl,
-        [
-            .. CtlWords.At(sourceServer.Endpoint), "make-mirror", destinationServer.Endpoint, "--dest-cacert", File("ca.crt"), "--dest-cert", File("client.crt"),
-            "--dest-key", File("client.key"), "--dest-insecure-transport=false", "--dest-user", "root", "--dest-password", "secret",
-        ]);
+        using var mirror = ChildProcess.Start(
+            Checkout.Ctl,
+            [
+                .. CtlWords.At(sourceServer.Endpoint),
+                "make-mirror",
+                destinationServer.Endpoint,
+                "--dest-cacert",
+                File("ca.crt"),
+                "--dest-cert",
+                File("client.crt"),
+                "--dest-key",
+                File("client.key"),
+                "--dest-insecure-transport=false",
+                "--dest-user",
+                "root",
+                "--dest-password",
+                "secret",
+            ]
+        );
         await source.Kv.PutAsync("a", "1");
         await UntilAsync(arriving, "a");
         await destinationServer.KillAsync();
@@ -161,7 +257,10 @@ public sealed class MirrorTests
         for (var number = 0; number < 4; number++)
             await source.Kv.PutAsync("a", "b");
         await source.Kv.CompactAsync(new Primitives.Revision(4));
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(server.Endpoint), "make-mirror", server.Endpoint, "--rev", "2"]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. CtlWords.At(server.Endpoint), "make-mirror", server.Endpoint, "--rev", "2"]
+        );
         result.Should().Be(new ProcessResult(1, "", "Error: etcdserver: mvcc: required revision has been compacted\n"));
     }
 
@@ -193,7 +292,8 @@ public sealed class MirrorTests
     private static string Number(int number) => number.ToString("d3", CultureInfo.InvariantCulture);
 
     private static Task<TransactionOutcome> PutAsync(KvClient client, IEnumerable<string> keys, string value) =>
-        keys.Aggregate(client.Kv.Transaction(), (transaction, key) => transaction.Then(Operation.Put(key, value))).CommitAsync();
+        keys.Aggregate(client.Kv.Transaction(), (transaction, key) => transaction.Then(Operation.Put(key, value)))
+            .CommitAsync();
 
     private static async Task<WatchBatch> UntilAsync(KeyWatch watch, string key)
     {

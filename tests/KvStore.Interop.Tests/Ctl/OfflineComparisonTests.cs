@@ -21,7 +21,10 @@ public sealed class OfflineComparisonTests
         using var folder = new TestFolder();
         await SaveAsync(Checkout.Etcd, folder.Combine("good.db"), folder.Combine("etcd"));
         await SaveAsync(Checkout.Server, folder.Combine("ours.db"), folder.Combine("server"));
-        var runs = await Task.WhenAll(RunAsync(script, Etcdutl, folder, "theirs"), RunAsync(script, Checkout.Ctl, folder, "ours"));
+        var runs = await Task.WhenAll(
+            RunAsync(script, Etcdutl, folder, "theirs"),
+            RunAsync(script, Checkout.Ctl, folder, "ours")
+        );
 
         var known = KnownDifference.ReadAll("offline-differences.txt");
         var differences = ScriptStep.Differences(runs[0], runs[1], known, "kvctl", isOurServer: false).ToList();
@@ -48,7 +51,12 @@ public sealed class OfflineComparisonTests
         (await AskAsync(server, "", "compaction", "22", "--physical")).Output.Should().Be("compacted revision 22\n");
         var hash = (await AskAsync(server, "", "endpoint", "hashkv")).Output.TrimEnd().Split(", ");
 
-        string[][] commands = [["defrag", "--data-dir", data], ["hashkv", "--data-dir", data], ["migrate", "--data-dir", data, "--target-version", "3.7"]];
+        string[][] commands =
+        [
+            ["defrag", "--data-dir", data],
+            ["hashkv", "--data-dir", data],
+            ["migrate", "--data-dir", data, "--target-version", "3.7"],
+        ];
         foreach (var command in commands)
         {
             var refused = await RunAsync([.. command, "--timeout", "50ms"]);
@@ -62,10 +70,19 @@ public sealed class OfflineComparisonTests
         var defragmented = await RunAsync("defrag", "--data-dir", data);
         (defragmented.ExitCode, defragmented.Output).Should().Be((0, ""));
         defragmented.Errors.Should().StartWith($"defragmented {data}: ");
-        Directory.EnumerateFileSystemEntries(Path.Combine(data, "member/snap")).Select(Path.GetFileName).Order(StringComparer.Ordinal).Should().Equal("db-1", "stores");
+        Directory
+            .EnumerateFileSystemEntries(Path.Combine(data, "member/snap"))
+            .Select(Path.GetFileName)
+            .Order(StringComparer.Ordinal)
+            .Should()
+            .Equal("db-1", "stores");
         (await RunAsync("hashkv", "--data-dir", data)).Should().Be(expected);
-        (await RunAsync("hashkv", "--data-dir", data, "--rev", "3")).Should().Be(new ProcessResult(1, "", "Error: mvcc: required revision has been compacted\n"));
-        (await RunAsync("migrate", "--data-dir", data, "--target-version", "3.7")).Should().Be(new ProcessResult(0, "", "storage version up-to-date: 3.7\n"));
+        (await RunAsync("hashkv", "--data-dir", data, "--rev", "3"))
+            .Should()
+            .Be(new ProcessResult(1, "", "Error: mvcc: required revision has been compacted\n"));
+        (await RunAsync("migrate", "--data-dir", data, "--target-version", "3.7"))
+            .Should()
+            .Be(new ProcessResult(0, "", "storage version up-to-date: 3.7\n"));
 
         server.Start();
         await server.UntilReadyAsync();
@@ -74,18 +91,61 @@ public sealed class OfflineComparisonTests
     }
 
     [Theory]
-    [InlineData(128, "wrong target version format, expected \"X.Y\", got \"3\"", "migrate", "--data-dir", "none", "--target-version", "3")]
-    [InlineData(128, "failed to parse target version: strconv.ParseInt: parsing \"x\": invalid syntax", "migrate", "--data-dir", "none", "--target-version", "3.x")]
-    [InlineData(128, "target version \"3.4\" not supported. Minimal \"3.5\"", "migrate", "--data-dir", "none", "--target-version", "3.4")]
-    [InlineData(1, "stat {0}/none/member/snap/stores: no such file or directory", "migrate", "--data-dir", "{0}/none", "--target-version", "3.6", "--force")]
-    [InlineData(1, "Failed to defragment etcd data[{0}/none] (stat {0}/none/member/snap/stores: no such file or directory)", "defrag", "--data-dir", "{0}/none")]
+    [InlineData(
+        128,
+        "wrong target version format, expected \"X.Y\", got \"3\"",
+        "migrate",
+        "--data-dir",
+        "none",
+        "--target-version",
+        "3"
+    )]
+    [InlineData(
+        128,
+        "failed to parse target version: strconv.ParseInt: parsing \"x\": invalid syntax",
+        "migrate",
+        "--data-dir",
+        "none",
+        "--target-version",
+        "3.x"
+    )]
+    [InlineData(
+        128,
+        "target version \"3.4\" not supported. Minimal \"3.5\"",
+        "migrate",
+        "--data-dir",
+        "none",
+        "--target-version",
+        "3.4"
+    )]
+    [InlineData(
+        1,
+        "stat {0}/none/member/snap/stores: no such file or directory",
+        "migrate",
+        "--data-dir",
+        "{0}/none",
+        "--target-version",
+        "3.6",
+        "--force"
+    )]
+    [InlineData(
+        1,
+        "Failed to defragment etcd data[{0}/none] (stat {0}/none/member/snap/stores: no such file or directory)",
+        "defrag",
+        "--data-dir",
+        "{0}/none"
+    )]
     [InlineData(1, "stat {0}/none/member/snap/stores: no such file or directory", "hashkv", "--data-dir", "{0}/none")]
     [InlineData(1, "stat {0}/none: no such file or directory", "hashkv", "{0}/none")]
     public async Task OfflineCommand_Refused_SaysWhyAndMakesNothing(int code, string error, params string[] words)
     {
         using var folder = new TestFolder();
-        var result = await RunAsync([.. words.Select(word => word.Replace("{0}", folder.Path, StringComparison.Ordinal))]);
-        result.Should().Be(new ProcessResult(code, "", $"Error: {error.Replace("{0}", folder.Path, StringComparison.Ordinal)}\n"));
+        var result = await RunAsync([
+            .. words.Select(word => word.Replace("{0}", folder.Path, StringComparison.Ordinal)),
+        ]);
+        result
+            .Should()
+            .Be(new ProcessResult(code, "", $"Error: {error.Replace("{0}", folder.Path, StringComparison.Ordinal)}\n"));
         Directory.EnumerateFileSystemEntries(folder.Path).Should().BeEmpty();
     }
 
@@ -116,7 +176,12 @@ public sealed class OfflineComparisonTests
         (await AskAsync(server, "", "snapshot", "save", file)).ExitCode.Should().Be(0);
     }
 
-    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(IReadOnlyList<ScriptLine> script, string tool, TestFolder files, string name)
+    private static async Task<IReadOnlyList<ScriptStep>> RunAsync(
+        IReadOnlyList<ScriptLine> script,
+        string tool,
+        TestFolder files,
+        string name
+    )
     {
         var folder = files.Combine(name);
         Directory.CreateDirectory(Path.Combine(folder, "full/member"));
@@ -129,11 +194,19 @@ public sealed class OfflineComparisonTests
         File.Copy(files.Combine("ours.db"), Path.Combine(folder, "ours.db"));
         var link = Path.Combine(folder, "etcdutl");
         File.CreateSymbolicLink(link, tool);
-        return await new ScriptRun(new ScriptTool(link, ToolStart.Always, isKvctl: tool == Checkout.Ctl), endpoint: "", folder).RunAsync(script);
+        return await new ScriptRun(
+            new ScriptTool(link, ToolStart.Always, isKvctl: tool == Checkout.Ctl),
+            endpoint: "",
+            folder
+        ).RunAsync(script);
     }
 
     private static Task<ProcessResult> AskAsync(ServerProcess server, string input, params string[] words) =>
-        ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words], input);
+        ChildProcess.RunAsync(
+            Checkout.Etcdctl,
+            ["--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. words],
+            input
+        );
 
     private static Task<ProcessResult> RunAsync(params string[] words) => ChildProcess.RunAsync(Checkout.Ctl, words);
 }

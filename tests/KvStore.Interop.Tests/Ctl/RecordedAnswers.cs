@@ -15,15 +15,22 @@ namespace KvStore.Interop.Tests;
 /// </remarks>
 internal static partial class RecordedAnswers
 {
-    private static readonly UTF8Encoding Strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding Strict = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     /// <param name="script">Where it is in this project, and its name: NAME of NAME.txt.</param>
     /// <param name="askAsync">Runs it with etcd's tool at etcd.</param>
-    public static async Task<IReadOnlyList<ScriptStep>> OfAsync(string script, Func<Task<IReadOnlyList<ScriptStep>>> askAsync)
+    public static async Task<IReadOnlyList<ScriptStep>> OfAsync(
+        string script,
+        Func<Task<IReadOnlyList<ScriptStep>>> askAsync
+    )
     {
         var path = Path.Combine(Checkout.Root, $"tests/KvStore.Interop.Tests/{script}-answers.txt");
         if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
-            await File.WriteAllLinesAsync(path, (await askAsync().ConfigureAwait(false)).Select(Written)).ConfigureAwait(false);
+            await File.WriteAllLinesAsync(path, (await askAsync().ConfigureAwait(false)).Select(Written))
+                .ConfigureAwait(false);
         return Read(await File.ReadAllLinesAsync(path).ConfigureAwait(false));
     }
 
@@ -34,19 +41,35 @@ internal static partial class RecordedAnswers
             lines.RemoveAt(lines.Count - 1);
         else
             lines[^1] += "\\c";
-        return string.Join('\n', lines.Select(line => line.Length == 0 ? "" : "  " + line).Prepend((step.NeedsNoServer ? "! " : "> ") + step.Title));
+        return string.Join(
+            '\n',
+            lines
+                .Select(line => line.Length == 0 ? "" : "  " + line)
+                .Prepend((step.NeedsNoServer ? "! " : "> ") + step.Title)
+        );
     }
 
     private static List<ScriptStep> Read(string[] lines)
     {
         var steps = new List<ScriptStep>();
-        for (var i = 0; i < lines.Length;)
+        for (var i = 0; i < lines.Length; )
         {
             var title = lines[i++];
             var answer = new StringBuilder();
-            for (; i < lines.Length && (lines[i].Length == 0 || lines[i].StartsWith("  ", StringComparison.Ordinal)); i++)
+            for (
+                ;
+                i < lines.Length && (lines[i].Length == 0 || lines[i].StartsWith("  ", StringComparison.Ordinal));
+                i++
+            )
                 answer.Append(lines[i].AsSpan(Math.Min(2, lines[i].Length))).Append('\n');
-            steps.Add(new ScriptStep(title[2..], Bytes(answer.ToString().Replace("\\c\n", "", StringComparison.Ordinal)), NeedsNoServer: title[0] == '!', IsByKvctl: false));
+            steps.Add(
+                new ScriptStep(
+                    title[2..],
+                    Bytes(answer.ToString().Replace("\\c\n", "", StringComparison.Ordinal)),
+                    NeedsNoServer: title[0] == '!',
+                    IsByKvctl: false
+                )
+            );
         }
 
         return steps;
@@ -68,9 +91,13 @@ internal static partial class RecordedAnswers
 
     private static string Hex(Match match) => $"\\x{(int)match.Value[0]:x2}";
 
-    private static string Bytes(string text) => Escape().Replace(
-        Encoding.Latin1.GetString(Strict.GetBytes(text)),
-        match => ((char)byte.Parse(match.ValueSpan[2..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)).ToString());
+    private static string Bytes(string text) =>
+        Escape()
+            .Replace(Encoding.Latin1.GetString(Strict.GetBytes(text)), match =>
+                (
+                    (char)byte.Parse(match.ValueSpan[2..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)
+                ).ToString()
+            );
 
     // The controls above 7f are chars of two bytes in text.
     [GeneratedRegex(@"[\x00-\x1f\x7f]")]

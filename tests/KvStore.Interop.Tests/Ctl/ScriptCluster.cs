@@ -20,7 +20,8 @@ internal sealed partial class ScriptCluster : IDisposable
     private const string Token = "etcd-cluster";
 
     /// <summary>Only m1 is in a hurry to lead: there is one first term and one first leader, and no second one on a busy machine.</summary>
-    private const string HurriedElectionMillis = "1500", PatientElectionMillis = "10000";
+    private const string HurriedElectionMillis = "1500",
+        PatientElectionMillis = "10000";
 
     private readonly string _program;
     private readonly string _folder;
@@ -43,11 +44,18 @@ internal sealed partial class ScriptCluster : IDisposable
         do
         {
             _peerPorts = FreePorts.Take(Founders + 1);
-            Array.Sort(_peerPorts, 0, Founders, Comparer<int>.Create((left, right) => IdOf(left).CompareTo(IdOf(right))));
+            Array.Sort(
+                _peerPorts,
+                0,
+                Founders,
+                Comparer<int>.Create((left, right) => IdOf(left).CompareTo(IdOf(right)))
+            );
             ids = [.. _peerPorts[..Founders].Select(IdOf)];
             cluster = MemberIdentity.OfCluster(ids);
-        }
-        while (ids.Select(id => id.Value).Append(cluster.Value).Any(id => id <= long.MaxValue) || _clientPorts.Concat(_peerPorts).Any(port => port < 10_000));
+        } while (
+            ids.Select(id => id.Value).Append(cluster.Value).Any(id => id <= long.MaxValue)
+            || _clientPorts.Concat(_peerPorts).Any(port => port < 10_000)
+        );
 
         foreach (var port in new[] { _clientPorts[Founders], _peerPorts[Founders] })
         {
@@ -75,9 +83,19 @@ internal sealed partial class ScriptCluster : IDisposable
 
     /// <summary>The flags of a line that says nothing of TLS.</summary>
     public IReadOnlyList<string> TlsFlags =>
-        [$"--cacert={Path.Combine(_certificates, "ca.crt")}", $"--cert={Path.Combine(_certificates, "client.crt")}", $"--key={Path.Combine(_certificates, "client.key")}"];
+        [
+            $"--cacert={Path.Combine(_certificates, "ca.crt")}",
+            $"--cert={Path.Combine(_certificates, "client.crt")}",
+            $"--key={Path.Combine(_certificates, "client.key")}",
+        ];
 
-    public static bool IsOfTls(string word) => word.Split('=')[0] is "--cacert" or "--cert" or "--key" or "--insecure-skip-tls-verify" or "--insecure-transport";
+    public static bool IsOfTls(string word) =>
+        word.Split('=')[0]
+            is "--cacert"
+                or "--cert"
+                or "--key"
+                or "--insecure-skip-tls-verify"
+                or "--insecure-transport";
 
     /// <summary>A number as protobuf writes it, one char for each byte.</summary>
     public static string Encoded(ulong number)
@@ -121,7 +139,10 @@ internal sealed partial class ScriptCluster : IDisposable
 
     /// <summary>The parts of an answer, each about one member, in the order of their texts: the id of a new one is anywhere among the others, and healths come as they come.</summary>
     public static string Ordered(string text) =>
-        string.Join('\n', Parts().Split(text).Select(part => part.Trim(',', '[', ']', '{', '}', '\n')).Order(StringComparer.Ordinal));
+        string.Join(
+            '\n',
+            Parts().Split(text).Select(part => part.Trim(',', '[', ']', '{', '}', '\n')).Order(StringComparer.Ordinal)
+        );
 
     public void Dispose()
     {
@@ -141,19 +162,55 @@ internal sealed partial class ScriptCluster : IDisposable
     {
         string File(string extension) => Path.Combine(_certificates, Name(index) + extension);
         var authority = Path.Combine(_certificates, "ca.crt");
-        var member = new ServerProcess(_program, Name(index), _clientPorts[index], _peerPorts[index],
-        [
-            "--name", Name(index), "--data-dir", Path.Combine(_folder, Name(index)),
-            "--listen-client-urls", Url(_clientPorts[index]), "--advertise-client-urls", Url(_clientPorts[index]),
-            "--listen-peer-urls", Url(_peerPorts[index]), "--initial-advertise-peer-urls", Url(_peerPorts[index]),
-            "--initial-cluster", string.Join(',', Enumerable.Range(0, members).Select(i => $"{Name(i)}={Url(_peerPorts[i])}")),
-            "--initial-cluster-state", state, "--initial-cluster-token", Token,
-            "--heartbeat-interval", "100", "--election-timeout", index == 0 ? HurriedElectionMillis : PatientElectionMillis, "--initial-election-tick-advance=false",
-            // Members are added and removed before they have been connected for the five seconds that are asked for otherwise.
-            "--strict-reconfig-check=false", "--experimental-watch-progress-notify-interval", "3s",
-            "--cert-file", File(".crt"), "--key-file", File(".key"), "--client-cert-auth", "--trusted-ca-file", authority,
-            "--peer-cert-file", File(".crt"), "--peer-key-file", File(".key"), "--peer-client-cert-auth", "--peer-trusted-ca-file", authority,
-        ]);
+        var member = new ServerProcess(
+            _program,
+            Name(index),
+            _clientPorts[index],
+            _peerPorts[index],
+            [
+                "--name",
+                Name(index),
+                "--data-dir",
+                Path.Combine(_folder, Name(index)),
+                "--listen-client-urls",
+                Url(_clientPorts[index]),
+                "--advertise-client-urls",
+                Url(_clientPorts[index]),
+                "--listen-peer-urls",
+                Url(_peerPorts[index]),
+                "--initial-advertise-peer-urls",
+                Url(_peerPorts[index]),
+                "--initial-cluster",
+                string.Join(',', Enumerable.Range(0, members).Select(i => $"{Name(i)}={Url(_peerPorts[i])}")),
+                "--initial-cluster-state",
+                state,
+                "--initial-cluster-token",
+                Token,
+                "--heartbeat-interval",
+                "100",
+                "--election-timeout",
+                index == 0 ? HurriedElectionMillis : PatientElectionMillis,
+                "--initial-election-tick-advance=false",
+                // Members are added and removed before they have been connected for the five seconds that are asked for otherwise.
+                "--strict-reconfig-check=false",
+                "--experimental-watch-progress-notify-interval",
+                "3s",
+                "--cert-file",
+                File(".crt"),
+                "--key-file",
+                File(".key"),
+                "--client-cert-auth",
+                "--trusted-ca-file",
+                authority,
+                "--peer-cert-file",
+                File(".crt"),
+                "--peer-key-file",
+                File(".key"),
+                "--peer-client-cert-auth",
+                "--peer-trusted-ca-file",
+                authority,
+            ]
+        );
         _members.Add(member);
         member.Start();
     }
@@ -167,7 +224,9 @@ internal sealed partial class ScriptCluster : IDisposable
     private static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 
     /// <summary>Before a member in JSON, in an encoded answer and among fields; behind an empty line, or, where there are no fields, behind any.</summary>
-    [GeneratedRegex("(?s)(?=\\{\"(?:ID|Endpoint|endpoint)\":)|(?=[\u0012\u001a].\\x08<)|(?=\"ID\" : <)|(?<=\n\n)|(?<=^[^\"]*\n)")]
+    [GeneratedRegex(
+        "(?s)(?=\\{\"(?:ID|Endpoint|endpoint)\":)|(?=[\u0012\u001a].\\x08<)|(?=\"ID\" : <)|(?<=\n\n)|(?<=^[^\"]*\n)"
+    )]
     private static partial Regex Parts();
 
     /// <summary>An id is filled up with blanks.</summary>

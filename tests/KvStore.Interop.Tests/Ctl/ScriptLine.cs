@@ -28,13 +28,18 @@ internal sealed record ScriptLine
     public IReadOnlyDictionary<string, string> Variables { get; private init; } = new Dictionary<string, string>();
 
     /// <summary>Whether it chooses itself how a server is spoken to.</summary>
-    public bool SaysTls => Words.Any(ScriptCluster.IsOfTls) || Variables.Keys.Any(name => ScriptCluster.IsOfTls("--" + name["ETCDCTL_".Length..].ToLowerInvariant().Replace('_', '-')));
+    public bool SaysTls =>
+        Words.Any(ScriptCluster.IsOfTls)
+        || Variables.Keys.Any(name =>
+            ScriptCluster.IsOfTls("--" + name["ETCDCTL_".Length..].ToLowerInvariant().Replace('_', '-'))
+        );
 
     public static IReadOnlyList<ScriptLine> ReadAll(string file) =>
-    [
-        .. File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Ctl/testdata", file))
-            .Where(line => line.Length > 0 && line[0] != '#').Select(Parse),
-    ];
+        [
+            .. File.ReadLines(Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Ctl/testdata", file))
+                .Where(line => line.Length > 0 && line[0] != '#')
+                .Select(Parse),
+        ];
 
     private static ScriptLine Parse(string line)
     {
@@ -46,19 +51,28 @@ internal sealed record ScriptLine
         var lines = TryTake(ref line, '@', out var number) ? int.Parse(number, CultureInfo.InvariantCulture) : 0;
         var variables = new Dictionary<string, string>(StringComparer.Ordinal);
         while (line.StartsWith("ETCDCTL_", StringComparison.Ordinal) && TryTake(ref line, 'E', out var variable))
-            variables.Add("E" + variable[..variable.IndexOf('=', StringComparison.Ordinal)], variable[(variable.IndexOf('=', StringComparison.Ordinal) + 1)..]);
+            variables.Add(
+                "E" + variable[..variable.IndexOf('=', StringComparison.Ordinal)],
+                variable[(variable.IndexOf('=', StringComparison.Ordinal) + 1)..]
+            );
         var input = "";
         if (line[0] == '[')
         {
             var end = line.LastIndexOf(']');
             // A doubled backslash stands for one that the tool shall see.
-            input = line[1..end].Replace("\\\\", "\0", StringComparison.Ordinal).Replace("\\n", "\n", StringComparison.Ordinal).Replace('\0', '\\');
+            input = line[1..end]
+                .Replace("\\\\", "\0", StringComparison.Ordinal)
+                .Replace("\\n", "\n", StringComparison.Ordinal)
+                .Replace('\0', '\\');
             line = line[(end + 1)..];
         }
 
         return new ScriptLine
         {
-            Words = [.. line.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(word => word == "''" ? "" : word)],
+            Words =
+            [
+                .. line.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(word => word == "''" ? "" : word),
+            ],
             HasFormats = hasFormats,
             NeedsNoServer = needsNoServer,
             Capture = capture,

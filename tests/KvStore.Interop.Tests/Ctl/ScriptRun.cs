@@ -13,7 +13,10 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
 {
     private static readonly string[] Formats = ["simple", "json", "fields", "table", "protobuf"];
 
-    private readonly Dictionary<string, string> _captured = new(cluster?.Names ?? new Dictionary<string, string>(), StringComparer.Ordinal);
+    private readonly Dictionary<string, string> _captured = new(
+        cluster?.Names ?? new Dictionary<string, string>(),
+        StringComparer.Ordinal
+    );
     private readonly List<ScriptStep> _steps = [];
     private ScriptLine? _line;
     private string[] _words = [];
@@ -27,7 +30,11 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
         {
             if (line.IsAct)
                 await cluster!.ActAsync(line.Words).ConfigureAwait(false);
-            foreach (var format in line.IsAct ? [] : line.HasFormats ? Formats : Formats[..1])
+            foreach (
+                var format in line.IsAct ? []
+                : line.HasFormats ? Formats
+                : Formats[..1]
+            )
                 await StepAsync(line, format).ConfigureAwait(false);
         }
 
@@ -39,14 +46,28 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
         string[] words = [.. line.Words.Select(word => Fill(word, format))];
         if (format != Formats[0])
             words = [.. words.TakeWhile(word => word != "--"), "-w", format, .. words.SkipWhile(word => word != "--")];
-        var ran = await tool.RunAsync(line, [.. GlobalFlags(line), .. words], Fill(line.Input, format), folder, isFirst: format == Formats[0]).ConfigureAwait(false);
+        var ran = await tool.RunAsync(
+                line,
+                [.. GlobalFlags(line), .. words],
+                Fill(line.Input, format),
+                folder,
+                isFirst: format == Formats[0]
+            )
+            .ConfigureAwait(false);
         if (line.Capture.Length > 0)
             _captured[line.Capture] = IdIn(ran!.Value.Process.Output);
         _line = line;
         _words = words;
         var title = Anonymous(string.Join(' ', words.Select(word => word.Length == 0 ? "''" : word)));
-        var printed = ran is var (result, _) ? $"exit {result.ExitCode}\n{Anonymous(WithoutHelp(result.Output))}{Anonymous(WithoutLog(result.Errors))}" : null;
-        _steps.Add(new ScriptStep(title, printed ?? "", line.NeedsNoServer, ran?.IsByKvctl ?? false) { IsLeftOut = printed is null });
+        var printed = ran is var (result, _)
+            ? $"exit {result.ExitCode}\n{Anonymous(WithoutHelp(result.Output))}{Anonymous(WithoutLog(result.Errors))}"
+            : null;
+        _steps.Add(
+            new ScriptStep(title, printed ?? "", line.NeedsNoServer, ran?.IsByKvctl ?? false)
+            {
+                IsLeftOut = printed is null,
+            }
+        );
     }
 
     /// <summary>The flags for the endpoint and the connection, unless the line sets them itself.</summary>
@@ -64,9 +85,12 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     }
 
     /// <summary>The first id that is printed, in hexadecimal digits.</summary>
-    private static string IdIn(string output) => DecimalId().Match(output) is { Success: true } match
-        ? ulong.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture).ToString("x", CultureInfo.InvariantCulture)
-        : HexId().Match(output).Value is { Length: > 0 } id ? id : "none";
+    private static string IdIn(string output) =>
+        DecimalId().Match(output) is { Success: true } match
+            ? ulong.Parse(match.Groups[1].Value, CultureInfo.InvariantCulture)
+                .ToString("x", CultureInfo.InvariantCulture)
+        : HexId().Match(output).Value is { Length: > 0 } id ? id
+        : "none";
 
     private string Fill(string text, string format)
     {
@@ -110,17 +134,20 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     }
 
     /// <summary>Keys of locks end with the id of a lease, in JSON within their base64 form.</summary>
-    private static string LeaseKeys(string text) => Base64Key().Replace(text, match =>
-    {
-        var key = Encoding.Latin1.GetString(Convert.FromBase64String(match.Groups[1].Value));
-        return OwnedKey().IsMatch(key) ? $"\"key\":\"{key}\"" : match.Value;
-    });
+    private static string LeaseKeys(string text) =>
+        Base64Key()
+            .Replace(text, match =>
+            {
+                var key = Encoding.Latin1.GetString(Convert.FromBase64String(match.Groups[1].Value));
+                return OwnedKey().IsMatch(key) ? $"\"key\":\"{key}\"" : match.Value;
+            });
 
     private static string WithoutId(string text, string hex, string name)
     {
         text = text.Replace(hex, name, StringComparison.Ordinal);
         return ulong.TryParse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
-            ? text.Replace(id.ToString(CultureInfo.InvariantCulture), name, StringComparison.Ordinal).Replace(ScriptCluster.Encoded(id), name, StringComparison.Ordinal)
+            ? text.Replace(id.ToString(CultureInfo.InvariantCulture), name, StringComparison.Ordinal)
+                .Replace(ScriptCluster.Encoded(id), name, StringComparison.Ordinal)
             : text;
     }
 
@@ -143,7 +170,9 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     private static partial Regex Remaining();
 
     /// <summary>Of `endpoint status`: versions, sizes, parts and indexes.</summary>
-    [GeneratedRegex(@"\b3\.\d+\.\d+\b|\b[0-9.]+ [kMG]?B\b|\b\d+%|(?<=""dbSize(InUse|Quota)?"":|""DBSize(InUse|Quota)?"" : )\d+|(?<=""[Rr]aft(Applied)?Index""( : |:))\d+|(?<=[, ] )\d{2,3}(?=[, ])")]
+    [GeneratedRegex(
+        @"\b3\.\d+\.\d+\b|\b[0-9.]+ [kMG]?B\b|\b\d+%|(?<=""dbSize(InUse|Quota)?"":|""DBSize(InUse|Quota)?"" : )\d+|(?<=""[Rr]aft(Applied)?Index""( : |:))\d+|(?<=[, ] )\d{2,3}(?=[, ])"
+    )]
     private static partial Regex Status();
 
     /// <summary>An id is filled up with blanks.</summary>

@@ -15,14 +15,36 @@ internal static class ScriptServer
     {
         var ports = FreePorts.Take(2);
         string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}");
-        var server = new ServerProcess(program, "single", ports[0], ports[1],
-        [
-            "--name", "single", "--data-dir", Path.Combine(folder, "data"), "--initial-cluster", "single=" + Advertised,
-            "--listen-client-urls", Url(ports[0]), "--advertise-client-urls", Url(ports[0]),
-            "--listen-peer-urls", Url(ports[1]), "--initial-advertise-peer-urls", Advertised,
-            // Nothing slows it down so long that it elects itself again: terms are compared.
-            "--heartbeat-interval", "1000", "--election-timeout", "10000", "--bcrypt-cost", "4", .. flags,
-        ]);
+        var server = new ServerProcess(
+            program,
+            "single",
+            ports[0],
+            ports[1],
+            [
+                "--name",
+                "single",
+                "--data-dir",
+                Path.Combine(folder, "data"),
+                "--initial-cluster",
+                "single=" + Advertised,
+                "--listen-client-urls",
+                Url(ports[0]),
+                "--advertise-client-urls",
+                Url(ports[0]),
+                "--listen-peer-urls",
+                Url(ports[1]),
+                "--initial-advertise-peer-urls",
+                Advertised,
+                // Nothing slows it down so long that it elects itself again: terms are compared.
+                "--heartbeat-interval",
+                "1000",
+                "--election-timeout",
+                "10000",
+                "--bcrypt-cost",
+                "4",
+                .. flags,
+            ]
+        );
         try
         {
             server.Start();

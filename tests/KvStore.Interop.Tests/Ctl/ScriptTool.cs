@@ -15,7 +15,18 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
     /// <summary>Commands after which a server is as it was before.</summary>
     private static readonly string[] Questions =
     [
-        "get", "endpoint", "member list", "alarm list", "lease list", "lease timetolive", "auth status", "role get", "role list", "user get", "user list", "downgrade validate",
+        "get",
+        "endpoint",
+        "member list",
+        "alarm list",
+        "lease list",
+        "lease timetolive",
+        "auth status",
+        "role get",
+        "role list",
+        "user get",
+        "user list",
+        "downgrade validate",
     ];
 
     private readonly HashSet<string> _tried = [];
@@ -29,20 +40,32 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
     /// The output, and whether it came from kvctl (as a process or a direct call). Null where kvctl would be called for another tool, and nothing
     /// depends on it.
     /// </returns>
-    public async Task<(ToolProcess Process, bool IsByKvctl)?> RunAsync(ScriptLine line, string[] words, string input, string folder, bool isFirst)
+    public async Task<(ToolProcess Process, bool IsByKvctl)?> RunAsync(
+        ScriptLine line,
+        string[] words,
+        string input,
+        string folder,
+        bool isFirst
+    )
     {
         var tried = _tried.Count;
         _tried.UnionWith(TriedCommands.Of(line.Words));
         var isNew = isFirst && _tried.Count > tried;
         if (starts == ToolStart.Always || (starts == ToolStart.WhereNew && isNew) || MustStart(line))
             return (await StartAsync(line, words, input, folder).ConfigureAwait(false), isKvctl);
-        if (starts == ToolStart.WhereNew && Questions.Contains(string.Join(' ', line.Words.Take(line.Words[0] is "get" or "endpoint" ? 1 : 2))))
+        if (
+            starts == ToolStart.WhereNew
+            && Questions.Contains(string.Join(' ', line.Words.Take(line.Words[0] is "get" or "endpoint" ? 1 : 2)))
+        )
             return null;
         return (await CallAsync(words, input).ConfigureAwait(false), true);
     }
 
     private static bool MustStart(ScriptLine line) =>
-        line.Lines > 0 || line.Variables.Count > 0 || line.SaysTls || (line.Input.Length > 0 && line.Words[0] != "txn")
+        line.Lines > 0
+        || line.Variables.Count > 0
+        || line.SaysTls
+        || (line.Input.Length > 0 && line.Words[0] != "txn")
         || line.Words.Any(word => word is "--" or "lock" or "elect" or "watch" or "snapshot" or "version");
 
     private async Task<ToolProcess> StartAsync(ScriptLine line, string[] words, string input, string folder)
@@ -62,7 +85,12 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
         using var reader = new StringReader(GoText.Of(input));
         var environment = new CtlEnvironment
         {
-            Input = reader, Output = output, Errors = errors, HasTerminal = false, Variables = new Dictionary<string, string>(), AskPassword = _ => "",
+            Input = reader,
+            Output = output,
+            Errors = errors,
+            HasTerminal = false,
+            Variables = new Dictionary<string, string>(),
+            AskPassword = _ => "",
         };
         using var limit = new CancellationTokenSource(Limit);
         var code = await Main.RunAsync([.. words.Select(GoText.Of)], environment, limit.Token).ConfigureAwait(false);
@@ -70,5 +98,6 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
     }
 
     /// <summary>It goes by its own name here, and by the other one where it is started.</summary>
-    private static string Renamed(StringWriter text) => text.ToString().Replace(ProgramName.Own, ProgramName.OnlineTool, StringComparison.Ordinal);
+    private static string Renamed(StringWriter text) =>
+        text.ToString().Replace(ProgramName.Own, ProgramName.OnlineTool, StringComparison.Ordinal);
 }

@@ -15,18 +15,27 @@ internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
     public static async Task<ToolProcess> RunAsync(ProcessStartInfo start, string input, int lines)
     {
         start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;
-        using var process = Process.Start(start) ?? throw new InvalidOperationException($"{start.FileName} did not start");
+        using var process = Process.Start(start)
+            ?? throw new InvalidOperationException($"{start.FileName} did not start");
         using var limit = new CancellationTokenSource(Limit);
         try
         {
             await WriteAsync(process, input, ends: lines == 0).ConfigureAwait(false);
             var seen = 0;
-            var output = ReadAsync(process.StandardOutput.BaseStream, bytes => SignalAtLast(process, bytes, ref seen, lines));
+            var output = ReadAsync(process.StandardOutput.BaseStream, bytes =>
+                SignalAtLast(process, bytes, ref seen, lines)
+            );
             var errors = ReadAsync(process.StandardError.BaseStream, _ => { });
             await process.WaitForExitAsync(limit.Token).ConfigureAwait(false);
-            var ended = new ToolProcess(process.ExitCode, await output.ConfigureAwait(false), await errors.ConfigureAwait(false));
+            var ended = new ToolProcess(
+                process.ExitCode,
+                await output.ConfigureAwait(false),
+                await errors.ConfigureAwait(false)
+            );
             // How many more come before the signal does is chance.
-            (lines == 0 || seen <= lines).Should().BeTrue($"'{string.Join(' ', start.ArgumentList)}' prints {seen} lines, not {lines}");
+            (lines == 0 || seen <= lines)
+                .Should()
+                .BeTrue($"'{string.Join(' ', start.ArgumentList)}' prints {seen} lines, not {lines}");
             return ended;
         }
         catch (OperationCanceledException)

@@ -9,7 +9,11 @@ internal static class TriedCommands
     /// <summary>"get", "get --prefix", "member add --learner": the command, and the command with each of its flags.</summary>
     public static IEnumerable<string> Of(string[] words)
     {
-        var flags = words.TakeWhile(word => word != "--").Where(word => word.StartsWith("--", StringComparison.Ordinal)).Select(word => word.Split('=')[0]).ToArray();
+        var flags = words
+            .TakeWhile(word => word != "--")
+            .Where(word => word.StartsWith("--", StringComparison.Ordinal))
+            .Select(word => word.Split('=')[0])
+            .ToArray();
         for (var levels = 1; levels <= LevelsMax && levels <= words.Length && words.Take(levels).All(IsName); levels++)
         {
             var command = string.Join(' ', words.Take(levels));
@@ -19,5 +23,6 @@ internal static class TriedCommands
         }
     }
 
-    private static bool IsName(string word) => word.Length > 0 && word.All(c => char.IsAsciiLetterLower(c) || c == '-') && word[0] != '-';
+    private static bool IsName(string word) =>
+        word.Length > 0 && word.All(c => char.IsAsciiLetterLower(c) || c == '-') && word[0] != '-';
 }

@@ -17,7 +17,9 @@ public sealed class WatcherTests
         using var server = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"));
         server.Start();
         await server.UntilReadyAsync();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = TimeSpan.FromSeconds(20) });
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = [server.Endpoint], CallTimeout = TimeSpan.FromSeconds(20) }
+        );
         var watcher = client.Watch.Open(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key") });
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         await using var answers = watcher.ReadAllAsync(limit.Token).GetAsyncEnumerator(limit.Token);
@@ -49,7 +51,11 @@ public sealed class WatcherTests
         var last = await PutAsync(client, CancellationToken.None);
         await client.Kv.CompactAsync(new CompactionRequest { Revision = last });
         var answers = new List<WatchResponse>();
-        await foreach (var answer in client.Watch.Open(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key"), StartRevision = 1 }).ReadAllAsync())
+        await foreach (
+            var answer in client
+                .Watch.Open(new WatchCreateRequest { Key = ByteString.CopyFromUtf8("key"), StartRevision = 1 })
+                .ReadAllAsync()
+        )
             answers.Add(answer);
         answers[^1].Canceled.Should().BeTrue();
         answers[^1].CompactRevision.Should().Be(last);
@@ -57,7 +63,10 @@ public sealed class WatcherTests
 
     private static async Task<long> PutAsync(KvClient client, CancellationToken cancellationToken)
     {
-        var answer = await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFromUtf8("value") }, cancellationToken);
+        var answer = await client.Kv.PutAsync(
+            new PutRequest { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFromUtf8("value") },
+            cancellationToken
+        );
         return answer.Header.Revision;
     }
 

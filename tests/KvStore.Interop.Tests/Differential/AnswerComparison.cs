@@ -49,7 +49,10 @@ internal static class AnswerComparison
                 break;
             case LeaseLeasesResponse leases:
                 Clean(leases.Header);
-                var ordered = leases.Leases.Where(lease => lease.ID < EdgeRequests.ShortLivedLeaseMin).OrderBy(lease => lease.ID).ToArray();
+                var ordered = leases
+                    .Leases.Where(lease => lease.ID < EdgeRequests.ShortLivedLeaseMin)
+                    .OrderBy(lease => lease.ID)
+                    .ToArray();
                 leases.Leases.Clear();
                 leases.Leases.Add(ordered);
                 break;
@@ -70,7 +73,8 @@ internal static class AnswerComparison
         return MessageText.Of(response);
     }
 
-    private static string Shape(Member member) => $"{member.Name} {member.PeerURLs.Count} {member.ClientURLs.Count} {member.IsLearner}";
+    private static string Shape(Member member) =>
+        $"{member.Name} {member.PeerURLs.Count} {member.ClientURLs.Count} {member.IsLearner}";
 
     private static void Clean(ResponseHeader? header)
     {
@@ -102,7 +106,9 @@ internal static class AnswerComparison
                 kv.Lease = 0;
         }
 
-        var sorted = request.SortOrder != RangeRequest.Types.SortOrder.None || request.SortTarget != RangeRequest.Types.SortTarget.Key;
+        var sorted =
+            request.SortOrder != RangeRequest.Types.SortOrder.None
+            || request.SortTarget != RangeRequest.Types.SortTarget.Key;
         if (!sorted || request.SortTarget == RangeRequest.Types.SortTarget.Key)
             return;
         // Go's sort is not stable: keys equal under the target may come in any order, and with a limit any of them may be left out.
@@ -110,7 +116,7 @@ internal static class AnswerComparison
         var kvs = response.Kvs.ToArray();
         var last = kvs.Length > 0 ? SortField(request, kvs[^1]) : "";
         response.Kvs.Clear();
-        for (var start = 0; start < kvs.Length;)
+        for (var start = 0; start < kvs.Length; )
         {
             var end = start;
             while (end < kvs.Length && SortField(request, kvs[end]) == SortField(request, kvs[start]))
@@ -122,17 +128,25 @@ internal static class AnswerComparison
     }
 
     /// <summary>Of the group that the limit cut through, only what they have in common can be compared.</summary>
-    private static KeyValue Anonymous(RangeRequest request, KeyValue kv) => new() { Value = ByteString.CopyFromUtf8(SortField(request, kv)) };
+    private static KeyValue Anonymous(RangeRequest request, KeyValue kv) =>
+        new() { Value = ByteString.CopyFromUtf8(SortField(request, kv)) };
 
-    private static string SortField(RangeRequest request, KeyValue kv) => request.SortTarget switch
-    {
-        RangeRequest.Types.SortTarget.Version => kv.Version.ToString(System.Globalization.CultureInfo.InvariantCulture),
-        RangeRequest.Types.SortTarget.Create => kv.CreateRevision.ToString(System.Globalization.CultureInfo.InvariantCulture),
-        RangeRequest.Types.SortTarget.Mod => kv.ModRevision.ToString(System.Globalization.CultureInfo.InvariantCulture),
-        // With keys only, the values that were sorted by are not in the answer.
-        RangeRequest.Types.SortTarget.Value => request.KeysOnly ? "" : kv.Value.ToBase64(),
-        _ => kv.Key.ToBase64(),
-    };
+    private static string SortField(RangeRequest request, KeyValue kv) =>
+        request.SortTarget switch
+        {
+            RangeRequest.Types.SortTarget.Version => kv.Version.ToString(
+                System.Globalization.CultureInfo.InvariantCulture
+            ),
+            RangeRequest.Types.SortTarget.Create => kv.CreateRevision.ToString(
+                System.Globalization.CultureInfo.InvariantCulture
+            ),
+            RangeRequest.Types.SortTarget.Mod => kv.ModRevision.ToString(
+                System.Globalization.CultureInfo.InvariantCulture
+            ),
+            // With keys only, the values that were sorted by are not in the answer.
+            RangeRequest.Types.SortTarget.Value => request.KeysOnly ? "" : kv.Value.ToBase64(),
+            _ => kv.Key.ToBase64(),
+        };
 
     private static void Sort(Google.Protobuf.Collections.RepeatedField<ByteString> keys)
     {

@@ -15,5 +15,8 @@ internal static class Asked
     public static int Requests(int otherwise) => Number("KVSTORE_DIFFERENTIAL", otherwise);
 
     public static int Number(string variable, int otherwise) =>
-        int.Parse(Environment.GetEnvironmentVariable(variable) ?? otherwise.ToString(CultureInfo.InvariantCulture), CultureInfo.InvariantCulture);
+        int.Parse(
+            Environment.GetEnvironmentVariable(variable) ?? otherwise.ToString(CultureInfo.InvariantCulture),
+            CultureInfo.InvariantCulture
+        );
 }

@@ -28,7 +28,17 @@ internal sealed class AuthRequestGenerator(ulong seed)
 
     // By design 11: etcd keeps two grants for one range if another range with the same key lies between them. Here a key has one end.
     private static readonly (string Key, string End)[] Ranges =
-        [("k/", "k0"), ("k/1", ""), ("k/2", "k/5"), ("k/4", "k/8"), ("k/8", "k/9"), ("k/9", ""), ("a", "\0"), ("k/3", "\0"), ("b", "a")];
+    [
+        ("k/", "k0"),
+        ("k/1", ""),
+        ("k/2", "k/5"),
+        ("k/4", "k/8"),
+        ("k/8", "k/9"),
+        ("k/9", ""),
+        ("a", "\0"),
+        ("k/3", "\0"),
+        ("b", "a"),
+    ];
 
     private readonly Prng _random = new(seed);
 
@@ -38,10 +48,18 @@ internal sealed class AuthRequestGenerator(ulong seed)
     public static IEnumerable<RandomRequest> Beginning()
     {
         foreach (var user in Users)
-            yield return new(Service + "UserAdd", new AuthUserAddRequest { Name = user, Password = "p1" }, AuthUserAddResponse.Parser);
+            yield return new(
+                Service + "UserAdd",
+                new AuthUserAddRequest { Name = user, Password = "p1" },
+                AuthUserAddResponse.Parser
+            );
         foreach (var role in Roles)
             yield return new(Service + "RoleAdd", new AuthRoleAddRequest { Name = role }, AuthRoleAddResponse.Parser);
-        yield return new(Service + "UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" }, AuthUserGrantRoleResponse.Parser);
+        yield return new(
+            Service + "UserGrantRole",
+            new AuthUserGrantRoleRequest { User = "root", Role = "root" },
+            AuthUserGrantRoleResponse.Parser
+        );
         yield return new(Service + "AuthEnable", new AuthEnableRequest(), AuthEnableResponse.Parser);
         foreach (var user in Users)
             yield return LogIn(user, "p1");
@@ -50,51 +68,90 @@ internal sealed class AuthRequestGenerator(ulong seed)
     /// <summary>The requests that recreate root, so that authentication can be enabled again after root was deleted.</summary>
     public static IEnumerable<RandomRequest> Restoring()
     {
-        yield return new(Service + "UserAdd", new AuthUserAddRequest { Name = "root", Password = "p1" }, AuthUserAddResponse.Parser);
-        yield return new(Service + "UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" }, AuthUserGrantRoleResponse.Parser);
+        yield return new(
+            Service + "UserAdd",
+            new AuthUserAddRequest { Name = "root", Password = "p1" },
+            AuthUserAddResponse.Parser
+        );
+        yield return new(
+            Service + "UserGrantRole",
+            new AuthUserGrantRoleRequest { User = "root", Role = "root" },
+            AuthUserGrantRoleResponse.Parser
+        );
     }
 
     public static RandomRequest LogIn(string user, string password) =>
-        new(Service + "Authenticate", new AuthenticateRequest { Name = user, Password = password }, AuthenticateResponse.Parser);
+        new(
+            Service + "Authenticate",
+            new AuthenticateRequest { Name = user, Password = password },
+            AuthenticateResponse.Parser
+        );
 
-    public string Caller() => _random.Below(20) switch
-    {
-        0 => Nobody,
-        1 => Stranger,
-        2 => Former(Users[_random.Below(Users.Length)]),
-        < 6 => "root",
-        _ => Users[_random.Between(1, Users.Length - 1)],
-    };
+    public string Caller() =>
+        _random.Below(20) switch
+        {
+            0 => Nobody,
+            1 => Stranger,
+            2 => Former(Users[_random.Below(Users.Length)]),
+            < 6 => "root",
+            _ => Users[_random.Between(1, Users.Length - 1)],
+        };
 
-    public RandomRequest Change() => _random.Below(40) switch
-    {
-        0 => new(Service + "AuthEnable", new AuthEnableRequest(), AuthEnableResponse.Parser),
-        1 => _random.Chance(1, 2)
-            ? new(Service + "AuthDisable", new AuthDisableRequest(), AuthDisableResponse.Parser)
-            : new(Service + "AuthEnable", new AuthEnableRequest(), AuthEnableResponse.Parser),
-        2 or 3 => new(Service + "UserAdd", AddUser(), AuthUserAddResponse.Parser),
-        4 => new(Service + "UserDelete", new AuthUserDeleteRequest { Name = User() }, AuthUserDeleteResponse.Parser),
-        5 => new(Service + "UserChangePassword", new AuthUserChangePasswordRequest { Name = User(), Password = Password() }, AuthUserChangePasswordResponse.Parser),
-        6 or 7 => new(Service + "UserGet", new AuthUserGetRequest { Name = User() }, AuthUserGetResponse.Parser),
-        8 => new(Service + "UserList", new AuthUserListRequest(), AuthUserListResponse.Parser),
-        9 => new(Service + "RoleList", new AuthRoleListRequest(), AuthRoleListResponse.Parser),
-        // By design 12: 3.5 shows no permission of the root role, so it is not asked for.
-        10 or 11 => new(Service + "RoleGet", new AuthRoleGetRequest { Role = Role() }, AuthRoleGetResponse.Parser),
-        12 => new(Service + "RoleAdd", new AuthRoleAddRequest { Name = Role() }, AuthRoleAddResponse.Parser),
-        13 => new(Service + "RoleDelete", new AuthRoleDeleteRequest { Role = Role() }, AuthRoleDeleteResponse.Parser),
-        < 19 => new(Service + "UserGrantRole", new AuthUserGrantRoleRequest { User = User(), Role = Role() }, AuthUserGrantRoleResponse.Parser),
-        < 21 => new(Service + "UserRevokeRole", new AuthUserRevokeRoleRequest { Name = User(), Role = Role() }, AuthUserRevokeRoleResponse.Parser),
-        < 28 => new(Service + "RoleGrantPermission", Grant(), AuthRoleGrantPermissionResponse.Parser),
-        < 30 => new(Service + "RoleRevokePermission", Revoke(), AuthRoleRevokePermissionResponse.Parser),
-        _ => LogIn(User(), Password()),
-    };
+    public RandomRequest Change() =>
+        _random.Below(40) switch
+        {
+            0 => new(Service + "AuthEnable", new AuthEnableRequest(), AuthEnableResponse.Parser),
+            1 => _random.Chance(1, 2)
+                ? new(Service + "AuthDisable", new AuthDisableRequest(), AuthDisableResponse.Parser)
+                : new(Service + "AuthEnable", new AuthEnableRequest(), AuthEnableResponse.Parser),
+            2 or 3 => new(Service + "UserAdd", AddUser(), AuthUserAddResponse.Parser),
+            4 => new(
+                Service + "UserDelete",
+                new AuthUserDeleteRequest { Name = User() },
+                AuthUserDeleteResponse.Parser
+            ),
+            5 => new(
+                Service + "UserChangePassword",
+                new AuthUserChangePasswordRequest { Name = User(), Password = Password() },
+                AuthUserChangePasswordResponse.Parser
+            ),
+            6 or 7 => new(Service + "UserGet", new AuthUserGetRequest { Name = User() }, AuthUserGetResponse.Parser),
+            8 => new(Service + "UserList", new AuthUserListRequest(), AuthUserListResponse.Parser),
+            9 => new(Service + "RoleList", new AuthRoleListRequest(), AuthRoleListResponse.Parser),
+            // By design 12: 3.5 shows no permission of the root role, so it is not asked for.
+            10 or 11 => new(Service + "RoleGet", new AuthRoleGetRequest { Role = Role() }, AuthRoleGetResponse.Parser),
+            12 => new(Service + "RoleAdd", new AuthRoleAddRequest { Name = Role() }, AuthRoleAddResponse.Parser),
+            13 => new(
+                Service + "RoleDelete",
+                new AuthRoleDeleteRequest { Role = Role() },
+                AuthRoleDeleteResponse.Parser
+            ),
+            < 19 => new(
+                Service + "UserGrantRole",
+                new AuthUserGrantRoleRequest { User = User(), Role = Role() },
+                AuthUserGrantRoleResponse.Parser
+            ),
+            < 21 => new(
+                Service + "UserRevokeRole",
+                new AuthUserRevokeRoleRequest { Name = User(), Role = Role() },
+                AuthUserRevokeRoleResponse.Parser
+            ),
+            < 28 => new(Service + "RoleGrantPermission", Grant(), AuthRoleGrantPermissionResponse.Parser),
+            < 30 => new(Service + "RoleRevokePermission", Revoke(), AuthRoleRevokePermissionResponse.Parser),
+            _ => LogIn(User(), Password()),
+        };
 
     /// <summary>Root always has a password: nobody could change anything any more.</summary>
     private AuthUserAddRequest AddUser()
     {
         var name = _random.Chance(1, 20) ? "" : User();
         var isWithoutPassword = _random.Chance(1, 5) && name != "root";
-        return new() { Name = name, Password = Password(), Options = isWithoutPassword ? new UserAddOptions { NoPassword = true } : null };
+        return new()
+        {
+            Name = name,
+            Password = Password(),
+            Options = isWithoutPassword ? new UserAddOptions { NoPassword = true } : null,
+        };
     }
 
     private AuthRoleGrantPermissionRequest Grant()
@@ -105,7 +162,9 @@ internal sealed class AuthRequestGenerator(ulong seed)
             Name = Role(),
             Perm = new Permission
             {
-                PermType = (Permission.Types.Type)_random.Below(3), Key = ByteString.CopyFromUtf8(key), RangeEnd = ByteString.CopyFromUtf8(end),
+                PermType = (Permission.Types.Type)_random.Below(3),
+                Key = ByteString.CopyFromUtf8(key),
+                RangeEnd = ByteString.CopyFromUtf8(end),
             },
         };
     }
@@ -113,7 +172,12 @@ internal sealed class AuthRequestGenerator(ulong seed)
     private AuthRoleRevokePermissionRequest Revoke()
     {
         var (key, end) = Ranges[_random.Below(Ranges.Length)];
-        return new AuthRoleRevokePermissionRequest { Role = Role(), Key = ByteString.CopyFromUtf8(key), RangeEnd = ByteString.CopyFromUtf8(end) };
+        return new AuthRoleRevokePermissionRequest
+        {
+            Role = Role(),
+            Key = ByteString.CopyFromUtf8(key),
+            RangeEnd = ByteString.CopyFromUtf8(end),
+        };
     }
 
     private string User() => Users[_random.Below(Users.Length)];

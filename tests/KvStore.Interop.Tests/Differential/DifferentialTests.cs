@@ -45,7 +45,10 @@ public sealed class DifferentialTests
                 continue;
             answered++;
             generator.Observe(request, left);
-            var (want, got) = (AnswerComparison.Normalize(request.Message, left), AnswerComparison.Normalize(request.Message, right));
+            var (want, got) = (
+                AnswerComparison.Normalize(request.Message, left),
+                AnswerComparison.Normalize(request.Message, right)
+            );
             if (want != got)
                 differences.Add(where, want, got);
 
@@ -63,7 +66,11 @@ public sealed class DifferentialTests
 
     private static async Task<long> PutToBothAsync(Peer expected, Peer actual)
     {
-        var last = new RandomRequest("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("k/5") }, PutResponse.Parser);
+        var last = new RandomRequest(
+            "/etcdserverpb.KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8("k/5") },
+            PutResponse.Parser
+        );
         var revision = ((PutResponse)(await expected.AskAsync(last)).Response!).Header.Revision;
         ((PutResponse)(await actual.AskAsync(last)).Response!).Header.Revision.Should().Be(revision);
         return revision;

@@ -22,8 +22,13 @@ internal sealed class JsonEncoding(Prng random)
 
     private void Write(StringBuilder text, IMessage message)
     {
-        var fields = message.Descriptor.Fields.InDeclarationOrder().Where(field => IsSaid(field, message)).OrderBy(_ => random.NextUInt64());
-        var parts = fields.Select(field => Name(field) + ":" + Blank() + Value(field, field.Accessor.GetValue(message))).ToList();
+        var fields = message
+            .Descriptor.Fields.InDeclarationOrder()
+            .Where(field => IsSaid(field, message))
+            .OrderBy(_ => random.NextUInt64());
+        var parts = fields
+            .Select(field => Name(field) + ":" + Blank() + Value(field, field.Accessor.GetValue(message)))
+            .ToList();
         if (random.Chance(1, 12))
             parts.Insert(random.Below(parts.Count + 1), Unknown());
         text.Append('{').Append(Blank()).AppendJoin("," + Blank(), parts).Append(Blank()).Append('}');
@@ -43,7 +48,8 @@ internal sealed class JsonEncoding(Prng random)
             ByteString bytes => bytes.IsEmpty,
             string text => text.Length == 0,
             bool flag => !flag,
-            _ => Convert.ToInt64(value is ulong number ? unchecked((long)number) : value, CultureInfo.InvariantCulture) == 0,
+            _ => Convert.ToInt64(value is ulong number ? unchecked((long)number) : value, CultureInfo.InvariantCulture)
+                == 0,
         };
         return !isDefault || random.Chance(1, 10);
     }
@@ -51,7 +57,9 @@ internal sealed class JsonEncoding(Prng random)
     private string Name(FieldDescriptor field) => Quoted(random.Chance(1, 2) ? field.Name : field.JsonName);
 
     private string Value(FieldDescriptor field, object value) =>
-        value is System.Collections.IList list && field.IsRepeated ? "[" + string.Join(',', list.Cast<object>().Select(one => One(field, one))) + "]" : One(field, value);
+        value is System.Collections.IList list && field.IsRepeated
+            ? "[" + string.Join(',', list.Cast<object>().Select(one => One(field, one))) + "]"
+            : One(field, value);
 
     private string One(FieldDescriptor field, object value)
     {
@@ -69,7 +77,9 @@ internal sealed class JsonEncoding(Prng random)
                 return (bool)value ? "true" : "false";
             case FieldType.Enum:
                 var number = Convert.ToInt32(value, CultureInfo.InvariantCulture);
-                return field.EnumType.FindValueByNumber(number) is { } known && random.Chance(1, 2) ? Quoted(known.Name) : number.ToString(CultureInfo.InvariantCulture);
+                return field.EnumType.FindValueByNumber(number) is { } known && random.Chance(1, 2)
+                    ? Quoted(known.Name)
+                    : number.ToString(CultureInfo.InvariantCulture);
             default:
                 var digits = Convert.ToString(value, CultureInfo.InvariantCulture)!;
                 return random.Chance(1, 2) ? Quoted(digits) : digits;
@@ -98,13 +108,21 @@ internal sealed class JsonEncoding(Prng random)
         return quoted.Append('"').ToString();
     }
 
-    private string Unknown() => random.Below(4) switch
-    {
-        0 => "\"nobody\":null",
-        1 => "\"no_body\":{\"key\":[1,-2.5e3,\"}\"],\"x\":{}}",
-        2 => "\"KEY\":\"YQ==\"",
-        _ => "\"\":[true,false]",
-    };
+    private string Unknown() =>
+        random.Below(4) switch
+        {
+            0 => "\"nobody\":null",
+            1 => "\"no_body\":{\"key\":[1,-2.5e3,\"}\"],\"x\":{}}",
+            2 => "\"KEY\":\"YQ==\"",
+            _ => "\"\":[true,false]",
+        };
 
-    private string Blank() => random.Below(12) switch { 0 => " ", 1 => "\n", 2 => "\t ", _ => "" };
+    private string Blank() =>
+        random.Below(12) switch
+        {
+            0 => " ",
+            1 => "\n",
+            2 => "\t ",
+            _ => "",
+        };
 }

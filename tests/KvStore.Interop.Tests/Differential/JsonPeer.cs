@@ -14,8 +14,8 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
 {
     private static readonly JsonParser Reader = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
 
-    private static readonly Dictionary<string, string[]> Paths = GatewayRoutes.All
-        .GroupBy(route => $"/{route.Value.Service.FullName}/{route.Value.Name}", route => route.Key)
+    private static readonly Dictionary<string, string[]> Paths = GatewayRoutes
+        .All.GroupBy(route => $"/{route.Value.Service.FullName}/{route.Value.Name}", route => route.Key)
         .ToDictionary(group => group.Key, group => group.Order(StringComparer.Ordinal).ToArray());
 
     /// <summary>
@@ -29,10 +29,24 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
     public static string[] PathsOf(string method) => Paths[method];
 
     /// <summary>The first message of the answer, or the refusal in its place, and the form of what came.</summary>
-    public async Task<(IMessage? Response, string Error, string Form)> AskAsync(RandomRequest request, string path, byte[] body, string? token)
+    public async Task<(IMessage? Response, string Error, string Form)> AskAsync(
+        RandomRequest request,
+        string path,
+        byte[] body,
+        string? token
+    )
     {
         var isStream = GatewayRoutes.All[path].IsServerStreaming;
-        var answer = await _gateway.SendAsync(new GatewayRequest(path, "POST", path, token is null ? [Deadline] : [Deadline, ("Authorization", token)], body, isStream ? 1 : null));
+        var answer = await _gateway.SendAsync(
+            new GatewayRequest(
+                path,
+                "POST",
+                path,
+                token is null ? [Deadline] : [Deadline, ("Authorization", token)],
+                body,
+                isStream ? 1 : null
+            )
+        );
         var json = Parse(answer.Body.Trim());
         if (json is null)
             return (null, $"not JSON: {answer.Body}", $"{answer.Status} {answer.Head}");
@@ -62,9 +76,12 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
     /// <summary>As <see cref="Peer"/> writes it. Go words what is wrong with JSON in words that change from build to build.</summary>
     private static string Refusal(JsonNode error)
     {
-        var code = (Grpc.StatusCode)int.Parse((error["code"] ?? error["grpc_code"])!.ToString(), CultureInfo.InvariantCulture);
+        var code = (Grpc.StatusCode)
+            int.Parse((error["code"] ?? error["grpc_code"])!.ToString(), CultureInfo.InvariantCulture);
         var text = error["message"]?.ToString() ?? "";
-        return code == Grpc.StatusCode.InvalidArgument && !text.StartsWith("etcdserver: ", StringComparison.Ordinal) ? "not a request" : $"{code}: {text}";
+        return code == Grpc.StatusCode.InvalidArgument && !text.StartsWith("etcdserver: ", StringComparison.Ordinal)
+            ? "not a request"
+            : $"{code}: {text}";
     }
 
     private static void AddForm(SortedSet<string> form, string path, JsonNode? node)

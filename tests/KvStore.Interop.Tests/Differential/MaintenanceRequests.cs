@@ -18,22 +18,36 @@ internal sealed class MaintenanceRequests(Prng random)
 
     public bool HasAlarm => _alarm is not null;
 
-    public RandomRequest Next(long revision, IReadOnlySet<long> compactions) => random.Below(20) switch
-    {
-        < 3 => new(Service + "Status", new StatusRequest(), StatusResponse.Parser),
-        < 8 => HashKv(revision, compactions),
-        8 => new(Service + "Hash", new HashRequest(), HashResponse.Parser),
-        < 12 => Alarm(AlarmRequest.Types.AlarmAction.Get, (ulong)random.Below(4), (AlarmType)random.Below(3)),
-        < 16 => random.Chance(1, 3) ? Activate() : Deactivate(),
-        16 => new(Service + "Defragment", new DefragmentRequest(), DefragmentResponse.Parser),
-        17 => new(Service + "MoveLeader", new MoveLeaderRequest { TargetID = (ulong)random.Below(3) * 77 }, MoveLeaderResponse.Parser),
-        _ => new(Service + "Downgrade", new DowngradeRequest { Action = DowngradeRequest.Types.DowngradeAction.Validate, Version = Versions[random.Below(Versions.Length)] }, DowngradeResponse.Parser),
-    };
+    public RandomRequest Next(long revision, IReadOnlySet<long> compactions) =>
+        random.Below(20) switch
+        {
+            < 3 => new(Service + "Status", new StatusRequest(), StatusResponse.Parser),
+            < 8 => HashKv(revision, compactions),
+            8 => new(Service + "Hash", new HashRequest(), HashResponse.Parser),
+            < 12 => Alarm(AlarmRequest.Types.AlarmAction.Get, (ulong)random.Below(4), (AlarmType)random.Below(3)),
+            < 16 => random.Chance(1, 3) ? Activate() : Deactivate(),
+            16 => new(Service + "Defragment", new DefragmentRequest(), DefragmentResponse.Parser),
+            17 => new(
+                Service + "MoveLeader",
+                new MoveLeaderRequest { TargetID = (ulong)random.Below(3) * 77 },
+                MoveLeaderResponse.Parser
+            ),
+            _ => new(
+                Service + "Downgrade",
+                new DowngradeRequest
+                {
+                    Action = DowngradeRequest.Types.DowngradeAction.Validate,
+                    Version = Versions[random.Below(Versions.Length)],
+                },
+                DowngradeResponse.Parser
+            ),
+        };
 
     /// <summary>Takes back the alarm that is on.</summary>
-    public RandomRequest Deactivate() => _alarm is { } alarm && !random.Chance(1, 5)
-        ? Alarm(AlarmRequest.Types.AlarmAction.Deactivate, alarm.MemberID, alarm.Alarm)
-        : Alarm(AlarmRequest.Types.AlarmAction.Deactivate, (ulong)random.Below(4), (AlarmType)random.Below(3));
+    public RandomRequest Deactivate() =>
+        _alarm is { } alarm && !random.Chance(1, 5)
+            ? Alarm(AlarmRequest.Types.AlarmAction.Deactivate, alarm.MemberID, alarm.Alarm)
+            : Alarm(AlarmRequest.Types.AlarmAction.Deactivate, (ulong)random.Below(4), (AlarmType)random.Below(3));
 
     public void OnAnswered(AlarmRequest request, AlarmResponse answer)
     {
@@ -45,20 +59,39 @@ internal sealed class MaintenanceRequests(Prng random)
     /// <summary>CORRUPT always names another member: one that names none stops our reads, but not etcd's (by design 83).</summary>
     private RandomRequest Activate()
     {
-        var (member, type) = _alarm is { } alarm ? (alarm.MemberID, alarm.Alarm) : ((ulong)random.Below(4), (AlarmType)random.Below(3));
-        return Alarm(AlarmRequest.Types.AlarmAction.Activate, type == AlarmType.Corrupt ? Math.Max(member, 1) : member, type);
+        var (member, type) = _alarm is { } alarm
+            ? (alarm.MemberID, alarm.Alarm)
+            : ((ulong)random.Below(4), (AlarmType)random.Below(3));
+        return Alarm(
+            AlarmRequest.Types.AlarmAction.Activate,
+            type == AlarmType.Corrupt ? Math.Max(member, 1) : member,
+            type
+        );
     }
 
     /// <summary>Of revisions that were not compacted to (by design 7).</summary>
     private RandomRequest HashKv(long revision, IReadOnlySet<long> compactions)
     {
         long asked;
-        do
-            asked = random.Below(4) switch { 0 => 0, 1 => revision + random.Below(3), _ => random.Between(Math.Max(1, revision - 80), revision) };
+        do asked = random.Below(4) switch
+        {
+            0 => 0,
+            1 => revision + random.Below(3),
+            _ => random.Between(Math.Max(1, revision - 80), revision),
+        };
         while (asked != 0 && compactions.Contains(asked));
         return new(Service + "HashKV", new HashKVRequest { Revision = asked }, HashKVResponse.Parser);
     }
 
     private static RandomRequest Alarm(AlarmRequest.Types.AlarmAction action, ulong member, AlarmType alarm) =>
-        new(Service + "Alarm", new AlarmRequest { Action = action, MemberID = member, Alarm = alarm }, AlarmResponse.Parser);
+        new(
+            Service + "Alarm",
+            new AlarmRequest
+            {
+                Action = action,
+                MemberID = member,
+                Alarm = alarm,
+            },
+            AlarmResponse.Parser
+        );
 }

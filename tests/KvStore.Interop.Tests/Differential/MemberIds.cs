@@ -9,7 +9,11 @@ internal sealed class MemberIds
     /// <summary>Below are ids that no cluster gives.</summary>
     private const ulong NumberMin = 9_000;
 
-    private readonly List<ulong>[] _ids = [[], []];
+    private readonly List<ulong>[] _ids =
+    [
+        [],
+        [],
+    ];
 
     /// <summary>The number of a member that both sides have; a new one when they had not been seen.</summary>
     public ulong Add(ulong expected, ulong actual)
@@ -22,7 +26,9 @@ internal sealed class MemberIds
     }
 
     public ulong IdOf(int side, ulong number) =>
-        number >= NumberMin && number < NumberMin + (ulong)_ids[side].Count ? _ids[side][(int)(number - NumberMin)] : number;
+        number >= NumberMin && number < NumberMin + (ulong)_ids[side].Count
+            ? _ids[side][(int)(number - NumberMin)]
+            : number;
 
     public ulong NumberOf(int side, ulong id) => _ids[side].IndexOf(id) is >= 0 and var at ? NumberMin + (ulong)at : id;
 }

@@ -56,7 +56,8 @@ internal sealed class Membership
                 var number = Ids.Add(((MemberAddResponse)expected).Member.ID, ((MemberAddResponse)actual).Member.ID);
                 _ghosts.Add(new Ghost(number, [.. add.PeerURLs], add.IsLearner));
                 break;
-            case MemberUpdateRequest update when _ghosts.FindIndex(ghost => ghost.Number == update.ID) is >= 0 and var at:
+            case MemberUpdateRequest update
+                when _ghosts.FindIndex(ghost => ghost.Number == update.ID) is >= 0 and var at:
                 _ghosts[at] = _ghosts[at] with { Urls = [.. update.PeerURLs] };
                 break;
             case MemberRemoveRequest remove:
@@ -67,24 +68,34 @@ internal sealed class Membership
     }
 
     /// <summary>An answer of the Cluster service as text that is the same on both sides; null for any other.</summary>
-    public string? Show(int side, IMessage answer) => answer switch
-    {
-        MemberAddResponse add => $"{Show(add.Header)}, added {Show(side, add.Member)} to {Show(side, add.Members)}",
-        MemberRemoveResponse remove => $"{Show(remove.Header)}: {Show(side, remove.Members)}",
-        MemberUpdateResponse update => $"{Show(update.Header)}: {Show(side, update.Members)}",
-        MemberPromoteResponse promote => $"{Show(promote.Header)}: {Show(side, promote.Members)}",
-        MemberListResponse list => $"{Show(list.Header)}: {Show(side, list.Members)}",
-        _ => null,
-    };
+    public string? Show(int side, IMessage answer) =>
+        answer switch
+        {
+            MemberAddResponse add => $"{Show(add.Header)}, added {Show(side, add.Member)} to {Show(side, add.Members)}",
+            MemberRemoveResponse remove => $"{Show(remove.Header)}: {Show(side, remove.Members)}",
+            MemberUpdateResponse update => $"{Show(update.Header)}: {Show(side, update.Members)}",
+            MemberPromoteResponse promote => $"{Show(promote.Header)}: {Show(side, promote.Members)}",
+            MemberListResponse list => $"{Show(list.Header)}: {Show(side, list.Members)}",
+            _ => null,
+        };
 
     private static string Show(ResponseHeader header) => $"revision {header.Revision}";
 
     private string Show(int side, IEnumerable<Member> members) =>
-        string.Join(", ", members.Select(member => (Number: Ids.NumberOf(side, member.ID), Text: Show(side, member))).OrderBy(one => one.Number).Select(one => one.Text));
+        string.Join(
+            ", ",
+            members
+                .Select(member => (Number: Ids.NumberOf(side, member.ID), Text: Show(side, member)))
+                .OrderBy(one => one.Number)
+                .Select(one => one.Text)
+        );
 
     private string Show(int side, Member member)
     {
-        var urls = member.Name.Length > 0 ? $"{member.PeerURLs.Count} and {member.ClientURLs.Count} addresses" : $"{member.PeerURLs} {member.ClientURLs}";
+        var urls =
+            member.Name.Length > 0
+                ? $"{member.PeerURLs.Count} and {member.ClientURLs.Count} addresses"
+                : $"{member.PeerURLs} {member.ClientURLs}";
         return $"{Ids.NumberOf(side, member.ID)} '{member.Name}' {urls}{(member.IsLearner ? " learner" : "")}";
     }
 }

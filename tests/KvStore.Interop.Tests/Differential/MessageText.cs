@@ -8,7 +8,8 @@ internal static class MessageText
 {
     private const int ShownBytesMax = 50_000;
 
-    public static string Of(IMessage message) => message.CalculateSize() is > ShownBytesMax and var size
-        ? $"{message.Descriptor.Name} of {size} bytes with the sum {Convert.ToHexString(SHA256.HashData(message.ToByteArray()))}"
-        : message.ToString()!;
+    public static string Of(IMessage message) =>
+        message.CalculateSize() is > ShownBytesMax and var size
+            ? $"{message.Descriptor.Name} of {size} bytes with the sum {Convert.ToHexString(SHA256.HashData(message.ToByteArray()))}"
+            : message.ToString()!;
 }

@@ -24,7 +24,14 @@ internal sealed class Peer(string endpoint) : IDisposable
         {
             if (request.Message is LeaseKeepAliveRequest keepAlive)
                 return (await KeepAliveAsync(keepAlive, Once with { Headers = headers }), "");
-            var bytes = await Channel.UnaryAsync(request.Path, request.Message.ToByteArray(), Once with { Headers = headers });
+            var bytes = await Channel.UnaryAsync(
+                request.Path,
+                request.Message.ToByteArray(),
+                Once with
+                {
+                    Headers = headers,
+                }
+            );
             return (request.Response.ParseFrom(bytes.Span.ToArray()), "");
         }
         catch (GrpcException exception)
@@ -38,7 +45,11 @@ internal sealed class Peer(string endpoint) : IDisposable
     {
         using var stop = new CancellationTokenSource();
         using var call = Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, options, stop.Token);
+            "/etcdserverpb.Lease/LeaseKeepAlive",
+            LeaseKeepAliveResponse.Parser,
+            options,
+            stop.Token
+        );
         await call.WriteAsync(request);
         (await call.MoveNextAsync()).Should().BeTrue("a keep-alive is answered or refused");
         var answer = call.Current;

@@ -67,18 +67,27 @@ internal sealed class RequestGenerator(ulong seed)
         return request;
     }
 
-    private RandomRequest Usual() => _random.Below(100) switch
-    {
-        < 28 => new("/etcdserverpb.KV/Put", Put(), PutResponse.Parser),
-        < 55 => new("/etcdserverpb.KV/Range", Range(inTxn: false), RangeResponse.Parser),
-        < 63 => new("/etcdserverpb.KV/DeleteRange", Delete(), DeleteRangeResponse.Parser),
-        < 84 => new("/etcdserverpb.KV/Txn", Survivable(Txn(0)), TxnResponse.Parser),
-        < 89 => new("/etcdserverpb.Lease/LeaseGrant", Grant(), LeaseGrantResponse.Parser),
-        < 92 => new("/etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = Lease() }, LeaseRevokeResponse.Parser),
-        < 96 => new("/etcdserverpb.Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = Lease(), Keys = Coin() }, LeaseTimeToLiveResponse.Parser),
-        < 98 => new("/etcdserverpb.Lease/LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser),
-        _ => new("/etcdserverpb.KV/Compact", Compact(), CompactionResponse.Parser),
-    };
+    private RandomRequest Usual() =>
+        _random.Below(100) switch
+        {
+            < 28 => new("/etcdserverpb.KV/Put", Put(), PutResponse.Parser),
+            < 55 => new("/etcdserverpb.KV/Range", Range(inTxn: false), RangeResponse.Parser),
+            < 63 => new("/etcdserverpb.KV/DeleteRange", Delete(), DeleteRangeResponse.Parser),
+            < 84 => new("/etcdserverpb.KV/Txn", Survivable(Txn(0)), TxnResponse.Parser),
+            < 89 => new("/etcdserverpb.Lease/LeaseGrant", Grant(), LeaseGrantResponse.Parser),
+            < 92 => new(
+                "/etcdserverpb.Lease/LeaseRevoke",
+                new LeaseRevokeRequest { ID = Lease() },
+                LeaseRevokeResponse.Parser
+            ),
+            < 96 => new(
+                "/etcdserverpb.Lease/LeaseTimeToLive",
+                new LeaseTimeToLiveRequest { ID = Lease(), Keys = Coin() },
+                LeaseTimeToLiveResponse.Parser
+            ),
+            < 98 => new("/etcdserverpb.Lease/LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser),
+            _ => new("/etcdserverpb.KV/Compact", Compact(), CompactionResponse.Parser),
+        };
 
     /// <summary>How far after the head a watcher may begin.</summary>
     public const int FutureRevisionsMax = 3;
@@ -96,29 +105,33 @@ internal sealed class RequestGenerator(ulong seed)
             default:
                 var (left, right) = (Key(), Key());
                 // One in five is left the wrong way round: an empty range is an answer, not an error.
-                return left.Span.SequenceCompareTo(right.Span) < 0 || (!isOrdered && _random.Chance(1, 5)) ? (left, right) : (right, left);
+                return left.Span.SequenceCompareTo(right.Span) < 0 || (!isOrdered && _random.Chance(1, 5))
+                    ? (left, right)
+                    : (right, left);
         }
     }
 
-    public ByteString Key() => _random.Below(40) switch
-    {
-        0 => ByteString.Empty,
-        1 => ByteString.CopyFrom(0xff, 0xfe, 0x00),
-        2 => ByteString.CopyFrom((byte)'k', (byte)'/', 0x00),
-        < 14 => ByteString.CopyFromUtf8($"k/{_random.Below(12)}"),
-        var n => ByteString.CopyFromUtf8(((char)('a' + (n % 16))).ToString()),
-    };
+    public ByteString Key() =>
+        _random.Below(40) switch
+        {
+            0 => ByteString.Empty,
+            1 => ByteString.CopyFrom(0xff, 0xfe, 0x00),
+            2 => ByteString.CopyFrom((byte)'k', (byte)'/', 0x00),
+            < 14 => ByteString.CopyFromUtf8($"k/{_random.Below(12)}"),
+            var n => ByteString.CopyFromUtf8(((char)('a' + (n % 16))).ToString()),
+        };
 
     /// <summary>Mostly the head; sometimes the past, sometimes compacted, seldom the future or negative.</summary>
-    public long SomeRevision() => _random.Below(20) switch
-    {
-        < 10 => 0,
-        < 15 => _random.Between(Math.Max(Compacted, 1), Math.Max(Revision, Compacted)),
-        < 17 => _random.Between(Math.Max(1, Compacted - 3), Compacted + 3),
-        17 => Revision + _random.Below(3),
-        18 => Revision,
-        _ => -1,
-    };
+    public long SomeRevision() =>
+        _random.Below(20) switch
+        {
+            < 10 => 0,
+            < 15 => _random.Between(Math.Max(Compacted, 1), Math.Max(Revision, Compacted)),
+            < 17 => _random.Between(Math.Max(1, Compacted - 3), Compacted + 3),
+            17 => Revision + _random.Below(3),
+            18 => Revision,
+            _ => -1,
+        };
 
     private PutRequest Put()
     {
@@ -206,7 +219,11 @@ internal sealed class RequestGenerator(ulong seed)
     private static TxnRequest Survivable(TxnRequest txn)
     {
         var operations = Operations(txn).ToArray();
-        if (!operations.Any(operation => operation.RequestDeleteRange is { } delete && delete.RangeEnd == ByteString.CopyFrom(0)))
+        if (
+            !operations.Any(operation =>
+                operation.RequestDeleteRange is { } delete && delete.RangeEnd == ByteString.CopyFrom(0)
+            )
+        )
             return txn;
         foreach (var put in operations.Select(operation => operation.RequestPut).OfType<PutRequest>())
             put.IgnoreLease = put.IgnoreValue = false;
@@ -214,17 +231,20 @@ internal sealed class RequestGenerator(ulong seed)
     }
 
     private static IEnumerable<RequestOp> Operations(TxnRequest txn) =>
-        txn.Success.Concat(txn.Failure).SelectMany(operation => operation.RequestTxn is { } nested ? Operations(nested) : [operation]);
+        txn
+            .Success.Concat(txn.Failure)
+            .SelectMany(operation => operation.RequestTxn is { } nested ? Operations(nested) : [operation]);
 
-    private RequestOp Operation(int depth) => _random.Below(20) switch
-    {
-        < 7 => new RequestOp { RequestRange = Range(inTxn: true) },
-        < 14 => new RequestOp { RequestPut = Put() },
-        < 17 => new RequestOp { RequestDeleteRange = Delete() },
-        18 when _random.Chance(1, 4) => new RequestOp(),
-        _ when depth < NestedDepthMax => new RequestOp { RequestTxn = Txn(depth + 1) },
-        _ => new RequestOp { RequestRange = new RangeRequest { Key = Key() } },
-    };
+    private RequestOp Operation(int depth) =>
+        _random.Below(20) switch
+        {
+            < 7 => new RequestOp { RequestRange = Range(inTxn: true) },
+            < 14 => new RequestOp { RequestPut = Put() },
+            < 17 => new RequestOp { RequestDeleteRange = Delete() },
+            18 when _random.Chance(1, 4) => new RequestOp(),
+            _ when depth < NestedDepthMax => new RequestOp { RequestTxn = Txn(depth + 1) },
+            _ => new RequestOp { RequestRange = new RangeRequest { Key = Key() } },
+        };
 
     private Compare Compare()
     {
@@ -258,23 +278,21 @@ internal sealed class RequestGenerator(ulong seed)
         return compare;
     }
 
-    private LeaseGrantRequest Grant() => new()
-    {
-        ID = Lease(),
-        TTL = _random.Chance(1, 12) ? 9_000_000_001 : LeaseTtlSecondsMin + _random.Below(1000),
-    };
+    private LeaseGrantRequest Grant() =>
+        new() { ID = Lease(), TTL = _random.Chance(1, 12) ? 9_000_000_001 : LeaseTtlSecondsMin + _random.Below(1000) };
 
-    private CompactionRequest Compact() => new()
-    {
-        Revision = _random.Below(8) switch
+    private CompactionRequest Compact() =>
+        new()
         {
-            0 => Revision + 5,
-            // Not zero (by design 8).
-            1 => Math.Max(1, Compacted),
-            _ => _random.Between(Math.Max(1, Revision - 60), Revision),
-        },
-        Physical = Coin(),
-    };
+            Revision = _random.Below(8) switch
+            {
+                0 => Revision + 5,
+                // Not zero (by design 8).
+                1 => Math.Max(1, Compacted),
+                _ => _random.Between(Math.Max(1, Revision - 60), Revision),
+            },
+            Physical = Coin(),
+        };
 
     private long Lease() => 1 + _random.Below(LeaseCount);
 

@@ -17,7 +17,10 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     private readonly SortedDictionary<string, int> _byService = new(StringComparer.Ordinal);
     private readonly SortedDictionary<int, int> _byDesign = [];
     private readonly HashSet<string> _paths = [];
-    private readonly Dictionary<string, string[]> _tokens = new() { [AuthRequestGenerator.Stranger] = ["abcdefghijklmnop.3", "abcdefghijklmnop.3"] };
+    private readonly Dictionary<string, string[]> _tokens = new()
+    {
+        [AuthRequestGenerator.Stranger] = ["abcdefghijklmnop.3", "abcdefghijklmnop.3"],
+    };
 
     public Differences Differences { get; } = new();
 
@@ -42,10 +45,19 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         _paths.Add(request.Path);
         if (!random.Chance(1, JsonOneIn) || request.Message.CalculateSize() > 100_000)
         {
-            var answers = await Task.WhenAll(new[] { 0, 1 }.Select(side => servers.Grpc[side].AskAsync(ForSide(side), TokenOf(side, caller))));
+            var answers = await Task.WhenAll(
+                new[] { 0, 1 }.Select(side => servers.Grpc[side].AskAsync(ForSide(side), TokenOf(side, caller)))
+            );
             if (WasDropped(request, answers[0].Error))
                 answers[0] = await servers.Grpc[0].AskAsync(ForSide(0), TokenOf(0, caller));
-            return Compare(request, answers[0].Response, answers[0].Error, answers[1].Response, answers[1].Error, where);
+            return Compare(
+                request,
+                answers[0].Response,
+                answers[0].Error,
+                answers[1].Response,
+                answers[1].Error,
+                where
+            );
         }
 
         Count(_byService, "as JSON");
@@ -60,7 +72,9 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         var path = paths[random.Below(paths.Length)];
         // The same bytes to both, but for the ids in them.
         var seed = random.NextUInt64();
-        var bodies = new[] { 0, 1 }.Select(side => new JsonEncoding(new Prng(seed)).Of(members.ForSide(side, request.Message))).ToArray();
+        var bodies = new[] { 0, 1 }
+            .Select(side => new JsonEncoding(new Prng(seed)).Of(members.ForSide(side, request.Message)))
+            .ToArray();
         var isSpoiled = IsHarmless(request.Message) && random.Chance(1, SpoiledOneIn);
         if (isSpoiled)
         {
@@ -69,7 +83,11 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         }
 
         where += $" as {path} {System.Text.Encoding.Latin1.GetString(bodies[0])}";
-        var answers = await Task.WhenAll(new[] { 0, 1 }.Select(side => servers.Json[side].AskAsync(request, path, bodies[side], TokenOf(side, caller))));
+        var answers = await Task.WhenAll(
+            new[] { 0, 1 }.Select(side =>
+                servers.Json[side].AskAsync(request, path, bodies[side], TokenOf(side, caller))
+            )
+        );
         if (WasDropped(request, answers[0].Error))
             answers[0] = await servers.Json[0].AskAsync(request, path, bodies[0], TokenOf(0, caller));
         var (left, right) = (answers[0], answers[1]);
@@ -81,7 +99,11 @@ internal sealed class ServicesComparison(Prng random, Membership members)
 
         var before = Differences.Count;
         var answer = Compare(request, left.Response, left.Error, right.Response, right.Error, where);
-        if (Differences.Count == before && left.Error == right.Error && Form(request, left.Form) != Form(request, right.Form))
+        if (
+            Differences.Count == before
+            && left.Error == right.Error
+            && Form(request, left.Form) != Form(request, right.Form)
+        )
             Differences.Add(where, left.Form, right.Form);
         // The meaning of a corrupted request is unknown, and so is its effect.
         return isSpoiled && request.Message is not (PutRequest or DeleteRangeRequest) ? null : answer;
@@ -90,22 +112,37 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     /// <summary>By design 24: etcd lost the change, and is asked again.</summary>
     private bool WasDropped(RandomRequest request, string error)
     {
-        var isDropped = request.Message is MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest
+        var isDropped =
+            request.Message is MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest
             // The second when the reset of the stream overtakes the answer; etcdctl shows either.
-            && (error == "DeadlineExceeded: context deadline exceeded" || error.Contains("error code 'CANCEL'", StringComparison.Ordinal));
+            && (
+                error == "DeadlineExceeded: context deadline exceeded"
+                || error.Contains("error code 'CANCEL'", StringComparison.Ordinal)
+            );
         if (isDropped)
             Count(_byDesign, 24);
         return isDropped;
     }
 
-    private IMessage? Compare(RandomRequest request, IMessage? left, string leftError, IMessage? right, string rightError, string where)
+    private IMessage? Compare(
+        RandomRequest request,
+        IMessage? left,
+        string leftError,
+        IMessage? right,
+        string rightError,
+        string where
+    )
     {
         if (leftError != rightError)
         {
             if (RefusalComparison.Explanation(request.Message, leftError, rightError) is { } number)
                 Count(_byDesign, number);
             else
-                Differences.Add(where, leftError.Length > 0 ? leftError : $"{left}", rightError.Length > 0 ? rightError : $"{right}");
+                Differences.Add(
+                    where,
+                    leftError.Length > 0 ? leftError : $"{left}",
+                    rightError.Length > 0 ? rightError : $"{right}"
+                );
         }
 
         Denied += leftError.StartsWith("PermissionDenied", StringComparison.Ordinal) ? 1 : 0;
@@ -133,7 +170,9 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     {
         if (response.Descriptor.FindFieldByName("header")?.Accessor.GetValue(response) is ResponseHeader header)
         {
-            (header is { ClusterId: not 0, MemberId: not 0, RaftTerm: not 0 }).Should().BeTrue($"side {side} has an empty header: {response}");
+            (header is { ClusterId: not 0, MemberId: not 0, RaftTerm: not 0 })
+                .Should()
+                .BeTrue($"side {side} has an empty header: {response}");
             (header.ClusterId, header.MemberId, header.RaftTerm) = (0, 0, 0);
         }
 
@@ -158,23 +197,52 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     /// By design 6, 19 and 1: one has fields of 3.6, the other leases with keys only. Which of several keys that are equal under the sort are
     /// within the limit is each server's own, as in <see cref="AnswerComparison"/>, and so is whether one of them has a lease or a value.
     /// </summary>
-    private static string Form(RandomRequest request, string form) => request.Message switch
-    {
-        HashKVRequest => form.Replace(" .hash_revision:String", "", StringComparison.Ordinal),
-        StatusRequest => form.Replace(" .dbSizeQuota:String", "", StringComparison.Ordinal).Replace(" .storageVersion:String", "", StringComparison.Ordinal),
-        RangeRequest { KeysOnly: true } => form.Replace(" .kvs[].lease:String", "", StringComparison.Ordinal),
-        RangeRequest { SortTarget: not RangeRequest.Types.SortTarget.Key } when form.Contains(" .more:True", StringComparison.Ordinal) => form.Replace(" .kvs[].lease:String", "", StringComparison.Ordinal).Replace(" .kvs[].value:String", "", StringComparison.Ordinal),
-        // A transaction may hold ranges with keys only, at any depth.
-        TxnRequest => string.Join(' ', form.Split(' ').Where(field => !field.EndsWith("kvs[].lease:String", StringComparison.Ordinal) && !field.EndsWith("response_range.kvs[].value:String", StringComparison.Ordinal))),
-        _ => form,
-    };
+    private static string Form(RandomRequest request, string form) =>
+        request.Message switch
+        {
+            HashKVRequest => form.Replace(" .hash_revision:String", "", StringComparison.Ordinal),
+            StatusRequest => form.Replace(" .dbSizeQuota:String", "", StringComparison.Ordinal)
+                .Replace(" .storageVersion:String", "", StringComparison.Ordinal),
+            RangeRequest { KeysOnly: true } => form.Replace(" .kvs[].lease:String", "", StringComparison.Ordinal),
+            RangeRequest { SortTarget: not RangeRequest.Types.SortTarget.Key }
+                when form.Contains(" .more:True", StringComparison.Ordinal) => form.Replace(
+                    " .kvs[].lease:String",
+                    "",
+                    StringComparison.Ordinal
+                )
+                .Replace(" .kvs[].value:String", "", StringComparison.Ordinal),
+            // A transaction may hold ranges with keys only, at any depth.
+            TxnRequest => string.Join(
+                ' ',
+                form.Split(' ')
+                    .Where(field =>
+                        !field.EndsWith("kvs[].lease:String", StringComparison.Ordinal)
+                        && !field.EndsWith("response_range.kvs[].value:String", StringComparison.Ordinal)
+                    )
+            ),
+            _ => form,
+        };
 
     private static bool IsUnknownSort(RandomRequest request, string expected, string actual) =>
-        request.Message is RangeRequest && expected.Length == 0 && actual == "InvalidArgument: etcdserver: invalid sort option";
+        request.Message is RangeRequest
+        && expected.Length == 0
+        && actual == "InvalidArgument: etcdserver: invalid sort option";
 
     /// <summary>Requests that are safe to corrupt: no server chooses an id, no lease expires, and etcd does not crash.</summary>
-    private static bool IsHarmless(IMessage message) => message is RangeRequest or PutRequest or DeleteRangeRequest or LeaseTimeToLiveRequest or LeaseLeasesRequest
-        or LeaseKeepAliveRequest or MemberListRequest or AuthUserGetRequest or AuthUserListRequest or AuthRoleListRequest or AuthUserGrantRoleRequest or AuthStatusRequest;
+    private static bool IsHarmless(IMessage message) =>
+        message
+            is RangeRequest
+                or PutRequest
+                or DeleteRangeRequest
+                or LeaseTimeToLiveRequest
+                or LeaseLeasesRequest
+                or LeaseKeepAliveRequest
+                or MemberListRequest
+                or AuthUserGetRequest
+                or AuthUserListRequest
+                or AuthRoleListRequest
+                or AuthUserGrantRoleRequest
+                or AuthStatusRequest;
 
     private static void Count<T>(SortedDictionary<T, int> counts, T what)
         where T : notnull => counts[what] = counts.GetValueOrDefault(what) + 1;

@@ -42,8 +42,10 @@ public sealed class ServicesDifferentialTests(ITestOutputHelper output)
         output.WriteLine($"seed {seed}, {requests} requests: {mix.Comparison.Summary}");
         mix.Comparison.Differences.AssertNone();
         // C18: a run in which nobody was let in, or everybody was, compares nothing.
-        mix.Comparison.Answered.Should().BeGreaterThan(requests / 4, $"{mix.Comparison.Answered} of {requests} were answered");
-        mix.Comparison.Denied.Should().BeGreaterThan(requests / 20, $"{mix.Comparison.Denied} of {requests} were denied");
+        mix.Comparison.Answered.Should()
+            .BeGreaterThan(requests / 4, $"{mix.Comparison.Answered} of {requests} were answered");
+        mix.Comparison.Denied.Should()
+            .BeGreaterThan(requests / 20, $"{mix.Comparison.Denied} of {requests} were denied");
         mix.Comparison.Rpcs.Should().Be(RpcsCompared);
         mix.Expired.Should().BeGreaterThan(0, "a lease expires");
     }

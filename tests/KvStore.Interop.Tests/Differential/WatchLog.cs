@@ -25,13 +25,19 @@ internal sealed class WatchLog : IAsyncDisposable
 
     public WatchLog(GrpcChannel channel)
     {
-        _call = channel.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser, cancellationToken: _stop.Token);
+        _call = channel.Duplex<WatchRequest, WatchResponse>(
+            "/etcdserverpb.Watch/Watch",
+            WatchResponse.Parser,
+            cancellationToken: _stop.Token
+        );
         _reader = Task.Run(ReadAsync);
     }
 
-    public Task CreateAsync(WatchCreateRequest request) => _call.WriteAsync(new WatchRequest { CreateRequest = request });
+    public Task CreateAsync(WatchCreateRequest request) =>
+        _call.WriteAsync(new WatchRequest { CreateRequest = request });
 
-    public Task CancelAsync(long watcher) => _call.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watcher } });
+    public Task CancelAsync(long watcher) =>
+        _call.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watcher } });
 
     /// <summary>Waits until a watcher of everything has seen a revision, so that all that belongs before it has arrived.</summary>
     public async Task UntilSeenAsync(long revision, TimeSpan limit)
@@ -113,7 +119,10 @@ internal sealed class WatchLog : IAsyncDisposable
             lock (_byWatcher)
                 Append(response);
             if (response.Events.Count > 0)
-                Interlocked.Exchange(ref _seenRevision, Math.Max(Interlocked.Read(ref _seenRevision), response.Events[^1].Kv.ModRevision));
+                Interlocked.Exchange(
+                    ref _seenRevision,
+                    Math.Max(Interlocked.Read(ref _seenRevision), response.Events[^1].Kv.ModRevision)
+                );
         }
     }
 
@@ -134,7 +143,10 @@ internal sealed class WatchLog : IAsyncDisposable
         if (response.Canceled)
         {
             _told.Add((response.WatchId, Canceled));
-            log.AppendLine(System.Globalization.CultureInfo.InvariantCulture, $"{Canceled}, compact revision {response.CompactRevision}, reason '{response.CancelReason}'");
+            log.AppendLine(
+                System.Globalization.CultureInfo.InvariantCulture,
+                $"{Canceled}, compact revision {response.CompactRevision}, reason '{response.CancelReason}'"
+            );
         }
     }
 
@@ -144,5 +156,6 @@ internal sealed class WatchLog : IAsyncDisposable
             return _told.Contains((watcher, what));
     }
 
-    private static string Describe(Event one) => $"{one.Type} {MessageText.Of(one.Kv)} before {(one.PrevKv is null ? "" : MessageText.Of(one.PrevKv))}";
+    private static string Describe(Event one) =>
+        $"{one.Type} {MessageText.Of(one.Kv)} before {(one.PrevKv is null ? "" : MessageText.Of(one.PrevKv))}";
 }

@@ -105,7 +105,13 @@ internal sealed class WatchPair : IAsyncDisposable
         if (_isOpen)
             return;
         _isOpen = true;
-        var everything = new WatchCreateRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0), PrevKv = true, StartRevision = 2 };
+        var everything = new WatchCreateRequest
+        {
+            Key = ByteString.CopyFrom(0),
+            RangeEnd = ByteString.CopyFrom(0),
+            PrevKv = true,
+            StartRevision = 2,
+        };
         await _expected.CreateAsync(everything);
         await _actual.CreateAsync(everything.Clone());
     }
@@ -148,7 +154,13 @@ internal sealed class WatchPair : IAsyncDisposable
 
     private static WatchCreateRequest Watcher(RequestGenerator generator, int number)
     {
-        var watch = new WatchCreateRequest { WatchId = number, PrevKv = number % 2 == 0, Fragment = number % 5 == 1, ProgressNotify = number % 5 == 2 };
+        var watch = new WatchCreateRequest
+        {
+            WatchId = number,
+            PrevKv = number % 2 == 0,
+            Fragment = number % 5 == 1,
+            ProgressNotify = number % 5 == 2,
+        };
         if (number % 3 == 0)
             watch.Key = generator.Key();
         else
@@ -169,11 +181,17 @@ internal sealed class WatchPair : IAsyncDisposable
         return watch;
     }
 
-    private WatchCreateRequest Refused(RequestGenerator generator) => (_steps / 4 % 4) switch
-    {
-        0 => new WatchCreateRequest { Key = generator.Key(), StartRevision = Math.Max(1, generator.Compacted - 1), WatchId = _steps },
-        1 => new WatchCreateRequest { Key = ByteString.CopyFromUtf8("b"), RangeEnd = ByteString.CopyFromUtf8("a") },
-        2 => new WatchCreateRequest { Key = generator.Key(), StartRevision = -1 },
-        _ => new WatchCreateRequest { Key = ByteString.CopyFromUtf8("never"), WatchId = 4 },
-    };
+    private WatchCreateRequest Refused(RequestGenerator generator) =>
+        (_steps / 4 % 4) switch
+        {
+            0 => new WatchCreateRequest
+            {
+                Key = generator.Key(),
+                StartRevision = Math.Max(1, generator.Compacted - 1),
+                WatchId = _steps,
+            },
+            1 => new WatchCreateRequest { Key = ByteString.CopyFromUtf8("b"), RangeEnd = ByteString.CopyFromUtf8("a") },
+            2 => new WatchCreateRequest { Key = generator.Key(), StartRevision = -1 },
+            _ => new WatchCreateRequest { Key = ByteString.CopyFromUtf8("never"), WatchId = 4 },
+        };
 }

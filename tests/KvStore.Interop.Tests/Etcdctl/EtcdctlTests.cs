@@ -15,7 +15,9 @@ public sealed class EtcdctlTests
     {
         var expected = await RecordedAnswers.OfAsync("Ctl/testdata/etcdctl34", () => RunAsync(Checkout.Etcd));
         expected.Count.Should().BeGreaterThanOrEqualTo(StepsMin, $"{expected.Count} steps");
-        var differences = ScriptStep.Differences(expected, await RunAsync(Checkout.Server), [], "etcdctl 3.4 at this server", isOurServer: true).ToList();
+        var differences = ScriptStep
+            .Differences(expected, await RunAsync(Checkout.Server), [], "etcdctl 3.4 at this server", isOurServer: true)
+            .ToList();
         differences.Count.Should().Be(0, string.Join("\n\n", differences));
     }
 
@@ -24,6 +26,8 @@ public sealed class EtcdctlTests
         using var folder = new TestFolder();
         using var server = await ScriptServer.StartAsync(program, folder.Path);
         var tool = new ScriptTool(Checkout.OldEtcdctl, ToolStart.Always, isKvctl: false);
-        return await new ScriptRun(tool, server.Endpoint, folder.Path) { HasSchemes = true }.RunAsync(ScriptLine.ReadAll("etcdctl34.txt"));
+        return await new ScriptRun(tool, server.Endpoint, folder.Path) { HasSchemes = true }.RunAsync(
+            ScriptLine.ReadAll("etcdctl34.txt")
+        );
     }
 }

@@ -16,7 +16,10 @@ internal sealed class ComparedMessages(Witness witness)
     /// <param name="answer">The answer of both servers, as <see cref="GatewayPeer"/> formats it.</param>
     public void Add(GatewayRequest request, string answer)
     {
-        if (!answer.StartsWith("200", StringComparison.Ordinal) || !GatewayRoutes.All.TryGetValue(request.Path, out var method))
+        if (
+            !answer.StartsWith("200", StringComparison.Ordinal)
+            || !GatewayRoutes.All.TryGetValue(request.Path, out var method)
+        )
             return;
         var lines = answer.Split('\n').Skip(1).Select(TryParse).OfType<JsonObject>().ToArray();
         if (method.IsServerStreaming)
@@ -35,7 +38,9 @@ internal sealed class ComparedMessages(Witness witness)
     {
         foreach (var (name, value) in json)
         {
-            var field = message.Fields.InDeclarationOrder().FirstOrDefault(field => field.Name == name || field.JsonName == name);
+            var field = message
+                .Fields.InDeclarationOrder()
+                .FirstOrDefault(field => field.Name == name || field.JsonName == name);
             if (field is null || value is null || GatewayPeer.IsOwn(value))
                 continue;
             foreach (var one in value is JsonArray many ? many.OfType<JsonNode>() : [value])
@@ -48,7 +53,10 @@ internal sealed class ComparedMessages(Witness witness)
         witness.Saw("field " + field.FullName);
         if (field.FieldType == FieldType.Message && value is JsonObject inner)
             AddFields(field.MessageType, inner);
-        else if (field.FieldType == FieldType.Enum && field.EnumType.Values.FirstOrDefault(known => known.Name == value.ToString()) is { } known)
+        else if (
+            field.FieldType == FieldType.Enum
+            && field.EnumType.Values.FirstOrDefault(known => known.Name == value.ToString()) is { } known
+        )
             witness.Saw($"value {known.FullName}");
     }
 

@@ -40,7 +40,11 @@ public sealed class GatewayAuthTests
         ("root", "/v3/auth/user/add", """{"name":"bert","options":{"no_password":true}}"""),
         ("root", "/v3/auth/user/changepw", """{"name":"bert","password":"pw2"}"""),
         ("root", "/v3/auth/role/list", "{}"),
-        ("root", "/v3/auth/role/grant", """{"name":"reader","perm":{"permType":"READWRITE","key":"Yg==","range_end":"ZA=="}}"""),
+        (
+            "root",
+            "/v3/auth/role/grant",
+            """{"name":"reader","perm":{"permType":"READWRITE","key":"Yg==","range_end":"ZA=="}}"""
+        ),
         ("root", "/v3/auth/role/grant", """{"name":"reader","perm":{"permType":"WRITE","key":"eA=="}}"""),
         ("root", "/v3/auth/role/get", """{"role":"reader"}"""),
         ("root", "/v3/auth/role/revoke", """{"role":"reader","key":"Yg==","range_end":"ZA=="}"""),
@@ -75,11 +79,17 @@ public sealed class GatewayAuthTests
             if (want != got)
                 differences.Add($"### {user} {path} {body}\netcd: {want}\nours: {got}\n");
             else
-                compared.Add(new GatewayRequest(path, "POST", path, Headers: [], Encoding.UTF8.GetBytes(body), Lines: null), got);
+                compared.Add(
+                    new GatewayRequest(path, "POST", path, Headers: [], Encoding.UTF8.GetBytes(body), Lines: null),
+                    got
+                );
         }
 
         differences.Count.Should().Be(0, string.Join('\n', differences));
-        witness.Hold("tests/KvStore.Interop.Tests/Http/testdata/witnessed-auth.txt", $"{nameof(GatewayAuthTests)}.{nameof(UsersAndTokens_OverJson_AreAnsweredAsByEtcd)}");
+        witness.Hold(
+            "tests/KvStore.Interop.Tests/Http/testdata/witnessed-auth.txt",
+            $"{nameof(GatewayAuthTests)}.{nameof(UsersAndTokens_OverJson_AreAnsweredAsByEtcd)}"
+        );
     }
 
     private static async Task<GatewayRequest> RequestAsync(ServerProcess server, string user, string path, string body)
@@ -91,7 +101,14 @@ public sealed class GatewayAuthTests
             "anna" => await TokenAsync(server, user, "pw"),
             _ => "no.token",
         };
-        return new GatewayRequest(path, "POST", path, token is null ? [] : [("Authorization", token)], Encoding.UTF8.GetBytes(body), Lines: null);
+        return new GatewayRequest(
+            path,
+            "POST",
+            path,
+            token is null ? [] : [("Authorization", token)],
+            Encoding.UTF8.GetBytes(body),
+            Lines: null
+        );
     }
 
     private static async Task<string> TokenAsync(ServerProcess server, string user, string password)

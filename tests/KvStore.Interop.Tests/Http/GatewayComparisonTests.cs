@@ -16,7 +16,10 @@ public sealed class GatewayComparisonTests
         requests.Count.Should().BeGreaterThanOrEqualTo(190, "a comparison that lost its lines would be green"); // C18
         var witness = new Witness();
         AssertNone(await CompareAsync(requests, new ComparedMessages(witness)));
-        witness.Hold("tests/KvStore.Interop.Tests/Http/testdata/witnessed-gateway.txt", $"{nameof(GatewayComparisonTests)}.{nameof(Requests_OnEveryPath_AreAnsweredAsByEtcd)}");
+        witness.Hold(
+            "tests/KvStore.Interop.Tests/Http/testdata/witnessed-gateway.txt",
+            $"{nameof(GatewayComparisonTests)}.{nameof(Requests_OnEveryPath_AreAnsweredAsByEtcd)}"
+        );
     }
 
     /// <summary>
@@ -26,22 +29,40 @@ public sealed class GatewayComparisonTests
     [Fact]
     public async Task MutatedRequests_AreAnsweredAsByEtcd()
     {
-        var originals = GatewayRequest.ReadAll().Where(request => request is { Lines: null, Method: "POST", Headers.Count: 0 } && request.Body.Length > 2 && IsRepeatable(request.Path)).ToArray();
+        var originals = GatewayRequest
+            .ReadAll()
+            .Where(request =>
+                request is { Lines: null, Method: "POST", Headers.Count: 0 }
+                && request.Body.Length > 2
+                && IsRepeatable(request.Path)
+            )
+            .ToArray();
         var prng = new Prng(Asked.Seed);
-        var requests = Enumerable.Range(0, Asked.Number("KVSTORE_GATEWAY", 1000)).Select(i =>
-        {
-            var original = originals[prng.Below(originals.Length)];
-            var body = Mutation.Of(original.Body, originals[prng.Below(originals.Length)].Body, prng);
-            return original with { Text = $"mutation {i} of {original.Path}: {System.Text.Encoding.Latin1.GetString(body)}", Body = body };
-        });
+        var requests = Enumerable
+            .Range(0, Asked.Number("KVSTORE_GATEWAY", 1000))
+            .Select(i =>
+            {
+                var original = originals[prng.Below(originals.Length)];
+                var body = Mutation.Of(original.Body, originals[prng.Below(originals.Length)].Body, prng);
+                return original with
+                {
+                    Text = $"mutation {i} of {original.Path}: {System.Text.Encoding.Latin1.GetString(body)}",
+                    Body = body,
+                };
+            });
         AssertNone(await CompareAsync(requests.ToArray()));
     }
 
     /// <summary>Not what would give one server ids, or change who is a member, by chance.</summary>
     private static bool IsRepeatable(string path) =>
-        path.StartsWith("/v3/kv/", StringComparison.Ordinal) && !path.Contains("lease", StringComparison.Ordinal) && !path.Contains("compaction", StringComparison.Ordinal);
+        path.StartsWith("/v3/kv/", StringComparison.Ordinal)
+        && !path.Contains("lease", StringComparison.Ordinal)
+        && !path.Contains("compaction", StringComparison.Ordinal);
 
-    private static async Task<List<string>> CompareAsync(IReadOnlyList<GatewayRequest> requests, ComparedMessages? compared = null)
+    private static async Task<List<string>> CompareAsync(
+        IReadOnlyList<GatewayRequest> requests,
+        ComparedMessages? compared = null
+    )
     {
         using var folder = new TestFolder();
         using var etcd = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("etcd"));
@@ -67,7 +88,10 @@ public sealed class GatewayComparisonTests
 
     /// <summary>docs/internals/testing/differential.md: 3, unknown sorts are refused since 3.6.</summary>
     private static bool IsByDesign(GatewayRequest request, string want, string got) =>
-        request.Path == "/v3/kv/range" && want.StartsWith("200", StringComparison.Ordinal) && got.Contains("etcdserver: invalid sort option", StringComparison.Ordinal);
+        request.Path == "/v3/kv/range"
+        && want.StartsWith("200", StringComparison.Ordinal)
+        && got.Contains("etcdserver: invalid sort option", StringComparison.Ordinal);
 
-    private static void AssertNone(List<string> differences) => differences.Count.Should().Be(0, string.Join("\n", differences.Take(DifferencesShown)));
+    private static void AssertNone(List<string> differences) =>
+        differences.Count.Should().Be(0, string.Join("\n", differences.Take(DifferencesShown)));
 }

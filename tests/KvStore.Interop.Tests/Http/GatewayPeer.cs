@@ -11,8 +11,19 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     /// <summary>Names and numbers of this server, sizes of its files, positions in its log, and times.</summary>
     private static readonly string[] Own =
     [
-        "cluster_id", "member_id", "raft_term", "dbSize", "dbSizeInUse", "leader_id", "raftIndex", "raftTerm", "raftAppliedIndex", "token", "blob",
-        "remaining_bytes", "version",
+        "cluster_id",
+        "member_id",
+        "raft_term",
+        "dbSize",
+        "dbSizeInUse",
+        "leader_id",
+        "raftIndex",
+        "raftTerm",
+        "raftAppliedIndex",
+        "token",
+        "blob",
+        "remaining_bytes",
+        "version",
     ];
 
     /// <summary>Fields that etcd 3.5 does not have.</summary>
@@ -23,15 +34,23 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     /// <summary>Stands for what is the server's own.</summary>
     private const string OwnValue = "own";
 
-    private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false }) { Timeout = TimeSpan.FromSeconds(20) };
+    private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false })
+    {
+        Timeout = TimeSpan.FromSeconds(20),
+    };
 
     public async Task<string> AskAsync(GatewayRequest request) =>
-        await SendAsync(request) is var answer && answer.Status == 0 ? answer.Body : $"{answer.Status} {answer.Head}\n{Normalized(answer.Body)}";
+        await SendAsync(request) is var answer && answer.Status == 0
+            ? answer.Body
+            : $"{answer.Status} {answer.Head}\n{Normalized(answer.Body)}";
 
     /// <summary>The answer as it came; status 0 and the reason as its body when there was none.</summary>
     public async Task<GatewayAnswer> SendAsync(GatewayRequest request)
     {
-        using var message = new HttpRequestMessage(new HttpMethod(request.Method), new Uri($"http://{endpoint}{request.Path}"));
+        using var message = new HttpRequestMessage(
+            new HttpMethod(request.Method),
+            new Uri($"http://{endpoint}{request.Path}")
+        );
         if (request.Body.Length > 0 || request.Method == "POST")
             message.Content = new ByteArrayContent(Named(request.Body));
         foreach (var (name, value) in request.Headers)
@@ -59,9 +78,15 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     private async Task<GatewayAnswer> ReadAsync(GatewayRequest request, HttpRequestMessage message)
     {
         using var response = await _http.SendAsync(message, HttpCompletionOption.ResponseHeadersRead);
-        var body = request.Lines is > 0 and var lines ? await ReadLinesAsync(response, lines) : await response.Content.ReadAsStringAsync();
+        var body = request.Lines is > 0 and var lines
+            ? await ReadLinesAsync(response, lines)
+            : await response.Content.ReadAsStringAsync();
         Remember(request.Path, body);
-        return new GatewayAnswer((int)response.StatusCode, $"{response.Content.Headers.ContentType} {Known(response)}", body);
+        return new GatewayAnswer(
+            (int)response.StatusCode,
+            $"{response.Content.Headers.ContentType} {Known(response)}",
+            body
+        );
     }
 
     /// <summary>
@@ -73,7 +98,9 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
         if (!body.Contains((byte)'@'))
             return body;
         var text = Encoding.UTF8.GetString(body);
-        return Encoding.UTF8.GetBytes(_names.Aggregate(text, (named, name) => named.Replace(name.Key, name.Value, StringComparison.Ordinal)));
+        return Encoding.UTF8.GetBytes(
+            _names.Aggregate(text, (named, name) => named.Replace(name.Key, name.Value, StringComparison.Ordinal))
+        );
     }
 
     private void Remember(string path, string body)
@@ -87,12 +114,23 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
         if (answer["leader"] is JsonObject leader)
             _names["\"@leader\""] = leader.ToJsonString();
         if (path.EndsWith("/maintenance/status", StringComparison.Ordinal) && answer["version"] is { } version)
-            _names["@down"] = string.Create(CultureInfo.InvariantCulture, $"3.{int.Parse(version.ToString().Split('.')[1], CultureInfo.InvariantCulture) - 1}");
+            _names["@down"] = string.Create(
+                CultureInfo.InvariantCulture,
+                $"3.{int.Parse(version.ToString().Split('.')[1], CultureInfo.InvariantCulture) - 1}"
+            );
     }
 
-    private static string Known(HttpResponseMessage response) => string.Join(' ', response.Headers
-        .Where(header => header.Key.StartsWith("Access-Control", StringComparison.OrdinalIgnoreCase) || header.Key.StartsWith("Grpc-", StringComparison.OrdinalIgnoreCase))
-        .OrderBy(header => header.Key, StringComparer.Ordinal).Select(header => $"{header.Key}={string.Join(',', header.Value)}"));
+    private static string Known(HttpResponseMessage response) =>
+        string.Join(
+            ' ',
+            response
+                .Headers.Where(header =>
+                    header.Key.StartsWith("Access-Control", StringComparison.OrdinalIgnoreCase)
+                    || header.Key.StartsWith("Grpc-", StringComparison.OrdinalIgnoreCase)
+                )
+                .OrderBy(header => header.Key, StringComparer.Ordinal)
+                .Select(header => $"{header.Key}={string.Join(',', header.Value)}")
+        );
 
     private static async Task<string> ReadLinesAsync(HttpResponseMessage response, int lines)
     {
@@ -106,30 +144,45 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     /// <summary>An answer without what is the server's own.</summary>
     public static string Normalized(string body)
     {
-        var lines = body.Split('\n').Select(line =>
-        {
-            try
+        var lines = body.Split('\n')
+            .Select(line =>
             {
-                return JsonNode.Parse(line) is { } node ? Sorted(node).ToJsonString() : line;
-            }
-            catch (JsonException)
-            {
-                return line;
-            }
-        });
+                try
+                {
+                    return JsonNode.Parse(line) is { } node ? Sorted(node).ToJsonString() : line;
+                }
+                catch (JsonException)
+                {
+                    return line;
+                }
+            });
         return string.Join('\n', lines);
     }
 
-    private static JsonNode Sorted(JsonNode node) => node switch
-    {
-        JsonObject fields => new JsonObject(fields.Where(field => !IsUnequal(field.Key, fields)).OrderBy(field => field.Key, StringComparer.Ordinal)
-            .Select(field => KeyValuePair.Create(field.Key, field.Value is null ? null : Shown(field.Key, field.Value, fields)))),
-        // By their ids, which are not told.
-        JsonArray { Count: > 1 } members when members[0] is JsonObject first && first.ContainsKey("peerURLs") =>
-            new JsonArray([.. members.Select(member => Sorted(member!)).OrderBy(member => member.ToJsonString(), StringComparer.Ordinal)]),
-        JsonArray array => new JsonArray([.. array.Select(element => element is null ? null : Sorted(element))]),
-        _ => node.DeepClone(),
-    };
+    private static JsonNode Sorted(JsonNode node) =>
+        node switch
+        {
+            JsonObject fields => new JsonObject(
+                fields
+                    .Where(field => !IsUnequal(field.Key, fields))
+                    .OrderBy(field => field.Key, StringComparer.Ordinal)
+                    .Select(field =>
+                        KeyValuePair.Create(
+                            field.Key,
+                            field.Value is null ? null : Shown(field.Key, field.Value, fields)
+                        )
+                    )
+            ),
+            // By their ids, which are not told.
+            JsonArray { Count: > 1 } members when members[0] is JsonObject first && first.ContainsKey("peerURLs") =>
+                new JsonArray([
+                    .. members
+                        .Select(member => Sorted(member!))
+                        .OrderBy(member => member.ToJsonString(), StringComparer.Ordinal),
+                ]),
+            JsonArray array => new JsonArray([.. array.Select(element => element is null ? null : Sorted(element))]),
+            _ => node.DeepClone(),
+        };
 
     private static bool IsUnequal(string name, JsonObject fields) =>
         New.Contains(name) || (fields.ContainsKey("blob") && name is ("remaining_bytes" or "version"));
@@ -148,13 +201,21 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
         if (parent.ContainsKey("peerURLs") && name is "ID" or "clientURLs" or "peerURLs")
             return OwnValue;
         // Go words what is wrong with the JSON, with a blank that changes from build to build; ours are other words.
-        if (name == "message" && parent["code"]?.ToString() == "3" && value.ToString() is var text && !text.StartsWith("etcdserver: ", StringComparison.Ordinal))
+        if (
+            name == "message"
+            && parent["code"]?.ToString() == "3"
+            && value.ToString() is var text
+            && !text.StartsWith("etcdserver: ", StringComparison.Ordinal)
+        )
             return "not a request";
         // By etcd's own transport or by the call, whichever was first.
         if (name == "message" && parent["code"]?.ToString() == "4")
             return "deadline";
         if (name == "TTL" && parent.ContainsKey("grantedTTL"))
-            return string.Create(CultureInfo.InvariantCulture, $"{(long.Parse(value.ToString(), CultureInfo.InvariantCulture) + 9) / 10}0 or less");
+            return string.Create(
+                CultureInfo.InvariantCulture,
+                $"{(long.Parse(value.ToString(), CultureInfo.InvariantCulture) + 9) / 10}0 or less"
+            );
         return Sorted(value);
     }
 }

@@ -5,15 +5,25 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>One request to a gateway; <see cref="Lines"/> of a stream are read, null: the whole answer.</summary>
-internal sealed record GatewayRequest(string Text, string Method, string Path, IReadOnlyList<(string Name, string Value)> Headers, byte[] Body, int? Lines)
+internal sealed record GatewayRequest(
+    string Text,
+    string Method,
+    string Path,
+    IReadOnlyList<(string Name, string Value)> Headers,
+    byte[] Body,
+    int? Lines
+)
 {
     private static readonly string[] Methods = ["GET", "PUT", "DELETE", "PATCH", "HEAD", "OPTIONS"];
 
     public static IReadOnlyList<GatewayRequest> ReadAll() =>
-    [
-        .. File.ReadLines(System.IO.Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Http/testdata/gateway.txt"))
-            .Where(line => line.Length > 0 && line[0] != '#').Select(Parse),
-    ];
+        [
+            .. File.ReadLines(
+                    System.IO.Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Http/testdata/gateway.txt")
+                )
+                .Where(line => line.Length > 0 && line[0] != '#')
+                .Select(Parse),
+        ];
 
     private static GatewayRequest Parse(string text)
     {
@@ -21,7 +31,10 @@ internal sealed record GatewayRequest(string Text, string Method, string Path, I
         int? lines = null;
         if (char.IsAsciiDigit(rest[0]))
         {
-            lines = int.Parse(rest.AsSpan(0, rest.IndexOf('>', StringComparison.Ordinal)), CultureInfo.InvariantCulture);
+            lines = int.Parse(
+                rest.AsSpan(0, rest.IndexOf('>', StringComparison.Ordinal)),
+                CultureInfo.InvariantCulture
+            );
             rest = rest[(rest.IndexOf('>', StringComparison.Ordinal) + 1)..];
         }
 
@@ -29,7 +42,10 @@ internal sealed record GatewayRequest(string Text, string Method, string Path, I
         if (rest[0] == '[')
         {
             var end = rest.IndexOf(']', StringComparison.Ordinal);
-            headers = [.. rest[1..end].Split("; ").Select(header => header.Split(": ")).Select(parts => (parts[0], parts[1]))];
+            headers =
+            [
+                .. rest[1..end].Split("; ").Select(header => header.Split(": ")).Select(parts => (parts[0], parts[1])),
+            ];
             rest = rest[(end + 2)..];
         }
 

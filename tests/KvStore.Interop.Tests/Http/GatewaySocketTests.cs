@@ -14,11 +14,19 @@ public sealed class GatewaySocketTests
     /// <summary>The messages to send, each with its number of responses. In base64: YQ== is "a".</summary>
     private static readonly (string Path, (string Message, int Answers)[] Turns)[] Conversations =
     [
-        ("/v3/watch",
-        [
-            ("""{"create_request":{"key":"YQ=="}}""", 1), ("""{"create_request":{"key":"YQ==","watch_id":"7"}}{"create_request":{"key":"YQ==","watch_id":"8"}}""", 2),
-            ("""{"cancel_request":{"watch_id":"7"}}""", 1), ("""{"create_request":{"key":"YQ==","watch_id":"8"}}""", 1), ("garbage", 0),
-        ]),
+        (
+            "/v3/watch",
+            [
+                ("""{"create_request":{"key":"YQ=="}}""", 1),
+                (
+                    """{"create_request":{"key":"YQ==","watch_id":"7"}}{"create_request":{"key":"YQ==","watch_id":"8"}}""",
+                    2
+                ),
+                ("""{"cancel_request":{"watch_id":"7"}}""", 1),
+                ("""{"create_request":{"key":"YQ==","watch_id":"8"}}""", 1),
+                ("garbage", 0),
+            ]
+        ),
         ("/v3beta/watch", [("""{"createRequest":{"key":"YQ==","startRevision":"1"}}""", 2)]),
         ("/v3/lease/keepalive", [("""{"ID":"5"}""", 1), ("""{"ID":"6"}""", 1)]),
         ("/v3/kv/range", [("""{"key":"YQ=="}""", 1)]),
@@ -46,14 +54,29 @@ public sealed class GatewaySocketTests
         using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"));
         ours.Start();
         await ours.UntilReadyAsync();
-        foreach (var (path, body) in new[]
-        {
-            ("auth/user/add", """{"name":"root","password":"pw"}"""), ("auth/role/add", """{"name":"root"}"""), ("auth/user/grant", """{"user":"root","role":"root"}"""), ("auth/enable", "{}"),
-        })
+        foreach (
+            var (path, body) in new[]
+            {
+                ("auth/user/add", """{"name":"root","password":"pw"}"""),
+                ("auth/role/add", """{"name":"root"}"""),
+                ("auth/user/grant", """{"user":"root","role":"root"}"""),
+                ("auth/enable", "{}"),
+            }
+        )
             await AskAsync(ours, path, body);
-        var token = (await AskAsync(ours, "auth/authenticate", """{"name":"root","password":"pw"}"""))["token"]!.ToString();
-        (await TalkAsync(ours, "/v3/auth/user/list", [("{}", 1)], token)).Should().ContainSingle().Which.Should().Contain("\"users\":[\"root\"]");
-        (await TalkAsync(ours, "/v3/auth/user/list", [("{}", 1)])).Should().ContainSingle().Which.Should().Contain("user name is empty");
+        var token = (await AskAsync(ours, "auth/authenticate", """{"name":"root","password":"pw"}"""))[
+            "token"
+        ]!.ToString();
+        (await TalkAsync(ours, "/v3/auth/user/list", [("{}", 1)], token))
+            .Should()
+            .ContainSingle()
+            .Which.Should()
+            .Contain("\"users\":[\"root\"]");
+        (await TalkAsync(ours, "/v3/auth/user/list", [("{}", 1)]))
+            .Should()
+            .ContainSingle()
+            .Which.Should()
+            .Contain("user name is empty");
     }
 
     /// <summary>A client that closes its socket ends its watch.</summary>
@@ -67,7 +90,12 @@ public sealed class GatewaySocketTests
         using var limit = new CancellationTokenSource(Patience);
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://{ours.Endpoint}/v3/watch"), limit.Token);
-        await socket.SendAsync("""{"create_request":{"key":"YQ=="}}"""u8.ToArray(), WebSocketMessageType.Text, endOfMessage: true, limit.Token);
+        await socket.SendAsync(
+            """{"create_request":{"key":"YQ=="}}"""u8.ToArray(),
+            WebSocketMessageType.Text,
+            endOfMessage: true,
+            limit.Token
+        );
         await ReceiveAsync(socket, limit.Token);
         await UntilWatchersAsync(ours, 1, limit.Token);
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, limit.Token);
@@ -78,7 +106,12 @@ public sealed class GatewaySocketTests
     {
         using var http = new HttpClient();
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!(await http.GetStringAsync(new Uri($"http://{server.Endpoint}/metrics"), limit)).Contains($"\netcd_debugging_mvcc_watcher_total {count}\n", StringComparison.Ordinal))
+        while (
+            !(await http.GetStringAsync(new Uri($"http://{server.Endpoint}/metrics"), limit)).Contains(
+                $"\netcd_debugging_mvcc_watcher_total {count}\n",
+                StringComparison.Ordinal
+            )
+        )
             await poll.WaitForNextTickAsync(limit);
     }
 
@@ -93,7 +126,12 @@ public sealed class GatewaySocketTests
         return said;
     }
 
-    private static async Task<List<string>> TalkAsync(ServerProcess server, string path, (string Message, int Answers)[] turns, string? token = null)
+    private static async Task<List<string>> TalkAsync(
+        ServerProcess server,
+        string path,
+        (string Message, int Answers)[] turns,
+        string? token = null
+    )
     {
         using var limit = new CancellationTokenSource(Patience);
         using var socket = new ClientWebSocket();
@@ -103,7 +141,12 @@ public sealed class GatewaySocketTests
         var said = new List<string>();
         foreach (var (message, answers) in turns)
         {
-            await socket.SendAsync(Encoding.UTF8.GetBytes(message), WebSocketMessageType.Text, endOfMessage: true, limit.Token);
+            await socket.SendAsync(
+                Encoding.UTF8.GetBytes(message),
+                WebSocketMessageType.Text,
+                endOfMessage: true,
+                limit.Token
+            );
             for (var i = 0; i < answers; i++)
                 said.Add(GatewayPeer.Normalized(await ReceiveAsync(socket, limit.Token)));
         }
@@ -120,8 +163,7 @@ public sealed class GatewaySocketTests
         {
             received = await socket.ReceiveAsync(buffer.AsMemory(length), limit);
             length += received.Count;
-        }
-        while (!received.EndOfMessage);
+        } while (!received.EndOfMessage);
         return Encoding.UTF8.GetString(buffer, 0, length);
     }
 

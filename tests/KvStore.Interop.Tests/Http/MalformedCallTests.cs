@@ -64,7 +64,9 @@ public sealed class MalformedCallTests
         };
         request.Headers.Add(call.Header.Name, call.Header.Value);
         using var answer = await http.SendAsync(request);
-        var headers = answer.Headers.Concat(answer.TrailingHeaders).ToLookup(header => header.Key, header => header.Value.Single());
+        var headers = answer
+            .Headers.Concat(answer.TrailingHeaders)
+            .ToLookup(header => header.Key, header => header.Value.Single());
         return $"{(int)answer.StatusCode} {headers["grpc-status"].Single()} {headers["grpc-message"].Single()}";
     }
 

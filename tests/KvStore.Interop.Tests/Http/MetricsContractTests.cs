@@ -10,17 +10,34 @@ public sealed partial class MetricsContractTests
     /// <summary>Calls, so that what has labels has samples.</summary>
     private static readonly (string Path, string Body)[] Acts =
     [
-        ("/v3/kv/put", """{"key":"YQ=="}"""), ("/v3/kv/range", """{"key":"YQ=="}"""), ("/v3/kv/range", "{}"), ("/v3/lease/grant", """{"TTL":100}"""),
-        ("/v3/maintenance/defragment", "{}"), ("/v3/maintenance/hash", "{}"), ("/v3/maintenance/hashkv", "{}"), ("/readyz", ""), ("/livez", ""),
+        ("/v3/kv/put", """{"key":"YQ=="}"""),
+        ("/v3/kv/range", """{"key":"YQ=="}"""),
+        ("/v3/kv/range", "{}"),
+        ("/v3/lease/grant", """{"TTL":100}"""),
+        ("/v3/maintenance/defragment", "{}"),
+        ("/v3/maintenance/hash", "{}"),
+        ("/v3/maintenance/hashkv", "{}"),
+        ("/readyz", ""),
+        ("/livez", ""),
     ];
 
-    private static readonly string[] Counters = ["etcd_mvcc_range_total", "etcd_mvcc_txn_total", "etcd_mvcc_put_total", "etcd_mvcc_delete_total", "grpc_server_started_total"];
+    private static readonly string[] Counters =
+    [
+        "etcd_mvcc_range_total",
+        "etcd_mvcc_txn_total",
+        "etcd_mvcc_put_total",
+        "etcd_mvcc_delete_total",
+        "grpc_server_started_total",
+    ];
 
     private static readonly (string Path, string Body)[] CountedActs =
     [
         ("/v3/kv/range", """{"key":"YQ=="}"""),
         ("/v3/kv/txn", """{"compare":[{"key":"Yg=="}],"success":[{"request_put":{"key":"Yg=="}}]}"""),
-        ("/v3/kv/txn", """{"compare":[{"key":"Yg=="}],"success":[{"request_put":{"key":"Yg=="}}],"failure":[{"request_range":{"key":"Yg=="}}]}"""),
+        (
+            "/v3/kv/txn",
+            """{"compare":[{"key":"Yg=="}],"success":[{"request_put":{"key":"Yg=="}}],"failure":[{"request_range":{"key":"Yg=="}}]}"""
+        ),
         ("/v3/kv/txn", """{"success":[{"request_range":{"key":"Yg=="}},{"request_delete_range":{"key":"Yg=="}}]}"""),
         ("/v3/kv/txn", """{"compare":[{"key":"Yg=="}],"success":[{"request_range":{"key":"YQ=="}}]}"""),
         ("/v3/lock/unlock", """{"key":"Yw=="}"""),
@@ -36,11 +53,18 @@ public sealed partial class MetricsContractTests
         var wrong = new List<string>();
         foreach (var row in ContractTable.Read("metrics.txt"))
         {
-            var (name, kind, labels) = (row[0], row[1], row[2] == "-" ? [] : row[2].Split(", ").Order(StringComparer.Ordinal).ToArray());
+            var (name, kind, labels) = (
+                row[0],
+                row[1],
+                row[2] == "-" ? [] : row[2].Split(", ").Order(StringComparer.Ordinal).ToArray()
+            );
             // The table is held against etcd, too, where its 3.5 has the family.
             if (theirs.TryGetValue(name, out var their) && their.Kind != kind)
                 wrong.Add($"{name}: the table says {kind}, etcd {their.Kind}");
-            if (row[^1].StartsWith("design:", StringComparison.Ordinal) || row[^1].StartsWith("missing:", StringComparison.Ordinal))
+            if (
+                row[^1].StartsWith("design:", StringComparison.Ordinal)
+                || row[^1].StartsWith("missing:", StringComparison.Ordinal)
+            )
                 continue;
             if (!here.TryGetValue(name, out var family))
                 wrong.Add($"{name}: not here");
@@ -48,13 +72,19 @@ public sealed partial class MetricsContractTests
                 wrong.Add($"{name}: {family.Kind}, not {kind}");
             else if (family.Labels.Count > 0 && !family.Labels.SequenceEqual(labels, StringComparer.Ordinal))
                 wrong.Add($"{name}: labels {string.Join(',', family.Labels)}, not {string.Join(',', labels)}");
-            else if (their is { Buckets.Count: > 0 } && family.Buckets.Count > 0 && !family.Buckets.SequenceEqual(their.Buckets))
+            else if (
+                their is { Buckets.Count: > 0 }
+                && family.Buckets.Count > 0
+                && !family.Buckets.SequenceEqual(their.Buckets)
+            )
                 wrong.Add($"{name}: buckets {string.Join(',', family.Buckets)}, not {string.Join(',', their.Buckets)}");
         }
 
         wrong.Should().BeEmpty();
         foreach (var (path, body) in CountedActs)
-            (await CountAsync(ours, path, body)).Should().Equal(await CountAsync(etcd, path, body), "etcd counts {0} so", body);
+            (await CountAsync(ours, path, body))
+                .Should()
+                .Equal(await CountAsync(etcd, path, body), "etcd counts {0} so", body);
     }
 
     /// <summary>How much a request adds to each of <see cref="Counters"/>.</summary>
@@ -69,8 +99,10 @@ public sealed partial class MetricsContractTests
         var after = await http.GetStringAsync(metrics);
         return Counters.ToDictionary(name => name, name => Sum(after, name) - Sum(before, name));
 
-        static double Sum(string page, string name) => page.Split('\n').Where(line => line.StartsWith(name, StringComparison.Ordinal))
-            .Sum(line => double.Parse(line.Split(' ')[^1], System.Globalization.CultureInfo.InvariantCulture));
+        static double Sum(string page, string name) =>
+            page.Split('\n')
+                .Where(line => line.StartsWith(name, StringComparison.Ordinal))
+                .Sum(line => double.Parse(line.Split(' ')[^1], System.Globalization.CultureInfo.InvariantCulture));
     }
 
     private static async Task<Dictionary<string, Family>> FamiliesAsync(ServerProcess server)
@@ -81,9 +113,10 @@ public sealed partial class MetricsContractTests
         foreach (var (path, body) in Acts)
         {
             using var content = new StringContent(body);
-            using var answer = body.Length == 0
-                ? await http.GetAsync(new Uri($"http://{server.Endpoint}{path}"))
-                : await http.PostAsync(new Uri($"http://{server.Endpoint}{path}"), content);
+            using var answer =
+                body.Length == 0
+                    ? await http.GetAsync(new Uri($"http://{server.Endpoint}{path}"))
+                    : await http.PostAsync(new Uri($"http://{server.Endpoint}{path}"), content);
             await answer.Content.ReadAsStringAsync();
         }
 
@@ -119,7 +152,11 @@ public sealed partial class MetricsContractTests
             foreach (Match label in Label().Matches(sample))
             {
                 if (label.Groups[1].Value == "le")
-                    Buckets.Add(label.Groups[2].Value == "+Inf" ? double.PositiveInfinity : double.Parse(label.Groups[2].Value, System.Globalization.CultureInfo.InvariantCulture));
+                    Buckets.Add(
+                        label.Groups[2].Value == "+Inf"
+                            ? double.PositiveInfinity
+                            : double.Parse(label.Groups[2].Value, System.Globalization.CultureInfo.InvariantCulture)
+                    );
                 else
                     Labels.Add(label.Groups[1].Value);
             }

@@ -9,18 +9,60 @@ public sealed class PlainPathComparisonTests
 {
     private static readonly string[] Paths =
     [
-        "/health", "/health?serializable=true", "/health?serializable=false", "/health?exclude=NOSPACE", "/health?exclude=NOSPACE&exclude=CORRUPT", "/health?exclude=NOTHING", "/health/",
-        "/livez", "/livez?verbose", "/livez?verbose=true", "/livez/", "/livez/serializable_read", "/livez/serializable_read?verbose", "/livez/serializable_read?exclude=serializable_read&verbose",
-        "/livez/linearizable_read", "/livez?exclude=serializable_read&verbose", "/livezz",
-        "/readyz", "/readyz?verbose", "/readyz/", "/readyz/nothing", "/readyz/data_corruption", "/readyz/data_corruption?verbose", "/readyz/serializable_read?verbose",
-        "/readyz/linearizable_read?verbose", "/readyz/non_learner?verbose", "/readyz?exclude=linearizable_read&verbose", "/readyz?exclude=nothing&verbose", "/readyz?exclude=data_corruption",
+        "/health",
+        "/health?serializable=true",
+        "/health?serializable=false",
+        "/health?exclude=NOSPACE",
+        "/health?exclude=NOSPACE&exclude=CORRUPT",
+        "/health?exclude=NOTHING",
+        "/health/",
+        "/livez",
+        "/livez?verbose",
+        "/livez?verbose=true",
+        "/livez/",
+        "/livez/serializable_read",
+        "/livez/serializable_read?verbose",
+        "/livez/serializable_read?exclude=serializable_read&verbose",
+        "/livez/linearizable_read",
+        "/livez?exclude=serializable_read&verbose",
+        "/livezz",
+        "/readyz",
+        "/readyz?verbose",
+        "/readyz/",
+        "/readyz/nothing",
+        "/readyz/data_corruption",
+        "/readyz/data_corruption?verbose",
+        "/readyz/serializable_read?verbose",
+        "/readyz/linearizable_read?verbose",
+        "/readyz/non_learner?verbose",
+        "/readyz?exclude=linearizable_read&verbose",
+        "/readyz?exclude=nothing&verbose",
+        "/readyz?exclude=data_corruption",
         "/readyz?exclude=data_corruption&exclude=serializable_read&exclude=linearizable_read&exclude=non_learner&verbose",
-        "//health", "/./health", "/a/../version", "/health//", "/health/../v3/nothing", "/..", "//", "/%2e%2e/health", "/a%2f..%2fhealth?x=1&y=2", "/v3//kv/range", "/with blank//", "/<a>/../<b>",
-        "/nothing", "/", "/metricsx", "/debug", "/debug/pprof/",
+        "//health",
+        "/./health",
+        "/a/../version",
+        "/health//",
+        "/health/../v3/nothing",
+        "/..",
+        "//",
+        "/%2e%2e/health",
+        "/a%2f..%2fhealth?x=1&y=2",
+        "/v3//kv/range",
+        "/with blank//",
+        "/<a>/../<b>",
+        "/nothing",
+        "/",
+        "/metricsx",
+        "/debug",
+        "/debug/pprof/",
     ];
 
     /// <summary>The client must not clean the path before the server does.</summary>
-    private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
+    private static readonly UriCreationOptions AsWritten = new()
+    {
+        DangerousDisablePathAndQueryCanonicalization = true,
+    };
 
     private static readonly string[] Alarms = ["NOSPACE", "CORRUPT"];
 
@@ -50,7 +92,13 @@ public sealed class PlainPathComparisonTests
         differences.Count.Should().Be(0, string.Join('\n', differences));
     }
 
-    private static async Task CompareAsync(HttpClient http, ServerProcess etcd, ServerProcess ours, string when, List<string> differences)
+    private static async Task CompareAsync(
+        HttpClient http,
+        ServerProcess etcd,
+        ServerProcess ours,
+        string when,
+        List<string> differences
+    )
     {
         foreach (var path in Paths)
         {
@@ -65,13 +113,18 @@ public sealed class PlainPathComparisonTests
 
     private static async Task<string> AskAsync(HttpClient http, ServerProcess server, HttpMethod method, string path)
     {
-        using var request = new HttpRequestMessage(method, new Uri($"http://{server.Endpoint}{path.Replace(" ", "%20", StringComparison.Ordinal)}", AsWritten));
+        using var request = new HttpRequestMessage(
+            method,
+            new Uri($"http://{server.Endpoint}{path.Replace(" ", "%20", StringComparison.Ordinal)}", AsWritten)
+        );
         using var response = await http.SendAsync(request);
         // The checks come in the order of Go's map, another one each time.
         var lines = (await response.Content.ReadAsStringAsync()).Split('\n').Order(StringComparer.Ordinal);
-        var headers = response.Headers.Concat(response.Content.Headers)
+        var headers = response
+            .Headers.Concat(response.Content.Headers)
             .Where(header => header.Key is not ("Date" or "Content-Length" or "Transfer-Encoding"))
-            .Select(header => $"{header.Key}: {string.Join(", ", header.Value)}").Order(StringComparer.Ordinal);
+            .Select(header => $"{header.Key}: {string.Join(", ", header.Value)}")
+            .Order(StringComparer.Ordinal);
         return $"{(int)response.StatusCode} {string.Join("; ", headers)}\n{string.Join('\n', lines)}";
     }
 
@@ -81,7 +134,10 @@ public sealed class PlainPathComparisonTests
         using var status = await http.PostAsync(new Uri($"http://{server.Endpoint}/v3/maintenance/status"), ask);
         using var document = System.Text.Json.JsonDocument.Parse(await status.Content.ReadAsStringAsync());
         var member = document.RootElement.GetProperty("header").GetProperty("member_id").GetString();
-        using var raise = new StringContent($$"""{"action":"{{action}}","alarm":"{{alarm}}","memberID":"{{member}}"}""", Encoding.UTF8);
+        using var raise = new StringContent(
+            $$"""{"action":"{{action}}","alarm":"{{alarm}}","memberID":"{{member}}"}""",
+            Encoding.UTF8
+        );
         using var raised = await http.PostAsync(new Uri($"http://{server.Endpoint}/v3/maintenance/alarm"), raise);
         raised.EnsureSuccessStatusCode();
     }

@@ -14,7 +14,10 @@ public sealed class LockServers : IDisposable
     {
         if (!_servers.TryGetValue(kind, out var server))
         {
-            _servers[kind] = server = ServerProcess.OneMember(kind == "etcd" ? Checkout.Etcd : Checkout.Server, _folder.Combine(kind));
+            _servers[kind] = server = ServerProcess.OneMember(
+                kind == "etcd" ? Checkout.Etcd : Checkout.Server,
+                _folder.Combine(kind)
+            );
             server.Start();
         }
 

@@ -83,7 +83,16 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
         await member.UntilReadyAsync();
-        var result = await RunAsync(tool, member, "lock", "door", "--", "sh", "-c", "cat; echo key=$ETCD_LOCK_KEY rev=$ETCD_LOCK_REV; exit 7");
+        var result = await RunAsync(
+            tool,
+            member,
+            "lock",
+            "door",
+            "--",
+            "sh",
+            "-c",
+            "cat; echo key=$ETCD_LOCK_KEY rev=$ETCD_LOCK_REV; exit 7"
+        );
         result.Output.Should().MatchRegex("^key=door/[0-9a-f]+ rev=2\n$");
         (result.ExitCode, result.Errors).Should().Be((7, "Error: exit status 7\n"));
         await UntilKeysAsync(member, "door/", 0);
@@ -133,7 +142,10 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         ChildProcess.RunAsync(Program(tool), [.. CtlWords.At(member.Endpoint), .. arguments]);
 
     /// <summary>The standard error output, without the JSON lines of Go's client.</summary>
-    private static string Said(ChildProcess child) => string.Concat(child.Errors.Split('\n').Where(line => line.Length > 0 && line[0] != '{').Select(line => line + "\n"));
+    private static string Said(ChildProcess child) =>
+        string.Concat(
+            child.Errors.Split('\n').Where(line => line.Length > 0 && line[0] != '{').Select(line => line + "\n")
+        );
 
     /// <summary>The first lines of output, leases left out, once there are as many.</summary>
     private static async Task<string[]> LinesAsync(ChildProcess child, int count)
@@ -146,7 +158,17 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
             await poll.WaitForNextTickAsync(limit.Token);
         }
 
-        return [.. child.Output.Split('\n').Take(count).Select(line => line.Contains('/', StringComparison.Ordinal) ? line[..line.IndexOf('/', StringComparison.Ordinal)] + "/<lease>" : line)];
+        return
+        [
+            .. child
+                .Output.Split('\n')
+                .Take(count)
+                .Select(line =>
+                    line.Contains('/', StringComparison.Ordinal)
+                        ? line[..line.IndexOf('/', StringComparison.Ordinal)] + "/<lease>"
+                        : line
+                ),
+        ];
     }
 
     private static async Task UntilKeysAsync(ServerProcess member, string prefix, int count)
@@ -154,7 +176,10 @@ public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServe
         using var limit = new CancellationTokenSource(Patience);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         using var client = new KvClient(member.Endpoint);
-        while ((await client.Kv.GetRangeAsync(KeyRange.Prefix(prefix), cancellationToken: limit.Token)).Entries.Count != count)
+        while (
+            (await client.Kv.GetRangeAsync(KeyRange.Prefix(prefix), cancellationToken: limit.Token)).Entries.Count
+            != count
+        )
             await poll.WaitForNextTickAsync(limit.Token);
     }
 }

@@ -37,16 +37,20 @@ public sealed class CorruptMemberTests : IDisposable
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
         AlarmResponse alarms;
-        do
-            alarms = await client.Maintenance.AlarmsAsync(limit.Token);
+        do alarms = await client.Maintenance.AlarmsAsync(limit.Token);
         while (alarms.Alarms.Count == 0 && await poll.WaitForNextTickAsync(limit.Token));
 
         alarms.Alarms.Should().Equal(new AlarmMember { MemberID = corrupt, Alarm = AlarmType.Corrupt });
-        var refused = (await Awaiting(() => client.Kv.PutAsync(Put("k", "v"))).Should().ThrowExactlyAsync<Grpc.GrpcException>()).Which;
+        var refused = (
+            await Awaiting(() => client.Kv.PutAsync(Put("k", "v"))).Should().ThrowExactlyAsync<Grpc.GrpcException>()
+        ).Which;
         refused.Message.Should().Be("etcdserver: corrupt cluster");
         (await _members[0].IsHealthyAsync()).Should().BeFalse();
         // kvctl says and clears it as etcdctl does.
-        var list = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", _members[0].Endpoint, "--dial-timeout=1m", "--command-timeout=1m", "alarm", "list"]);
+        var list = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["--endpoints", _members[0].Endpoint, "--dial-timeout=1m", "--command-timeout=1m", "alarm", "list"]
+        );
         list.Output.Should().Be(string.Create(CultureInfo.InvariantCulture, $"memberID:{corrupt} alarm:CORRUPT \n"));
     }
 
@@ -61,7 +65,10 @@ public sealed class CorruptMemberTests : IDisposable
         _members[2].Start();
         await _members[2].Process.WaitForExitAsync(TimeSpan.FromSeconds(30));
         _members[2].Process.ExitCode.Should().Be(1);
-        _members[2].Process.Errors.Should().Contain("found data inconsistency with peers").And.Contain("key7 at revision 9");
+        _members[2]
+            .Process.Errors.Should()
+            .Contain("found data inconsistency with peers")
+            .And.Contain("key7 at revision 9");
         using var client = Client(_members[0]);
         await client.Kv.PutAsync(Put("k", "v"));
     }
@@ -71,15 +78,27 @@ public sealed class CorruptMemberTests : IDisposable
         var sound = await SnapshotAsync("sound");
         var wrong = await SnapshotAsync("wrong");
         _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ => flags);
-        string Peer(ServerProcess member) => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{member.PeerPort}");
+        string Peer(ServerProcess member) =>
+            string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{member.PeerPort}");
         var initial = string.Join(',', _members.Select(member => $"{member.Name}={Peer(member)}"));
         foreach (var member in _members)
         {
-            var restored = await ChildProcess.RunAsync(Checkout.Ctl,
-            [
-                "snapshot", "restore", member.Name == "m3" ? wrong : sound, "--data-dir", _folder.Combine(member.Name), "--name", member.Name,
-                "--initial-cluster", initial, "--initial-advertise-peer-urls", Peer(member),
-            ]);
+            var restored = await ChildProcess.RunAsync(
+                Checkout.Ctl,
+                [
+                    "snapshot",
+                    "restore",
+                    member.Name == "m3" ? wrong : sound,
+                    "--data-dir",
+                    _folder.Combine(member.Name),
+                    "--name",
+                    member.Name,
+                    "--initial-cluster",
+                    initial,
+                    "--initial-advertise-peer-urls",
+                    Peer(member),
+                ]
+            );
             restored.ExitCode.Should().Be(0, restored.Errors);
         }
     }
@@ -93,12 +112,17 @@ public sealed class CorruptMemberTests : IDisposable
         for (var i = 0; i < 20; i++)
             await client.Kv.PutAsync(Put("key" + i, i == 7 ? value : "same"));
         var file = _folder.Combine(value + ".db");
-        var saved = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", server.Endpoint, "--dial-timeout=1m", "snapshot", "save", file]);
+        var saved = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["--endpoints", server.Endpoint, "--dial-timeout=1m", "snapshot", "save", file]
+        );
         saved.ExitCode.Should().Be(0, saved.Errors);
         return file;
     }
 
-    private static KvClient Client(ServerProcess server) => new(new KvClientOptions { Endpoints = ["http://" + server.Endpoint] });
+    private static KvClient Client(ServerProcess server) =>
+        new(new KvClientOptions { Endpoints = ["http://" + server.Endpoint] });
 
-    private static PutRequest Put(string key, string value) => new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) };
+    private static PutRequest Put(string key, string value) =>
+        new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) };
 }

@@ -29,8 +29,9 @@ public sealed class MovingTests
         await FillAsync(there, Keys);
         var file = folder.Combine("etcd.db");
         await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "snapshot", "save", file);
-        (await RunAsync(Checkout.Ctl, "snapshot", "status", file)).Output.Should().Be(
-            await StatusSince36Async(file, there, version: ""));
+        (await RunAsync(Checkout.Ctl, "snapshot", "status", file))
+            .Output.Should()
+            .Be(await StatusSince36Async(file, there, version: ""));
 
         var data = folder.Combine("ours");
         using var ours = ServerProcess.OneMember(Checkout.Server, data);
@@ -41,16 +42,34 @@ public sealed class MovingTests
         await AssertEqualAsync(there, here);
         var hash = await there.Maintenance.HashKvAsync(new HashKVRequest());
         var offline = await RunAsync(Checkout.Ctl, "hashkv", file);
-        offline.Output.Should().Be(string.Create(CultureInfo.InvariantCulture, $"{hash.Hash}, {hash.Header.Revision}, {hash.CompactRevision}\n"));
+        offline
+            .Output.Should()
+            .Be(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{hash.Hash}, {hash.Header.Revision}, {hash.CompactRevision}\n"
+                )
+            );
 
         // The way back, with what was written here.
         await here.Kv.PutAsync(Put("written", "here"));
         // etcd ignores the bucket of limits.
         await here.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Keys = 1 });
         var back = folder.Combine("ours.db");
-        await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "--dial-timeout=1m", "snapshot", "save", back, "--format", "etcd");
-        (await RunAsync(Checkout.Ctl, "snapshot", "status", back)).Output.Should().Be(
-            await StatusSince36Async(back, here, version: "3.7.0"));
+        await RunAsync(
+            Checkout.Ctl,
+            "--endpoints",
+            ours.Endpoint,
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            back,
+            "--format",
+            "etcd"
+        );
+        (await RunAsync(Checkout.Ctl, "snapshot", "status", back))
+            .Output.Should()
+            .Be(await StatusSince36Async(back, here, version: "3.7.0"));
         var returned = folder.Combine("returned");
         using var again = ServerProcess.OneMember(Checkout.Etcd, returned);
         await RunAsync(Etcdutl, ["snapshot", "restore", back, "--data-dir", returned, .. Founding(again)]);
@@ -58,10 +77,26 @@ public sealed class MovingTests
         await again.UntilReadyAsync();
         using var thereAgain = Client(again);
         await AssertEqualAsync(here, thereAgain);
-        (await thereAgain.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("written") })).Kvs.Single().Value.ToStringUtf8().Should().Be("here");
+        (await thereAgain.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("written") }))
+            .Kvs.Single()
+            .Value.ToStringUtf8()
+            .Should()
+            .Be("here");
         await thereAgain.Kv.PutAsync(Put("key above the limit", ""));
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", again.Endpoint, "--command-timeout=1m", "--dial-timeout=1m", "limit", "list"])).Should().Be(
-            new ProcessResult(1, "", "Error: this server does not support limits: it is etcd, or an older release of KvStore\n"));
+        (
+            await ChildProcess.RunAsync(
+                Checkout.Ctl,
+                ["--endpoints", again.Endpoint, "--command-timeout=1m", "--dial-timeout=1m", "limit", "list"]
+            )
+        )
+            .Should()
+            .Be(
+                new ProcessResult(
+                    1,
+                    "",
+                    "Error: this server does not support limits: it is etcd, or an older release of KvStore\n"
+                )
+            );
     }
 
     /// <summary>etcd's own clients save and restore what this server gives them; three members restored from one file are one cluster.</summary>
@@ -74,9 +109,25 @@ public sealed class MovingTests
         await single.UntilReadyAsync();
         using var before = Client(single);
         await FillAsync(before, 2_000);
-        var limit = await before.Limits.SetAsync(new LimitSetRequest { Prefix = ByteString.CopyFromUtf8("key"), Bytes = 1_000, WritesPerSecond = 5, BytesPerSecond = 500 });
+        var limit = await before.Limits.SetAsync(
+            new LimitSetRequest
+            {
+                Prefix = ByteString.CopyFromUtf8("key"),
+                Bytes = 1_000,
+                WritesPerSecond = 5,
+                BytesPerSecond = 500,
+            }
+        );
         var file = folder.Combine("snapshot.db");
-        await RunAsync(Checkout.OldEtcdctl, "--endpoints", single.Endpoint, "--dial-timeout=1m", "snapshot", "save", file);
+        await RunAsync(
+            Checkout.OldEtcdctl,
+            "--endpoints",
+            single.Endpoint,
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            file
+        );
 
         var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", _ => []);
         try
@@ -84,9 +135,25 @@ public sealed class MovingTests
             var initial = string.Join(',', members.Select(member => $"{member.Name}={PeerUrl(member)}"));
             foreach (var member in members)
             {
-                await RunAsync(Checkout.Ctl, "snapshot", "restore", file, "--data-dir", folder.Combine(member.Name), "--name", member.Name,
-                    "--initial-cluster", initial, "--initial-advertise-peer-urls", PeerUrl(member), "--initial-cluster-token", "restored",
-                    "--bump-revision", "1000000", "--mark-compacted");
+                await RunAsync(
+                    Checkout.Ctl,
+                    "snapshot",
+                    "restore",
+                    file,
+                    "--data-dir",
+                    folder.Combine(member.Name),
+                    "--name",
+                    member.Name,
+                    "--initial-cluster",
+                    initial,
+                    "--initial-advertise-peer-urls",
+                    PeerUrl(member),
+                    "--initial-cluster-token",
+                    "restored",
+                    "--bump-revision",
+                    "1000000",
+                    "--mark-compacted"
+                );
                 member.Start();
             }
 
@@ -96,17 +163,35 @@ public sealed class MovingTests
             var revision = (await before.Kv.RangeAsync(All(countOnly: true))).Header.Revision;
             var put = await first.Kv.PutAsync(Put("after", "restore"));
             put.Header.Revision.Should().Be(revision + 1_000_001);
-            (await first.Cluster.ListAsync(new MemberListRequest { Linearizable = true })).Members.Should().HaveCount(3);
+            (await first.Cluster.ListAsync(new MemberListRequest { Linearizable = true }))
+                .Members.Should()
+                .HaveCount(3);
             foreach (var member in members)
             {
                 using var client = Client(member);
-                var expected = (await before.Kv.RangeAsync(All())).Kvs.Where(pair => pair.Key.ToStringUtf8() != "after");
-                (await client.Kv.RangeAsync(All())).Kvs.Where(pair => pair.Key.ToStringUtf8() != "after").Should().Equal(expected);
+                var expected = (await before.Kv.RangeAsync(All())).Kvs.Where(pair =>
+                    pair.Key.ToStringUtf8() != "after"
+                );
+                (await client.Kv.RangeAsync(All()))
+                    .Kvs.Where(pair => pair.Key.ToStringUtf8() != "after")
+                    .Should()
+                    .Equal(expected);
                 var hash = await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision });
-                hash.Hash.Should().Be((await first.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision })).Hash);
+                hash.Hash.Should()
+                    .Be(
+                        (await first.Maintenance.HashKvAsync(new HashKVRequest { Revision = put.Header.Revision })).Hash
+                    );
                 (await client.Limits.ListAsync()).Limits.Should().Equal(limit.Use);
                 // C11: a client that watched the former cluster learns that its revisions are gone.
-                var refused = (await Awaiting(() => client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a"), Revision = revision })).Should().ThrowExactlyAsync<Grpc.GrpcException>()).Which;
+                var refused = (
+                    await Awaiting(() =>
+                            client.Kv.RangeAsync(
+                                new RangeRequest { Key = ByteString.CopyFromUtf8("a"), Revision = revision }
+                            )
+                        )
+                        .Should()
+                        .ThrowExactlyAsync<Grpc.GrpcException>()
+                ).Which;
                 refused.Message.Should().Be("etcdserver: mvcc: required revision has been compacted");
             }
         }
@@ -119,7 +204,10 @@ public sealed class MovingTests
 
     [Theory]
     [InlineData("", "Error: {0}: not a snapshot: neither of its two meta pages is valid\n")]
-    [InlineData("no snapshot at all, but a text of more than a hundred bytes, so that a reader finds something to look at where a page would be", "Error: {0}: not a snapshot: neither of its two meta pages is valid\n")]
+    [InlineData(
+        "no snapshot at all, but a text of more than a hundred bytes, so that a reader finds something to look at where a page would be",
+        "Error: {0}: not a snapshot: neither of its two meta pages is valid\n"
+    )]
     public async Task Restore_OfSomethingElse_IsOneClearError(string content, string expected)
     {
         using var folder = new TestFolder();
@@ -148,21 +236,40 @@ public sealed class MovingTests
         Directory.CreateDirectory(folder.Combine("full/member"));
         string[][] lines =
         [
-            ["good", "--data-dir", "full"], ["missing", "--data-dir", "d1"], ["bare", "--data-dir", "d2"], ["damaged", "--data-dir", "d3"],
-            ["good", "--data-dir", "d4", "--name", "other"], ["good", "--data-dir", "d5", "--mark-compacted"], ["good", "--data-dir", "d6", "--bump-revision", "4"],
-            ["good", "good", "--data-dir", "d7"], ["good", "--data-dir", "d8", "--wal-dir", "full"], ["good", "--data-dir", "d9", "--initial-cluster", "default=other"],
+            ["good", "--data-dir", "full"],
+            ["missing", "--data-dir", "d1"],
+            ["bare", "--data-dir", "d2"],
+            ["damaged", "--data-dir", "d3"],
+            ["good", "--data-dir", "d4", "--name", "other"],
+            ["good", "--data-dir", "d5", "--mark-compacted"],
+            ["good", "--data-dir", "d6", "--bump-revision", "4"],
+            ["good", "good", "--data-dir", "d7"],
+            ["good", "--data-dir", "d8", "--wal-dir", "full"],
+            ["good", "--data-dir", "d9", "--initial-cluster", "default=other"],
             ["damaged", "--data-dir", "d10", "--skip-hash-check"],
         ];
         foreach (var line in lines)
         {
-            var (theirs, ours) = (await RestoreAsync(Etcdutl, folder, "theirs", line), await RestoreAsync(Checkout.Ctl, folder, "ours", line));
+            var (theirs, ours) = (
+                await RestoreAsync(Etcdutl, folder, "theirs", line),
+                await RestoreAsync(Checkout.Ctl, folder, "ours", line)
+            );
             ours.Should().Be(theirs);
         }
 
         // A name and its address are one member. This is not compared: etcdutl resolves every name except localhost.
         await RunAsync(
-            Checkout.Ctl, "snapshot", "restore", file, "--data-dir", folder.Combine("named"),
-            "--initial-cluster", "default=http://localhost:1", "--initial-advertise-peer-urls", "http://127.0.0.1:1");
+            Checkout.Ctl,
+            "snapshot",
+            "restore",
+            file,
+            "--data-dir",
+            folder.Combine("named"),
+            "--initial-cluster",
+            "default=http://localhost:1",
+            "--initial-advertise-peer-urls",
+            "http://127.0.0.1:1"
+        );
         Directory.Exists(folder.Combine("named")).Should().BeTrue();
     }
 
@@ -174,14 +281,24 @@ public sealed class MovingTests
         return $"{string.Join(", ", fields)}, {version}\n";
     }
 
-    private static async Task<(int Code, string Error)> RestoreAsync(string program, TestFolder folder, string owner, string[] line)
+    private static async Task<(int Code, string Error)> RestoreAsync(
+        string program,
+        TestFolder folder,
+        string owner,
+        string[] line
+    )
     {
         // Names of directories are each program's own; those of files are shared.
-        var words = line.Select((word, index) => word is "good" or "missing" or "bare" or "damaged" or "full" ? folder.Combine(word)
-            : index > 0 && line[index - 1] == "--data-dir" ? folder.Combine(owner + word) : word);
+        var words = line.Select(
+            (word, index) =>
+                word is "good" or "missing" or "bare" or "damaged" or "full" ? folder.Combine(word)
+                : index > 0 && line[index - 1] == "--data-dir" ? folder.Combine(owner + word)
+                : word
+        );
         using var child = ChildProcess.Start(program, ["snapshot", "restore", .. words]);
         await child.WaitForExitAsync(TimeSpan.FromSeconds(60));
-        var error = child.Errors.Split('\n').FirstOrDefault(text => text.StartsWith("Error:", StringComparison.Ordinal)) ?? "";
+        var error = child.Errors.Split('\n').FirstOrDefault(text => text.StartsWith("Error:", StringComparison.Ordinal))
+            ?? "";
         return (child.ExitCode, error.Replace(owner, "", StringComparison.Ordinal));
     }
 
@@ -193,7 +310,16 @@ public sealed class MovingTests
         {
             var txn = new TxnRequest();
             for (var i = from; i < from + KeysOfTxn; i++)
-                txn.Success.Add(new RequestOp { RequestPut = Put($"key{i:d6}", new string((char)('a' + (i % 26)), i % 300), i % 10 == 0 ? lease.ID : 0) });
+                txn.Success.Add(
+                    new RequestOp
+                    {
+                        RequestPut = Put(
+                            $"key{i:d6}",
+                            new string((char)('a' + (i % 26)), i % 300),
+                            i % 10 == 0 ? lease.ID : 0
+                        ),
+                    }
+                );
             await client.Kv.TxnAsync(txn);
         }
 
@@ -218,30 +344,78 @@ public sealed class MovingTests
         await etcd.UntilReadyAsync();
         string[][] lines =
         [
-            ["user", "add", "root:secret"], ["user", "add", "alice:wonder"], ["user", "add", "machine", "--no-password"], ["role", "add", "reader"],
-            ["role", "grant-permission", "reader", "read", "a", "m"], ["role", "grant-permission", "reader", "readwrite", "own/", "--prefix=true"],
-            ["user", "grant-role", "alice", "reader"], ["put", "apple", "red"], ["put", "zebra", "black"], ["auth", "enable"],
+            ["user", "add", "root:secret"],
+            ["user", "add", "alice:wonder"],
+            ["user", "add", "machine", "--no-password"],
+            ["role", "add", "reader"],
+            ["role", "grant-permission", "reader", "read", "a", "m"],
+            ["role", "grant-permission", "reader", "readwrite", "own/", "--prefix=true"],
+            ["user", "grant-role", "alice", "reader"],
+            ["put", "apple", "red"],
+            ["put", "zebra", "black"],
+            ["auth", "enable"],
         ];
         foreach (var line in lines)
-            await RunAsync(Checkout.Etcdctl, ["--endpoints", etcd.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. line]);
+            await RunAsync(
+                Checkout.Etcdctl,
+                ["--endpoints", etcd.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. line]
+            );
         var expected = await AskAsync(etcd);
 
         var file = folder.Combine("etcd.db");
-        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--user", "root:secret", "--dial-timeout=1m", "snapshot", "save", file);
+        await RunAsync(
+            Checkout.Etcdctl,
+            "--endpoints",
+            etcd.Endpoint,
+            "--user",
+            "root:secret",
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            file
+        );
         using var ours = ServerProcess.OneMember(Checkout.Server, folder.Combine("ours"));
-        await RunAsync(Checkout.Ctl, ["snapshot", "restore", file, "--data-dir", folder.Combine("ours"), .. Founding(ours)]);
+        await RunAsync(
+            Checkout.Ctl,
+            ["snapshot", "restore", file, "--data-dir", folder.Combine("ours"), .. Founding(ours)]
+        );
         ours.Start();
         await ours.UntilReadyAsync();
         (await AskAsync(ours)).Should().Equal(expected);
 
-        var refused = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", ours.Endpoint, "--user", "alice:wonder", "--dial-timeout=1m", "snapshot", "save", folder.Combine("stolen")]);
+        var refused = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [
+                "--endpoints",
+                ours.Endpoint,
+                "--user",
+                "alice:wonder",
+                "--dial-timeout=1m",
+                "snapshot",
+                "save",
+                folder.Combine("stolen"),
+            ]
+        );
         (refused.ExitCode, refused.Errors).Should().Be((1, "Error: etcdserver: permission denied\n"));
         Directory.GetFiles(folder.Path, "stolen*").Should().BeEmpty();
 
         var back = folder.Combine("ours.db");
-        await RunAsync(Checkout.Ctl, "--endpoints", ours.Endpoint, "--user", "root:secret", "--dial-timeout=1m", "snapshot", "save", back);
+        await RunAsync(
+            Checkout.Ctl,
+            "--endpoints",
+            ours.Endpoint,
+            "--user",
+            "root:secret",
+            "--dial-timeout=1m",
+            "snapshot",
+            "save",
+            back
+        );
         using var again = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("again"));
-        await RunAsync(Etcdutl, ["snapshot", "restore", back, "--data-dir", folder.Combine("again"), .. Founding(again)]);
+        await RunAsync(
+            Etcdutl,
+            ["snapshot", "restore", back, "--data-dir", folder.Combine("again"), .. Founding(again)]
+        );
         again.Start();
         await again.UntilReadyAsync();
         (await AskAsync(again)).Should().Equal(expected);
@@ -251,15 +425,27 @@ public sealed class MovingTests
     {
         string[][] lines =
         [
-            ["--user", "root:secret", "auth", "status"], ["--user", "root:secret", "user", "list"], ["--user", "root:secret", "role", "get", "reader"],
-            ["--user", "root:secret", "user", "get", "machine", "--detail"], ["--user", "alice:wonder", "get", "apple"], ["--user", "alice:wonder", "get", "zebra"],
-            ["--user", "alice:wonder", "put", "own/1", "x"], ["--user", "alice:wonder", "put", "apple", "x"], ["--user", "alice:wrong", "get", "apple"], ["get", "apple"],
+            ["--user", "root:secret", "auth", "status"],
+            ["--user", "root:secret", "user", "list"],
+            ["--user", "root:secret", "role", "get", "reader"],
+            ["--user", "root:secret", "user", "get", "machine", "--detail"],
+            ["--user", "alice:wonder", "get", "apple"],
+            ["--user", "alice:wonder", "get", "zebra"],
+            ["--user", "alice:wonder", "put", "own/1", "x"],
+            ["--user", "alice:wonder", "put", "apple", "x"],
+            ["--user", "alice:wrong", "get", "apple"],
+            ["get", "apple"],
         ];
         var answers = new List<string>();
         foreach (var line in lines)
         {
-            var result = await ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. line]);
-            var error = result.Errors.Split('\n').FirstOrDefault(text => text.StartsWith("Error:", StringComparison.Ordinal));
+            var result = await ChildProcess.RunAsync(
+                Checkout.Etcdctl,
+                ["--endpoints", server.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. line]
+            );
+            var error = result
+                .Errors.Split('\n')
+                .FirstOrDefault(text => text.StartsWith("Error:", StringComparison.Ordinal));
             answers.Add($"{string.Join(' ', line)}: {result.ExitCode} {result.Output}{error}");
         }
 
@@ -272,38 +458,73 @@ public sealed class MovingTests
         (await actual.Kv.RangeAsync(All(countOnly: true))).Header.Revision.Should().Be(revision);
         foreach (var at in new[] { 0, revision, revision - 1, revision - 2 })
         {
-            var (there, here) = (await expected.Maintenance.HashKvAsync(new HashKVRequest { Revision = at }), await actual.Maintenance.HashKvAsync(new HashKVRequest { Revision = at }));
+            var (there, here) = (
+                await expected.Maintenance.HashKvAsync(new HashKVRequest { Revision = at }),
+                await actual.Maintenance.HashKvAsync(new HashKVRequest { Revision = at })
+            );
             (here.Hash, here.CompactRevision).Should().Be((there.Hash, there.CompactRevision));
         }
 
         (await actual.Kv.RangeAsync(All())).Kvs.Should().Equal((await expected.Kv.RangeAsync(All())).Kvs);
-        (await actual.Lease.ListAsync()).Leases.Select(lease => lease.ID).Order().Should().Equal(
-            (await expected.Lease.ListAsync()).Leases.Select(lease => lease.ID).Order());
+        (await actual.Lease.ListAsync())
+            .Leases.Select(lease => lease.ID)
+            .Order()
+            .Should()
+            .Equal((await expected.Lease.ListAsync()).Leases.Select(lease => lease.ID).Order());
         var request = new LeaseTimeToLiveRequest { ID = 77, Keys = true };
-        var (left, right) = (await expected.Lease.TimeToLiveAsync(request), await actual.Lease.TimeToLiveAsync(request));
+        var (left, right) = (
+            await expected.Lease.TimeToLiveAsync(request),
+            await actual.Lease.TimeToLiveAsync(request)
+        );
         (right.GrantedTTL, right.Keys.Count).Should().Be((left.GrantedTTL, left.Keys.Count));
-        right.Keys.Select(key => key.ToStringUtf8()).Order(StringComparer.Ordinal).Should().Equal(left.Keys.Select(key => key.ToStringUtf8()).Order(StringComparer.Ordinal));
+        right
+            .Keys.Select(key => key.ToStringUtf8())
+            .Order(StringComparer.Ordinal)
+            .Should()
+            .Equal(left.Keys.Select(key => key.ToStringUtf8()).Order(StringComparer.Ordinal));
     }
 
     private static async Task<ProcessResult> RunAsync(string program, params string[] words)
     {
         var result = await ChildProcess.RunAsync(program, words, limit: TimeSpan.FromMinutes(2));
-        result.ExitCode.Should().Be(0, $"{program} {string.Join(' ', words)}: {result.ExitCode}\n{result.Output}\n{result.Errors}");
+        result
+            .ExitCode.Should()
+            .Be(0, $"{program} {string.Join(' ', words)}: {result.ExitCode}\n{result.Output}\n{result.Errors}");
         return result;
     }
 
     private static string[] Founding(ServerProcess member) =>
-        ["--name", member.Name, "--initial-cluster", $"{member.Name}={PeerUrl(member)}", "--initial-advertise-peer-urls", PeerUrl(member)];
+        [
+            "--name",
+            member.Name,
+            "--initial-cluster",
+            $"{member.Name}={PeerUrl(member)}",
+            "--initial-advertise-peer-urls",
+            PeerUrl(member),
+        ];
 
-    private static string PeerUrl(ServerProcess member) => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{member.PeerPort}");
+    private static string PeerUrl(ServerProcess member) =>
+        string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{member.PeerPort}");
 
-    private static KvClient Client(ServerProcess server) => new(new KvClientOptions { Endpoints = ["http://" + server.Endpoint], CallTimeout = TimeSpan.FromMinutes(1) });
+    private static KvClient Client(ServerProcess server) =>
+        new(new KvClientOptions { Endpoints = ["http://" + server.Endpoint], CallTimeout = TimeSpan.FromMinutes(1) });
 
     private static PutRequest Put(string key, string value, long lease = 0) =>
-        new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value), Lease = lease };
+        new()
+        {
+            Key = ByteString.CopyFromUtf8(key),
+            Value = ByteString.CopyFromUtf8(value),
+            Lease = lease,
+        };
 
-    private static DeleteRangeRequest Range(string from, string to) => new() { Key = ByteString.CopyFromUtf8(from), RangeEnd = ByteString.CopyFromUtf8(to) };
+    private static DeleteRangeRequest Range(string from, string to) =>
+        new() { Key = ByteString.CopyFromUtf8(from), RangeEnd = ByteString.CopyFromUtf8(to) };
 
     private static RangeRequest All(bool countOnly = false) =>
-        new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0), CountOnly = countOnly };
+        new()
+        {
+            Key = ByteString.CopyFrom(0),
+            RangeEnd = ByteString.CopyFrom(0),
+            CountOnly = countOnly,
+        };
 }

@@ -24,10 +24,25 @@ internal sealed class EtcdCluster : IDisposable
     /// <summary>The process that was last started for each member.</summary>
     public List<ServerProcess> Members { get; } = [];
 
-    public string[] Access => ["--cacert", PathOf("ca.crt"), "--cert", PathOf("root.crt"), "--key", PathOf("root.key"), "--dial-timeout=1m", "--command-timeout=1m"];
+    public string[] Access =>
+        [
+            "--cacert",
+            PathOf("ca.crt"),
+            "--cert",
+            PathOf("root.crt"),
+            "--key",
+            PathOf("root.key"),
+            "--dial-timeout=1m",
+            "--command-timeout=1m",
+        ];
 
     /// <summary>Starts etcd. The user "writer" may write everything but users; the certificate is that of root.</summary>
-    public static async Task<EtcdCluster> StartAsync(int members, Func<string, string[]>? flags = null, int? started = null, string? program = null)
+    public static async Task<EtcdCluster> StartAsync(
+        int members,
+        Func<string, string[]>? flags = null,
+        int? started = null,
+        string? program = null
+    )
     {
         var cluster = new EtcdCluster();
         try
@@ -57,7 +72,10 @@ internal sealed class EtcdCluster : IDisposable
 
     public static async Task UntilLoggedAsync(ServerProcess member, string text)
     {
-        await UntilAsync(() => member.Process.HasExited || member.Process.Errors.Contains(text, StringComparison.Ordinal), () => member.Process.Errors);
+        await UntilAsync(
+            () => member.Process.HasExited || member.Process.Errors.Contains(text, StringComparison.Ordinal),
+            () => member.Process.Errors
+        );
         if (member.Process.HasExited)
             await member.Process.WaitForExitAsync(Patience);
         member.Process.Errors.Should().Contain(text);
@@ -70,22 +88,33 @@ internal sealed class EtcdCluster : IDisposable
         return result.Output;
     }
 
-    public static string FlagOf(ServerProcess member, string flag) => member.Arguments[member.Arguments.ToList().LastIndexOf(flag) + 1];
+    public static string FlagOf(ServerProcess member, string flag) =>
+        member.Arguments[member.Arguments.ToList().LastIndexOf(flag) + 1];
 
     /// <summary>etcd's files in a directory, with their hashes.</summary>
-    public static List<string> Fingerprint(string directory) => [.. EtcdFiles(directory).Select(path =>
-    {
-        using var file = File.OpenRead(SetAsideOr(path));
-        return $"{path} {Convert.ToHexString(SHA256.HashData(file))}";
-    })];
+    public static List<string> Fingerprint(string directory) =>
+        [
+            .. EtcdFiles(directory)
+                .Select(path =>
+                {
+                    using var file = File.OpenRead(SetAsideOr(path));
+                    return $"{path} {Convert.ToHexString(SHA256.HashData(file))}";
+                }),
+        ];
 
     /// <summary>Where one of <see cref="EtcdFiles"/> is now.</summary>
     public static string SetAsideOr(string path) => File.Exists(path + SetAside) ? path + SetAside : path;
 
     /// <summary>The paths that etcd gave its files.</summary>
-    public static IEnumerable<string> EtcdFiles(string directory) => Directory.EnumerateFiles(directory, "*", SearchOption.AllDirectories)
-        .Where(static path => !path.Contains("/kvstore/", StringComparison.Ordinal) && Path.GetFileName(path) is not ("proxy" or "identity" or "identity.new"))
-        .Where(static path => !path.EndsWith(SetAside, StringComparison.Ordinal)).Order(StringComparer.Ordinal);
+    public static IEnumerable<string> EtcdFiles(string directory) =>
+        Directory
+            .EnumerateFiles(directory, "*", SearchOption.AllDirectories)
+            .Where(static path =>
+                !path.Contains("/kvstore/", StringComparison.Ordinal)
+                && Path.GetFileName(path) is not ("proxy" or "identity" or "identity.new")
+            )
+            .Where(static path => !path.EndsWith(SetAside, StringComparison.Ordinal))
+            .Order(StringComparer.Ordinal);
 
     public string PathOf(string name) => _folder.Combine(name);
 
@@ -95,7 +124,13 @@ internal sealed class EtcdCluster : IDisposable
     /// <summary>Starts a program with a member's flags, and further ones that win.</summary>
     public ServerProcess StartBeside(ServerProcess member, string program, params string[] further)
     {
-        var process = new ServerProcess(program, member.Name, member.ClientPort, member.PeerPort, [.. member.Arguments, .. further]);
+        var process = new ServerProcess(
+            program,
+            member.Name,
+            member.ClientPort,
+            member.PeerPort,
+            [.. member.Arguments, .. further]
+        );
         _started.Add(process);
         process.Start();
         return process;
@@ -109,15 +144,23 @@ internal sealed class EtcdCluster : IDisposable
         return refused.Errors;
     }
 
-    public KvClient Client(string? user, params IEnumerable<ServerProcess> members) => new(new KvClientOptions
-    {
-        Endpoints = [.. members.Select(static member => "https://" + member.Endpoint)],
-        Tls = new TlsClientOptions { CaFile = PathOf("ca.crt"), CertificateFile = PathOf("root.crt"), KeyFile = PathOf("root.key") },
-        User = user,
-        Password = user is null ? null : "secret",
-        CallTimeout = Patience,
-        ConnectTimeout = TimeSpan.FromSeconds(20),
-    });
+    public KvClient Client(string? user, params IEnumerable<ServerProcess> members) =>
+        new(
+            new KvClientOptions
+            {
+                Endpoints = [.. members.Select(static member => "https://" + member.Endpoint)],
+                Tls = new TlsClientOptions
+                {
+                    CaFile = PathOf("ca.crt"),
+                    CertificateFile = PathOf("root.crt"),
+                    KeyFile = PathOf("root.key"),
+                },
+                User = user,
+                Password = user is null ? null : "secret",
+                CallTimeout = Patience,
+                ConnectTimeout = TimeSpan.FromSeconds(20),
+            }
+        );
 
     /// <summary>Adds a member that is not started yet.</summary>
     public async Task AddLearnerAsync()
@@ -126,18 +169,42 @@ internal sealed class EtcdCluster : IDisposable
         var (client, peer) = (Url(ports[0]), Url(ports[1]));
         using var root = Client(user: null, Members[0]);
         await root.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { peer }, IsLearner = true });
-        Members.Add(new ServerProcess(Checkout.Etcd, "learner", ports[0], ports[1],
-        [
-            .. Members[0].Arguments, "--name", "learner", "--data-dir", PathOf("learner"), "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster-state", "existing",
-            "--initial-cluster", $"{FlagOf(Members[0], "--initial-cluster")},learner={peer}",
-        ]));
+        Members.Add(
+            new ServerProcess(
+                Checkout.Etcd,
+                "learner",
+                ports[0],
+                ports[1],
+                [
+                    .. Members[0].Arguments,
+                    "--name",
+                    "learner",
+                    "--data-dir",
+                    PathOf("learner"),
+                    "--listen-client-urls",
+                    client,
+                    "--advertise-client-urls",
+                    client,
+                    "--listen-peer-urls",
+                    peer,
+                    "--initial-advertise-peer-urls",
+                    peer,
+                    "--initial-cluster-state",
+                    "existing",
+                    "--initial-cluster",
+                    $"{FlagOf(Members[0], "--initial-cluster")},learner={peer}",
+                ]
+            )
+        );
     }
 
     /// <summary>Follows "Go back to etcd" of the guide, with its own commands.</summary>
     public async Task GoBackAsync()
     {
-        await RunAsync(Checkout.Ctl, [.. Access, "--endpoints", "https://" + Members[0].Endpoint, "snapshot", "save", PathOf("back.db")]);
+        await RunAsync(
+            Checkout.Ctl,
+            [.. Access, "--endpoints", "https://" + Members[0].Endpoint, "snapshot", "save", PathOf("back.db")]
+        );
         await Task.WhenAll(Members.Select(static member => member.TerminateAsync()));
         foreach (var member in Members)
         {
@@ -154,15 +221,28 @@ internal sealed class EtcdCluster : IDisposable
         var guide = await File.ReadAllTextAsync(Path.Combine(Checkout.Root, "docs/operate/takeover.md"));
         var block = Regex.Match(guide, "```sh back-to-etcd\n(.*?)```", RegexOptions.Singleline).Groups[1].Value;
         block.Should().NotBeEmpty();
-        return await ChildProcess.RunAsync("env",
-        [
-            "-C", _folder.Path, $"PATH={Path.GetDirectoryName(Etcdutl)}:/usr/bin:/bin", $"DATA={PathOf(member.Name)}", $"NAME={member.Name}",
-            $"PEER_URL={Url(member.PeerPort)}", $"CLUSTER={FlagOf(Members[^1], "--initial-cluster")}", "bash", "-uc", block,
-        ], limit: Patience);
+        return await ChildProcess.RunAsync(
+            "env",
+            [
+                "-C",
+                _folder.Path,
+                $"PATH={Path.GetDirectoryName(Etcdutl)}:/usr/bin:/bin",
+                $"DATA={PathOf(member.Name)}",
+                $"NAME={member.Name}",
+                $"PEER_URL={Url(member.PeerPort)}",
+                $"CLUSTER={FlagOf(Members[^1], "--initial-cluster")}",
+                "bash",
+                "-uc",
+                block,
+            ],
+            limit: Patience
+        );
     }
 
     public async Task StartAllAsync(string program) =>
-        await Task.WhenAll(Enumerable.Range(0, Members.Count).Select(member => Start(member, program).UntilReadyAsync()));
+        await Task.WhenAll(
+            Enumerable.Range(0, Members.Count).Select(member => Start(member, program).UntilReadyAsync())
+        );
 
     public void Dispose()
     {
@@ -177,12 +257,23 @@ internal sealed class EtcdCluster : IDisposable
         await TestCertificates.MakeAsync(_folder.Path, "ca");
         await TestCertificates.MakeAsync(_folder.Path, "member", "member", "localhost,127.0.0.1");
         await TestCertificates.MakeAsync(_folder.Path, "client", "root");
-        var tls = new[] { "--", "--peer-" }.SelectMany(side => new[]
-        {
-            side + "cert-file", PathOf("member.crt"), side + "key-file", PathOf("member.key"), side + "trusted-ca-file", PathOf("ca.crt"), side + "client-cert-auth",
-        });
-        Members.AddRange(ServerProcess.Cluster(
-            Checkout.Etcd, _folder.Path, members, "https", name => [.. tls, "--bcrypt-cost=4", "--strict-reconfig-check=false", .. flags(PathOf(name))]));
+        var tls = new[] { "--", "--peer-" }.SelectMany(side =>
+            new[]
+            {
+                side + "cert-file",
+                PathOf("member.crt"),
+                side + "key-file",
+                PathOf("member.key"),
+                side + "trusted-ca-file",
+                PathOf("ca.crt"),
+                side + "client-cert-auth",
+            }
+        );
+        Members.AddRange(
+            ServerProcess.Cluster(Checkout.Etcd, _folder.Path, members, "https", name =>
+                [.. tls, "--bcrypt-cost=4", "--strict-reconfig-check=false", .. flags(PathOf(name))]
+            )
+        );
         await Task.WhenAll(Enumerable.Range(0, started).Select(member => Start(member, program).UntilReadyAsync()));
         using var client = Client(user: null, Members[0]);
         foreach (var name in new[] { "root", "writer" })
@@ -192,7 +283,12 @@ internal sealed class EtcdCluster : IDisposable
             await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = name, Role = name });
         }
 
-        var all = new Permission { PermType = Permission.Types.Type.Readwrite, Key = KeyRanges.FromKey, RangeEnd = KeyRanges.FromKey };
+        var all = new Permission
+        {
+            PermType = Permission.Types.Type.Readwrite,
+            Key = KeyRanges.FromKey,
+            RangeEnd = KeyRanges.FromKey,
+        };
         await client.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "writer", Perm = all });
         await client.Auth.EnableAsync(new AuthEnableRequest());
     }

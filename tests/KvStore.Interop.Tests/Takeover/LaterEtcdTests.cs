@@ -33,7 +33,9 @@ public sealed class LaterEtcdTests : IDisposable
         string[] names = ["a", "b", "c"];
         foreach (var (i, name) in names.Index())
         {
-            (await RunAsync(Checkout.Ctl, "takeover", "check", "--data-dir", _folder.Combine(name))).Should().Contain($": cluster version {release[..3]}, ");
+            (await RunAsync(Checkout.Ctl, "takeover", "check", "--data-dir", _folder.Combine(name)))
+                .Should()
+                .Contain($": cluster version {release[..3]}, ");
             await MoveToPortsAsync(name, ports);
             Start(name, name, PeerUrl(i, ports));
         }
@@ -42,11 +44,16 @@ public sealed class LaterEtcdTests : IDisposable
         {
             await UntilLoggedAsync(member, "kvctl takeover finish --data-dir");
             using var client = await ExpectCommonDataAsync(member);
-            (await client.Kv.RangeAsync(Prefix("/late/"))).Kvs.Select(static pair => FormattableString.Invariant($"{pair.Key.ToStringUtf8()} {pair.ModRevision}"))
-                .Should().Contain(acknowledged);
+            (await client.Kv.RangeAsync(Prefix("/late/")))
+                .Kvs.Select(static pair => FormattableString.Invariant($"{pair.Key.ToStringUtf8()} {pair.ModRevision}"))
+                .Should()
+                .Contain(acknowledged);
             await client.Kv.PutAsync(TakeoverLoad.Put("new"));
             await RunAsync(Checkout.Ctl, "takeover", "finish", "--data-dir", _folder.Combine(member.Name));
-            EtcdFiles(_folder.Combine(member.Name)).Sum(static file => new FileInfo(SetAsideOr(file)).Length).Should().BeLessThan(200);
+            EtcdFiles(_folder.Combine(member.Name))
+                .Sum(static file => new FileInfo(SetAsideOr(file)).Length)
+                .Should()
+                .BeLessThan(200);
             member.Process.Errors.Should().NotContain("different states");
         }
     }
@@ -55,8 +62,11 @@ public sealed class LaterEtcdTests : IDisposable
     public async Task DirectoryThatEtcdutlRestored_HasEtcdsHash()
     {
         await UnpackAsync("3.7.1", "restored");
-        (await RunAsync(Checkout.Ctl, "snapshot", "status", _folder.Combine("restored/member/snap/db"), "-w", "json")).Should().Contain("\"totalKey\":60,");
-        await Start("one", "restored", FormattableString.Invariant($"http://127.0.0.1:{FreePorts.Take(1)[0]}")).UntilReadyAsync();
+        (await RunAsync(Checkout.Ctl, "snapshot", "status", _folder.Combine("restored/member/snap/db"), "-w", "json"))
+            .Should()
+            .Contain("\"totalKey\":60,");
+        await Start("one", "restored", FormattableString.Invariant($"http://127.0.0.1:{FreePorts.Take(1)[0]}"))
+            .UntilReadyAsync();
         using var client = await ExpectCommonDataAsync(_members[0]);
         (await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = 243 })).Hash.Should().Be(1421661463);
     }
@@ -69,20 +79,34 @@ public sealed class LaterEtcdTests : IDisposable
 
     private static async Task<KvClient> ExpectCommonDataAsync(ServerProcess member)
     {
-        var client = new KvClient(new KvClientOptions { Endpoints = ["http://" + member.Endpoint], CallTimeout = Patience, ConnectTimeout = Patience });
+        var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = ["http://" + member.Endpoint],
+                CallTimeout = Patience,
+                ConnectTimeout = Patience,
+            }
+        );
         (await client.Kv.RangeAsync(Prefix("/registry/"))).Count.Should().Be(59);
         var leased = (await client.Kv.RangeAsync(Prefix("/leased"))).Kvs.Single();
-        (await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = leased.Lease })).TTL.Should().BeGreaterThan(300_000_000);
+        (await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = leased.Lease }))
+            .TTL.Should()
+            .BeGreaterThan(300_000_000);
         (await client.Auth.UserGetAsync(new AuthUserGetRequest { Name = "alice" })).Roles.Should().Equal("reader");
         await client.Kv.RangeAsync(new RangeRequest { Key = leased.Key, Revision = 150 });
-        await Awaiting(() => client.Kv.RangeAsync(new RangeRequest { Key = leased.Key, Revision = 149 })).Should().ThrowExactlyAsync<GrpcException>().WithMessage("*compacted");
+        await Awaiting(() => client.Kv.RangeAsync(new RangeRequest { Key = leased.Key, Revision = 149 }))
+            .Should()
+            .ThrowExactlyAsync<GrpcException>()
+            .WithMessage("*compacted");
         return client;
     }
 
-    private static RangeRequest Prefix(string prefix) => new() { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = ByteString.CopyFromUtf8(prefix + "~") };
+    private static RangeRequest Prefix(string prefix) =>
+        new() { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = ByteString.CopyFromUtf8(prefix + "~") };
 
     /// <summary>As long as the URL that etcd had, such as http://127.72.0.11:2380.</summary>
-    private static string PeerUrl(int member, int[] ports) => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1{member + 1}:{ports[member]:d5}");
+    private static string PeerUrl(int member, int[] ports) =>
+        string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1{member + 1}:{ports[member]:d5}");
 
     private Task<string> UnpackAsync(string release, string name) =>
         RunAsync("tar", "--no-same-owner", "-xzf", $"{Data}/etcd-{release}/{name}.tar.gz", "-C", _folder.Path);
@@ -93,7 +117,11 @@ public sealed class LaterEtcdTests : IDisposable
         var path = _folder.Combine(member + "/member/snap/db");
         var text = await File.ReadAllTextAsync(path, Encoding.Latin1);
         for (var i = 0; i < ports.Length; i++)
-            text = text.Replace(FormattableString.Invariant($"http://127.72.0.1{i + 1}:2380"), PeerUrl(i, ports), StringComparison.Ordinal);
+            text = text.Replace(
+                FormattableString.Invariant($"http://127.72.0.1{i + 1}:2380"),
+                PeerUrl(i, ports),
+                StringComparison.Ordinal
+            );
         await File.WriteAllTextAsync(path, text, Encoding.Latin1);
     }
 
@@ -101,11 +129,28 @@ public sealed class LaterEtcdTests : IDisposable
     {
         var port = FreePorts.Take(1)[0];
         var client = FormattableString.Invariant($"http://127.0.0.1:{port}");
-        var member = new ServerProcess(Checkout.Server, name, port, new Uri(peer).Port,
-        [
-            "--name", name, "--data-dir", _folder.Combine(directory), "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"{name}={peer}",
-        ]);
+        var member = new ServerProcess(
+            Checkout.Server,
+            name,
+            port,
+            new Uri(peer).Port,
+            [
+                "--name",
+                name,
+                "--data-dir",
+                _folder.Combine(directory),
+                "--listen-client-urls",
+                client,
+                "--advertise-client-urls",
+                client,
+                "--listen-peer-urls",
+                peer,
+                "--initial-advertise-peer-urls",
+                peer,
+                "--initial-cluster",
+                $"{name}={peer}",
+            ]
+        );
         _members.Add(member);
         member.Start();
         return member;

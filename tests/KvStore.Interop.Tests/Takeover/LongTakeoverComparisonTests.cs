@@ -23,7 +23,14 @@ public sealed class LongTakeoverComparisonTests
             cluster.StartBeside(member, Checkout.Server, "--election-timeout=15000");
         disk.Hang(DiskCall.Sync, "snap/kvstore/db-2");
         var etcd = cluster.Members[2];
-        using var killed = new ServerProcess(Checkout.Server, etcd.Name, etcd.ClientPort, etcd.PeerPort, etcd.Arguments, disk.Environment);
+        using var killed = new ServerProcess(
+            Checkout.Server,
+            etcd.Name,
+            etcd.ClientPort,
+            etcd.PeerPort,
+            etcd.Arguments,
+            disk.Environment
+        );
         killed.Start();
         await disk.UntilHeldAsync();
         killed.Process.Errors.Should().Contain("became leader");
@@ -42,11 +49,18 @@ public sealed class LongTakeoverComparisonTests
         Assert.SkipUnless(IsLongRun, "needs KVSTORE_TAKEOVERS");
         using var cluster = await StoppedAsync(behind: 0);
         await ChangeAsync(cluster, "m1", Value, "THE");
-        await Task.WhenAll(Enumerable.Range(0, 2).Select(member => cluster.Start(member, Checkout.Server).UntilReadyAsync()));
+        await Task.WhenAll(
+            Enumerable.Range(0, 2).Select(member => cluster.Start(member, Checkout.Server).UntilReadyAsync())
+        );
         await UntilAsync(() => cluster.Members.Exists(Raised), () => cluster.Members[0].Process.Errors);
 
         cluster.Members.Should().NotContain(static member => Fetched(member));
-        cluster.Members.Find(Raised)!.Process.Errors.AsSpan().Count("different states").Should().Be(5, "the third had time to come");
+        cluster
+            .Members.Find(Raised)!
+            .Process.Errors.AsSpan()
+            .Count("different states")
+            .Should()
+            .Be(5, "the third had time to come");
     }
 
     [Fact]

@@ -22,7 +22,9 @@ public sealed class TakeoverComparisonTests
     {
         using var cluster = await StoppedAsync(behind: 0, "--experimental-initial-corrupt-check");
         await ChangeAsync(cluster, "m3", Value, "THE");
-        await Task.WhenAll(Enumerable.Range(0, 2).Select(member => cluster.Start(member, Checkout.Server).UntilReadyAsync()));
+        await Task.WhenAll(
+            Enumerable.Range(0, 2).Select(member => cluster.Start(member, Checkout.Server).UntilReadyAsync())
+        );
         var odd = cluster.Start(2, Checkout.Server);
         await UntilLoggedAsync(odd, Compared);
 
@@ -30,7 +32,9 @@ public sealed class TakeoverComparisonTests
         (await client.Kv.RangeAsync(Key)).Kvs.Single().Value.ToStringUtf8().Should().Be(Value);
         await client.Kv.PutAsync(TakeoverLoad.Put("after"));
         var kept = cluster.PathOf("m3/member/snap/kvstore/db-1");
-        odd.Process.Errors.Should().Contain($"\"old-store\":\"{kept}\"").And.Contain("differ in the table keys, first in the record key at revision 2");
+        odd.Process.Errors.Should()
+            .Contain($"\"old-store\":\"{kept}\"")
+            .And.Contain("differ in the table keys, first in the record key at revision 2");
         await odd.KillAsync();
         await cluster.Start(2, Checkout.Server).UntilReadyAsync();
         cluster.Members[2].Process.Errors.Should().Contain("initial corruption checking passed");
@@ -43,7 +47,9 @@ public sealed class TakeoverComparisonTests
     {
         using var cluster = await StoppedAsync(behind: 1);
         await ChangeAsync(cluster, "m2", Value, "THE");
-        await Task.WhenAll(Enumerable.Range(0, 2).Select(member => UntilLoggedAsync(cluster.Start(member, Checkout.Server), Compared)));
+        await Task.WhenAll(
+            Enumerable.Range(0, 2).Select(member => UntilLoggedAsync(cluster.Start(member, Checkout.Server), Compared))
+        );
         var sound = cluster.Start(2, Checkout.Server);
         await UntilAsync(() => Raised(sound) || Fetched(sound), () => sound.Process.Errors);
 
@@ -52,9 +58,11 @@ public sealed class TakeoverComparisonTests
         (await client.Maintenance.AlarmsAsync()).Alarms.Should().Equal(new AlarmMember { Alarm = AlarmType.Corrupt });
     }
 
-    internal static bool Raised(ServerProcess member) => member.Process.Errors.Contains("no majority agrees", StringComparison.Ordinal);
+    internal static bool Raised(ServerProcess member) =>
+        member.Process.Errors.Contains("no majority agrees", StringComparison.Ordinal);
 
-    internal static bool Fetched(ServerProcess member) => member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal);
+    internal static bool Fetched(ServerProcess member) =>
+        member.Process.Errors.Contains("fetching the store", StringComparison.Ordinal);
 
     /// <summary>The members that are behind are the first ones. They stop before the key is written.</summary>
     internal static async Task<EtcdCluster> StoppedAsync(int behind, params string[] flags)
@@ -88,7 +96,9 @@ public sealed class TakeoverComparisonTests
     {
         var path = cluster.PathOf(member + "/member/snap/db");
         var bytes = await File.ReadAllBytesAsync(path);
-        var changed = Encoding.Latin1.GetString(bytes).Replace(text, newStart + text[newStart.Length..], StringComparison.Ordinal);
+        var changed = Encoding
+            .Latin1.GetString(bytes)
+            .Replace(text, newStart + text[newStart.Length..], StringComparison.Ordinal);
         changed.Should().Contain(newStart);
         await File.WriteAllBytesAsync(path, Encoding.Latin1.GetBytes(changed));
     }

@@ -35,14 +35,25 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
         }
     }
 
-    public static PutRequest Put(string key, long lease = 0) => new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(key), Lease = lease };
+    public static PutRequest Put(string key, long lease = 0) =>
+        new()
+        {
+            Key = ByteString.CopyFromUtf8(key),
+            Value = ByteString.CopyFromUtf8(key),
+            Lease = lease,
+        };
 
     public async Task StartAsync()
     {
         await client.Lease.GrantAsync(new LeaseGrantRequest { ID = Lease, TTL = 120 });
         _first = (await client.Kv.PutAsync(Put("leased", Lease))).Header.Revision;
         _watching = WatchAsync();
-        _writers.AddRange(RepeatAsync(PutAsync), RepeatAsync(TransactAsync), RepeatAsync(RenewAsync), RepeatAsync(PutWithShortLeaseAsync));
+        _writers.AddRange(
+            RepeatAsync(PutAsync),
+            RepeatAsync(TransactAsync),
+            RepeatAsync(RenewAsync),
+            RepeatAsync(PutWithShortLeaseAsync)
+        );
         await UntilMoreAsync();
     }
 
@@ -51,8 +62,11 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
     {
         var (written, renewed) = (_acknowledged.Count, Volatile.Read(ref _renewals));
         await EtcdCluster.UntilAsync(
-            () => (_acknowledged.Count >= written + writes && Volatile.Read(ref _renewals) > renewed) || _writers.Exists(static writer => writer.IsFaulted),
-            () => $"the clients make no progress: {_lastError}");
+            () =>
+                (_acknowledged.Count >= written + writes && Volatile.Read(ref _renewals) > renewed)
+                || _writers.Exists(static writer => writer.IsFaulted),
+            () => $"the clients make no progress: {_lastError}"
+        );
     }
 
     /// <summary>Stops the writers. Every acknowledged write must be on each member at its revision, and the watch must have seen every revision.</summary>
@@ -64,18 +78,31 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
         var acknowledged = _acknowledged.Select(static write => (write.Key, write.Revision)).ToList();
         foreach (var member in members)
         {
-            var all = await member.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("w"), RangeEnd = ByteString.CopyFromUtf8("x") });
-            acknowledged.Except(all.Kvs.Where(static pair => pair.Key == pair.Value).Select(static pair => (pair.Key.ToStringUtf8(), pair.ModRevision))).Should().BeEmpty();
+            var all = await member.Kv.RangeAsync(
+                new RangeRequest { Key = ByteString.CopyFromUtf8("w"), RangeEnd = ByteString.CopyFromUtf8("x") }
+            );
+            acknowledged
+                .Except(
+                    all.Kvs.Where(static pair => pair.Key == pair.Value)
+                        .Select(static pair => (pair.Key.ToStringUtf8(), pair.ModRevision))
+                )
+                .Should()
+                .BeEmpty();
         }
 
-        await EtcdCluster.UntilAsync(() => _watching.IsCompleted || _watched.Any(seen => seen.Revision >= last), () => "the watch is behind");
+        await EtcdCluster.UntilAsync(
+            () => _watching.IsCompleted || _watched.Any(seen => seen.Revision >= last),
+            () => "the watch is behind"
+        );
         await _stopWatch.CancelAsync();
         await _watching;
         var revisions = _watched.Select(static seen => seen.Revision).Distinct().ToList();
         revisions.Should().Equal(revisions.Select((_, i) => _first + i));
         _watched.Should().OnlyHaveUniqueItems();
         acknowledged.Except(_watched).Should().BeEmpty();
-        (await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = Lease, Keys = true })).Keys.Should().Equal(ByteString.CopyFromUtf8("leased"));
+        (await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = Lease, Keys = true }))
+            .Keys.Should()
+            .Equal(ByteString.CopyFromUtf8("leased"));
     }
 
     public async ValueTask DisposeAsync()
@@ -106,20 +133,39 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
         }
     }
 
-    private async Task PutAsync(int i, CancellationToken limit) => Note($"w/put/{i}", (await client.Kv.PutAsync(Put($"w/put/{i}"), limit)).Header);
+    private async Task PutAsync(int i, CancellationToken limit) =>
+        Note($"w/put/{i}", (await client.Kv.PutAsync(Put($"w/put/{i}"), limit)).Header);
 
     private async Task TransactAsync(int i, CancellationToken limit)
     {
         var put = Put($"w/txn/{i}");
-        var answer = await client.Kv.TxnAsync(new TxnRequest
-        {
-            Compare = { new Compare { Key = put.Key, Target = Compare.Types.CompareTarget.Version, Version = 0 } },
-            Success =
+        var answer = await client.Kv.TxnAsync(
+            new TxnRequest
             {
-                new RequestOp { RequestPut = put }, new RequestOp { RequestPut = Put($"passing/{i}") },
-                new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8($"passing/{i - 1}") } },
+                Compare =
+                {
+                    new Compare
+                    {
+                        Key = put.Key,
+                        Target = Compare.Types.CompareTarget.Version,
+                        Version = 0,
+                    },
+                },
+                Success =
+                {
+                    new RequestOp { RequestPut = put },
+                    new RequestOp { RequestPut = Put($"passing/{i}") },
+                    new RequestOp
+                    {
+                        RequestDeleteRange = new DeleteRangeRequest
+                        {
+                            Key = ByteString.CopyFromUtf8($"passing/{i - 1}"),
+                        },
+                    },
+                },
             },
-        }, limit);
+            limit
+        );
         answer.Succeeded.Should().BeTrue("a transaction is applied once");
         Note($"w/txn/{i}", answer.Header);
     }
@@ -134,16 +180,26 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
     private async Task PutWithShortLeaseAsync(int i, CancellationToken limit)
     {
         if (i % 5 == 0)
-            await client.Kv.PutAsync(Put($"short/{i}", (await client.Lease.GrantAsync(new LeaseGrantRequest { TTL = 1 }, limit)).ID), limit);
+            await client.Kv.PutAsync(
+                Put($"short/{i}", (await client.Lease.GrantAsync(new LeaseGrantRequest { TTL = 1 }, limit)).ID),
+                limit
+            );
     }
 
-    private void Note(string key, ResponseHeader header) => _acknowledged.Enqueue((key, header.Revision, Stopwatch.GetTimestamp()));
+    private void Note(string key, ResponseHeader header) =>
+        _acknowledged.Enqueue((key, header.Revision, Stopwatch.GetTimestamp()));
 
     private async Task WatchAsync()
     {
         try
         {
-            await foreach (var batch in client.Watch.WatchAsync(KeyRange.All, new WatchOptions { From = new(_first) }, _stopWatch.Token))
+            await foreach (
+                var batch in client.Watch.WatchAsync(
+                    KeyRange.All,
+                    new WatchOptions { From = new(_first) },
+                    _stopWatch.Token
+                )
+            )
             {
                 foreach (var change in batch.Events)
                     _watched.Enqueue((change.Key.ToString(), change.Entry.ModRevision.Value));

@@ -23,17 +23,37 @@ public sealed class TakeoverRecoveryTests
         await KillAllAsync(cluster);
         await cluster.StartAllAsync(Checkout.Server);
         await client.Kv.PutAsync(TakeoverLoad.Put("of kvstore"));
-        await RunAsync(Checkout.Ctl, [.. cluster.Access, "--endpoints", "https://" + member.Endpoint, "snapshot", "save", backup]);
+        await RunAsync(
+            Checkout.Ctl,
+            [.. cluster.Access, "--endpoints", "https://" + member.Endpoint, "snapshot", "save", backup]
+        );
         await KillAllAsync(cluster);
 
         var peer = FlagOf(member, "--listen-peer-urls");
-        string[] words = command == "recover"
-            ? ["member", "recover"]
-            : ["snapshot", "restore", backup, "--replace", "--name", "m1", "--initial-cluster", $"m1={peer}", "--initial-advertise-peer-urls", peer];
-        (await RunAsync(Checkout.Ctl, [.. words, "--data-dir", data, .. LogFlag(data)])).Should().StartWith("changed: ");
+        string[] words =
+            command == "recover"
+                ? ["member", "recover"]
+                :
+                [
+                    "snapshot",
+                    "restore",
+                    backup,
+                    "--replace",
+                    "--name",
+                    "m1",
+                    "--initial-cluster",
+                    $"m1={peer}",
+                    "--initial-advertise-peer-urls",
+                    peer,
+                ];
+        (await RunAsync(Checkout.Ctl, [.. words, "--data-dir", data, .. LogFlag(data)]))
+            .Should()
+            .StartWith("changed: ");
 
         await cluster.Start(0, Checkout.Server).UntilReadyAsync();
-        var all = await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) });
+        var all = await client.Kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }
+        );
         all.Kvs.Select(static pair => pair.Key.ToStringUtf8()).Should().Equal("of etcd", "of kvstore");
         cluster.Members[0].Process.Errors.Should().NotContain("takeover");
         var kept = Directory.GetDirectories(data, "before-*").Single();
@@ -41,5 +61,6 @@ public sealed class TakeoverRecoveryTests
         ofTheTakeover.Should().OnlyContain(name => File.Exists(kept + name) && !File.Exists(data + name));
     }
 
-    private static Task KillAllAsync(EtcdCluster cluster) => Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
+    private static Task KillAllAsync(EtcdCluster cluster) =>
+        Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
 }

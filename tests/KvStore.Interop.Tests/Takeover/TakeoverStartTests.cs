@@ -11,29 +11,46 @@ namespace KvStore.Interop.Tests;
 [Trait("Tier", "e2e")]
 public sealed class TakeoverStartTests
 {
-    private static readonly RangeRequest All = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
+    private static readonly RangeRequest All = new()
+    {
+        Key = ByteString.CopyFrom(0),
+        RangeEnd = ByteString.CopyFrom(0),
+    };
 
     /// <summary>etcd does not save its database after the users were added, so the lease and the keys are only in the log.</summary>
     [Fact]
     public async Task LoneMember_WithItsOwnLogDirectory_IsTakenOverAndCleanedUp()
     {
-        using var cluster = await StartAsync(1, static data => ["--wal-dir", data + "/log", "--backend-batch-interval=1h"]);
+        using var cluster = await StartAsync(1, static data =>
+            ["--wal-dir", data + "/log", "--backend-batch-interval=1h"]
+        );
         var (etcd, data) = (cluster.Members[0], cluster.PathOf("m1"));
         string[] directories = ["--data-dir", data, "--wal-dir", data + "/log"];
         using var client = cluster.Client("writer", etcd);
         await client.Lease.GrantAsync(new LeaseGrantRequest { ID = 7, TTL = 3600 });
         await client.Kv.PutAsync(TakeoverLoad.Put("leased", lease: 7));
         var before = await client.Kv.RangeAsync(All);
-        (await cluster.RefusalAsync(etcd, Checkout.Server)).Should().Contain("etcd or another KvStore still runs on it");
-        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories])).Should().Contain("together: m1\n").And.EndWith("this directory can be taken over\n");
+        (await cluster.RefusalAsync(etcd, Checkout.Server))
+            .Should()
+            .Contain("etcd or another KvStore still runs on it");
+        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories]))
+            .Should()
+            .Contain("together: m1\n")
+            .And.EndWith("this directory can be taken over\n");
         await etcd.KillAsync();
         var files = Fingerprint(data);
-        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories])).Should().EndWith("this directory can be taken over\n");
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories])).Errors.Should().Contain("etcd's files are still the member's data");
+        (await RunAsync(Checkout.Ctl, ["takeover", "check", .. directories]))
+            .Should()
+            .EndWith("this directory can be taken over\n");
+        (await ChildProcess.RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories]))
+            .Errors.Should()
+            .Contain("etcd's files are still the member's data");
 
         await cluster.StartAllAsync(Checkout.Server);
         var after = await client.Kv.RangeAsync(All);
-        (after.Header.ClusterId, after.Header.MemberId, after.Header.Revision).Should().Be((before.Header.ClusterId, before.Header.MemberId, 2));
+        (after.Header.ClusterId, after.Header.MemberId, after.Header.Revision)
+            .Should()
+            .Be((before.Header.ClusterId, before.Header.MemberId, 2));
         after.Kvs.Should().Equal(before.Kvs);
         await client.Kv.PutAsync(TakeoverLoad.Put("new"));
         await cluster.Members[0].KillAsync();
@@ -41,8 +58,13 @@ public sealed class TakeoverStartTests
         Fingerprint(data).Should().Equal(files);
 
         await cluster.StartAllAsync(Checkout.Server);
-        await UntilLoggedAsync(cluster.Members[0], $"\"command\":\"kvctl takeover finish --data-dir '{data}' --wal-dir '{data}/log'\"");
-        (await RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories])).Should().StartWith("removed etcd's files: ");
+        await UntilLoggedAsync(
+            cluster.Members[0],
+            $"\"command\":\"kvctl takeover finish --data-dir '{data}' --wal-dir '{data}/log'\""
+        );
+        (await RunAsync(Checkout.Ctl, ["takeover", "finish", .. directories]))
+            .Should()
+            .StartWith("removed etcd's files: ");
         EtcdFiles(data).Sum(static file => new FileInfo(SetAsideOr(file)).Length).Should().BeLessThan(200);
         await cluster.Members[0].TerminateAsync();
         await RunAsync(Checkout.Ctl, ["defrag", .. directories]);
@@ -57,7 +79,17 @@ public sealed class TakeoverStartTests
         var (database, copy) = (cluster.PathOf("m1/member/snap/db"), cluster.PathOf("copy.db"));
         async Task<string> RefusalAsync(string tool, string file)
         {
-            var result = await ChildProcess.RunAsync(tool, ["snapshot", "restore", file, "--skip-hash-check", "--data-dir", cluster.PathOf("restored-" + Path.GetFileName(tool))]);
+            var result = await ChildProcess.RunAsync(
+                tool,
+                [
+                    "snapshot",
+                    "restore",
+                    file,
+                    "--skip-hash-check",
+                    "--data-dir",
+                    cluster.PathOf("restored-" + Path.GetFileName(tool)),
+                ]
+            );
             result.ExitCode.Should().NotBe(0);
             return result.Errors;
         }
@@ -66,7 +98,9 @@ public sealed class TakeoverStartTests
         await cluster.StartAllAsync(Checkout.Server);
         await UntilLoggedAsync(cluster.Members[0], "member/snap/db is no database any more");
         await UntilLoggedAsync(cluster.Members[0], "kvctl takeover finish --data-dir");
-        (await RefusalAsync(Checkout.Ctl, database + SetAside)).Should().Contain("is outdated", "also while the member locks it");
+        (await RefusalAsync(Checkout.Ctl, database + SetAside))
+            .Should()
+            .Contain("is outdated", "also while the member locks it");
         await cluster.Members[0].TerminateAsync();
         File.Copy(database, copy);
         (await RefusalAsync(Checkout.Ctl, copy)).Should().Contain("it is the note that replaces etcd's member/snap/db");
@@ -87,16 +121,34 @@ public sealed class TakeoverStartTests
         await cluster.Members[0].TerminateAsync();
         await cluster.StartAllAsync(Checkout.Server);
         await client.Kv.PutAsync(TakeoverLoad.Put("new"));
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]))
-            .Errors.Should().Contain("m1 already runs KvStore");
+        (
+            await ChildProcess.RunAsync(
+                Checkout.Ctl,
+                [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]
+            )
+        )
+            .Errors.Should()
+            .Contain("m1 already runs KvStore");
         (await cluster.RunWayBackAsync(cluster.Members[0])).Errors.Should().Contain("the member still runs");
         await cluster.GoBackAsync();
         (await client.Kv.RangeAsync(All)).Kvs.Single().Key.ToStringUtf8().Should().Be("new");
         await cluster.Members[0].KillAsync();
 
         var (member, restored) = (cluster.Members[0], cluster.PathOf("restored"));
-        await RunAsync(Etcdutl, "snapshot", "restore", cluster.PathOf("back.db"), "--data-dir", restored, "--name", member.Name,
-            "--initial-cluster", FlagOf(member, "--initial-cluster"), "--initial-advertise-peer-urls", FlagOf(member, "--listen-peer-urls"));
+        await RunAsync(
+            Etcdutl,
+            "snapshot",
+            "restore",
+            cluster.PathOf("back.db"),
+            "--data-dir",
+            restored,
+            "--name",
+            member.Name,
+            "--initial-cluster",
+            FlagOf(member, "--initial-cluster"),
+            "--initial-advertise-peer-urls",
+            FlagOf(member, "--listen-peer-urls")
+        );
         await cluster.StartBeside(member, Checkout.Server, "--data-dir", restored).UntilReadyAsync();
         (await client.Kv.PutAsync(TakeoverLoad.Put("again"))).Header.Revision.Should().Be(3);
     }
@@ -107,14 +159,29 @@ public sealed class TakeoverStartTests
     {
         using var cluster = await StartAsync(1);
         await cluster.AddLearnerAsync();
-        var check = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]);
-        (check.ExitCode, check.Output.Contains("together: m1\nlast: ", StringComparison.Ordinal)).Should().Be((1, true), check.Output + check.Errors);
+        var check = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]
+        );
+        (check.ExitCode, check.Output.Contains("together: m1\nlast: ", StringComparison.Ordinal))
+            .Should()
+            .Be((1, true), check.Output + check.Errors);
         check.Errors.Should().Contain("does not answer (it has never started)");
         await cluster.Start(1, Checkout.Etcd).UntilReadyAsync();
         var learner = cluster.Members[1];
         await learner.TerminateAsync();
-        (await cluster.RefusalAsync(learner, Checkout.Server, "--data-dir", cluster.PathOf("empty"), "--initial-cluster-state", "new"))
-            .Should().Contain("KvStore cannot join etcd");
+        (
+            await cluster.RefusalAsync(
+                learner,
+                Checkout.Server,
+                "--data-dir",
+                cluster.PathOf("empty"),
+                "--initial-cluster-state",
+                "new"
+            )
+        )
+            .Should()
+            .Contain("KvStore cannot join etcd");
 
         await UntilLoggedAsync(cluster.Start(1, Checkout.Server), "opened the member");
         await cluster.Members[1].TerminateAsync();
@@ -124,7 +191,9 @@ public sealed class TakeoverStartTests
 
         await Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
         await cluster.StartAllAsync(Checkout.Server);
-        (await root.Cluster.ListAsync(new MemberListRequest { Linearizable = true })).Members.Should().BeEquivalentTo(members);
+        (await root.Cluster.ListAsync(new MemberListRequest { Linearizable = true }))
+            .Members.Should()
+            .BeEquivalentTo(members);
     }
 
     /// <summary>Nobody runs who could warn the two members with the wrong mount. Their log grows longer than etcd's, in the same term.</summary>
@@ -135,16 +204,27 @@ public sealed class TakeoverStartTests
         using var client = cluster.Client(user: null, cluster.Members);
         await client.Kv.PutAsync(TakeoverLoad.Put("old"));
         await Task.WhenAll(cluster.Members.Select(static member => member.KillAsync()));
-        var empty = cluster.Members[1..].ConvertAll(member => cluster.StartBeside(member, Checkout.Server, "--data-dir", cluster.PathOf("empty-" + member.Name)));
+        var empty = cluster
+            .Members[1..]
+            .ConvertAll(member =>
+                cluster.StartBeside(member, Checkout.Server, "--data-dir", cluster.PathOf("empty-" + member.Name))
+            );
         await Task.WhenAll(empty.Select(static member => member.UntilReadyAsync()));
         using var misled = cluster.Client(user: null, empty);
         for (var i = 0; i < 30; i++)
             await misled.Kv.PutAsync(TakeoverLoad.Put("new"));
 
-        await UntilLoggedAsync(cluster.Start(0, Checkout.Server), "has already been bootstrapped with another data directory");
+        await UntilLoggedAsync(
+            cluster.Start(0, Checkout.Server),
+            "has already been bootstrapped with another data directory"
+        );
         await Task.WhenAll(empty.Select(static member => member.KillAsync()));
         File.Exists(cluster.PathOf("m1/proxy")).Should().BeFalse();
-        await Task.WhenAll(cluster.Start(1, Checkout.Server).UntilReadyAsync(), cluster.Start(2, Checkout.Server).UntilReadyAsync(), cluster.Members[0].UntilReadyAsync());
+        await Task.WhenAll(
+            cluster.Start(1, Checkout.Server).UntilReadyAsync(),
+            cluster.Start(2, Checkout.Server).UntilReadyAsync(),
+            cluster.Members[0].UntilReadyAsync()
+        );
         using var first = cluster.Client(user: null, cluster.Members[0]);
         (await first.Kv.RangeAsync(All)).Kvs.Single().Key.ToStringUtf8().Should().Be("old");
     }
@@ -167,7 +247,12 @@ public sealed class TakeoverStartTests
     public async Task Database_ThatIsCutOrMissing_IsRefusedInTheWordsOfTheManual(int length, string words)
     {
         using var folder = new TestFolder();
-        using var etcd = ServerProcess.OneMember(Checkout.Etcd, folder.Combine("data"), "--heartbeat-interval=10", "--election-timeout=100");
+        using var etcd = ServerProcess.OneMember(
+            Checkout.Etcd,
+            folder.Combine("data"),
+            "--heartbeat-interval=10",
+            "--election-timeout=100"
+        );
         etcd.Start();
         await etcd.UntilReadyAsync();
         await etcd.TerminateAsync();
@@ -186,29 +271,59 @@ public sealed class TakeoverStartTests
         using var disk = await HangingDisk.CreateAsync();
         using var http = new HttpClient();
         var (data, ports) = (folder.Combine("data"), FreePorts.Take(2));
-        using var etcd = ServerProcess.OneMember(Checkout.Etcd, data, "--strict-reconfig-check=false", "--heartbeat-interval=10", "--election-timeout=100");
+        using var etcd = ServerProcess.OneMember(
+            Checkout.Etcd,
+            data,
+            "--strict-reconfig-check=false",
+            "--heartbeat-interval=10",
+            "--election-timeout=100"
+        );
         etcd.Start();
         await etcd.UntilReadyAsync();
-        await RunAsync(Checkout.Etcdctl, "--endpoints", etcd.Endpoint, "--dial-timeout=1m", "member", "add", "second", $"--peer-urls=http://127.0.0.1:{ports[1]}");
+        await RunAsync(
+            Checkout.Etcdctl,
+            "--endpoints",
+            etcd.Endpoint,
+            "--dial-timeout=1m",
+            "member",
+            "add",
+            "second",
+            $"--peer-urls=http://127.0.0.1:{ports[1]}"
+        );
         await etcd.TerminateAsync();
-        async Task<HttpStatusCode> ProbeAsync(string path) => (await http.GetAsync(new Uri($"http://127.0.0.1:{ports[0]}{path}"))).StatusCode;
+        async Task<HttpStatusCode> ProbeAsync(string path) =>
+            (await http.GetAsync(new Uri($"http://127.0.0.1:{ports[0]}{path}"))).StatusCode;
         var livez = new Uri($"http://{etcd.Endpoint}/livez");
 
         disk.Hang(DiskCall.Sync, "snap/kvstore/");
-        using var ours = new ServerProcess(Checkout.Server, etcd.Name, etcd.ClientPort, etcd.PeerPort,
-            [.. etcd.Arguments, "--pre-vote=false", $"--listen-metrics-urls=http://127.0.0.1:{ports[0]}"], disk.Environment);
+        using var ours = new ServerProcess(
+            Checkout.Server,
+            etcd.Name,
+            etcd.ClientPort,
+            etcd.PeerPort,
+            [.. etcd.Arguments, "--pre-vote=false", $"--listen-metrics-urls=http://127.0.0.1:{ports[0]}"],
+            disk.Environment
+        );
         ours.Start();
         await disk.UntilHeldAsync();
         (await ProbeAsync("/livez"), await ProbeAsync("/health?serializable=true"), await ProbeAsync("/readyz"))
-            .Should().Be((HttpStatusCode.OK, HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable));
+            .Should()
+            .Be((HttpStatusCode.OK, HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable));
         await UntilAsync(() => Listens(etcd.ClientPort), () => ours.Process.Errors);
         (await http.GetStringAsync(livez)).Should().Be("ok\n");
         var probing = ConnectionsTo(ports[0]).Should().ContainSingle().Subject;
-        using var asGrpc = new HttpClient { DefaultRequestVersion = HttpVersion.Version20, DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact };
+        using var asGrpc = new HttpClient
+        {
+            DefaultRequestVersion = HttpVersion.Version20,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
         await asGrpc.Invoking(client => client.GetAsync(livez)).Should().ThrowAsync<HttpRequestException>();
         disk.Release();
 
-        await UntilAsync(() => ours.Process.HasExited || ours.Process.Errors.AsSpan().Count("candidate") >= 10, () => ours.Process.Errors);
+        await UntilAsync(
+            () => ours.Process.HasExited || ours.Process.Errors.AsSpan().Count("candidate") >= 10,
+            () => ours.Process.Errors
+        );
         (await ProbeAsync("/livez")).Should().Be(HttpStatusCode.OK);
         (await ProbeAsync("/metrics")).Should().Be(HttpStatusCode.OK);
         ConnectionsTo(ports[0]).Should().Equal([probing], "a port that closes in between refuses probes");
@@ -227,12 +342,30 @@ public sealed class TakeoverStartTests
         var files = Fingerprint(data);
 
         disk.Hang(DiskCall.Sync, "wal/kvstore/");
-        using var ours = new ServerProcess(Checkout.Server, etcd.Name, etcd.ClientPort, etcd.PeerPort, etcd.Arguments, disk.Environment);
+        using var ours = new ServerProcess(
+            Checkout.Server,
+            etcd.Name,
+            etcd.ClientPort,
+            etcd.PeerPort,
+            etcd.Arguments,
+            disk.Environment
+        );
         ours.Start();
         await disk.UntilHeldAsync();
         await UntilAsync(() => Listens(etcd.ClientPort), () => ours.Process.Errors);
         var call = await ChildProcess.RunAsync(
-            Checkout.Etcdctl, [.. cluster.Access, "--dial-timeout=1s", "--command-timeout=1s", "--endpoints", "https://" + etcd.Endpoint, "put", "k", "v"]);
+            Checkout.Etcdctl,
+            [
+                .. cluster.Access,
+                "--dial-timeout=1s",
+                "--command-timeout=1s",
+                "--endpoints",
+                "https://" + etcd.Endpoint,
+                "put",
+                "k",
+                "v",
+            ]
+        );
         call.Errors.Should().Contain("no application protocol");
         var stopped = ours.TerminateAsync();
         await UntilLoggedAsync(ours, "received signal");
@@ -276,11 +409,12 @@ public sealed class TakeoverStartTests
     }
 
     private static List<int> ConnectionsTo(int port) =>
-    [
-        .. from connection in IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpConnections()
-           where connection.State == TcpState.Established && connection.RemoteEndPoint.Port == port
-           select connection.LocalEndPoint.Port,
-    ];
+        [
+            .. from connection in IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpConnections()
+            where connection.State == TcpState.Established && connection.RemoteEndPoint.Port == port
+            select connection.LocalEndPoint.Port,
+        ];
 
-    private static bool Listens(int port) => IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(listener => listener.Port == port);
+    private static bool Listens(int port) =>
+        IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(listener => listener.Port == port);
 }

@@ -17,10 +17,17 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
     /// <summary>The lines of a start after which it may be killed.</summary>
-    private static readonly string[] Steps = ["starting KvStore", "converting etcd's data directory", Converted, "opened the member"];
+    private static readonly string[] Steps =
+    [
+        "starting KvStore",
+        "converting etcd's data directory",
+        Converted,
+        "opened the member",
+    ];
 
     /// <summary>The first round has three members. Further ones also have five, change the order, and go back to etcd.</summary>
-    public static TheoryData<int> Seeds => [.. Enumerable.Range(Number("KVSTORE_SEED", 0), Number("KVSTORE_TAKEOVERS", 1))];
+    public static TheoryData<int> Seeds =>
+        [.. Enumerable.Range(Number("KVSTORE_SEED", 0), Number("KVSTORE_TAKEOVERS", 1))];
 
     /// <summary>With this much data, nothing is killed during the conversion, and the pause of the writes is checked.</summary>
     private static int Megabytes => Number("KVSTORE_TAKEOVER_MB", 0);
@@ -31,14 +38,17 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     {
         var random = new Random(seed);
         var count = seed % 2 == 0 ? 3 : 5;
-        using var cluster = await EtcdCluster.StartAsync(count, _ => [$"--snapshot-count={(seed % 3 == 0 ? 50 : 100_000)}"]);
+        using var cluster = await EtcdCluster.StartAsync(count, _ =>
+            [$"--snapshot-count={(seed % 3 == 0 ? 50 : 100_000)}"]
+        );
         using var writer = cluster.Client("writer", cluster.Members);
         await FillAsync(writer, random);
         await using var load = new TakeoverLoad(writer);
         await load.StartAsync();
 
         // The pause is measured in the guide's order. Five conversions at once would measure how the members share this machine.
-        var (minority, rest) = seed % 5 == 4 && Megabytes == 0 ? ([], [.. Enumerable.Range(0, count)]) : await OrderAsync(cluster);
+        var (minority, rest) =
+            seed % 5 == 4 && Megabytes == 0 ? ([], [.. Enumerable.Range(0, count)]) : await OrderAsync(cluster);
         await Task.WhenAll(minority.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
         await load.UntilMoreAsync();
         if (seed % 4 == 1 && minority is [var returning, ..])
@@ -49,25 +59,39 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
             await ReplaceAsync(cluster, returning, random);
         }
 
-        await (minority.Count == 0 ? Task.WhenAll(rest.Select(member => ReplaceAsync(cluster, member, new Random(random.Next())))) : ReplaceLastAsync(cluster, rest, random));
+        await (
+            minority.Count == 0
+                ? Task.WhenAll(rest.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))))
+                : ReplaceLastAsync(cluster, rest, random)
+        );
         await Task.WhenAll(cluster.Members.Select(static member => member.UntilReadyAsync()));
         await EtcdCluster.UntilAsync(
-            () => cluster.Members.TrueForAll(member => File.Exists(cluster.PathOf(member.Name + "/member/snap/kvstore/compared"))),
-            () => "not all members have compared their state");
+            () =>
+                cluster.Members.TrueForAll(member =>
+                    File.Exists(cluster.PathOf(member.Name + "/member/snap/kvstore/compared"))
+                ),
+            () => "not all members have compared their state"
+        );
         cluster.Members.ForEach(static member => member.Process.Errors.Should().NotContain("different states"));
         await load.UntilMoreAsync();
 
         var members = cluster.Members.ConvertAll(member => cluster.Client(user: null, member));
         await load.CheckAsync(members);
-        output.WriteLine($"{count} members, {minority.Count} first, {Megabytes} MB: writes paused for {load.LongestPause.TotalSeconds:F1} s");
+        output.WriteLine(
+            $"{count} members, {minority.Count} first, {Megabytes} MB: writes paused for {load.LongestPause.TotalSeconds:F1} s"
+        );
         var hash = await LastHashOfEtcdAsync(cluster, cluster.Members[rest[^1]]);
         foreach (var member in members)
-            (await member.Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision })).Hash.Should().Be(hash.Value);
+            (await member.Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision }))
+                .Hash.Should()
+                .Be(hash.Value);
         (await members[0].Maintenance.AlarmsAsync()).Alarms.Should().BeEmpty();
         if (seed % 4 == 2)
         {
             await cluster.GoBackAsync();
-            (await members[^1].Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision })).Hash.Should().Be(hash.Value);
+            (await members[^1].Maintenance.HashKvAsync(new HashKVRequest { Revision = hash.Revision }))
+                .Hash.Should()
+                .Be(hash.Value);
             // A client that kept running would hang: etcd waits for the index in its token.
             using var restarted = cluster.Client("writer", cluster.Members);
             await restarted.Kv.PutAsync(TakeoverLoad.Put("back"));
@@ -78,7 +102,9 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     }
 
     private static int Number(string variable, int otherwise) =>
-        Environment.GetEnvironmentVariable(variable) is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : otherwise;
+        Environment.GetEnvironmentVariable(variable) is { } text
+            ? int.Parse(text, CultureInfo.InvariantCulture)
+            : otherwise;
 
     /// <summary>Values of 4 KB, the usual size in Kubernetes.</summary>
     private static async Task FillAsync(Client.KvClient client, Random random)
@@ -90,7 +116,16 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
             for (var i = 0; i < 100; i++)
             {
                 random.NextBytes(value);
-                txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8($"fill/{batch}/{i}"), Value = ByteString.CopyFrom(value) } });
+                txn.Success.Add(
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest
+                        {
+                            Key = ByteString.CopyFromUtf8($"fill/{batch}/{i}"),
+                            Value = ByteString.CopyFrom(value),
+                        },
+                    }
+                );
             }
 
             await client.Kv.TxnAsync(txn);
@@ -100,15 +135,21 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     /// <summary>The members that `kvctl takeover check` names first, and the others in the order in which it says to stop them.</summary>
     private static async Task<(List<int> Minority, List<int> Others)> OrderAsync(EtcdCluster cluster)
     {
-        var advice = await EtcdCluster.RunAsync(Checkout.Ctl, [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]);
+        var advice = await EtcdCluster.RunAsync(
+            Checkout.Ctl,
+            [.. cluster.Access, "--endpoints", "https://" + cluster.Members[0].Endpoint, "takeover", "check"]
+        );
         List<int> Named(string pattern) =>
-        [
-            .. from names in Regex.Match(advice, pattern, RegexOptions.Multiline).Groups.Values.Skip(1)
-               from name in names.Value.Split(' ')
-               select cluster.Members.FindIndex(member => member.Name == name),
-        ];
+            [
+                .. from names in Regex.Match(advice, pattern, RegexOptions.Multiline).Groups.Values.Skip(1)
+                from name in names.Value.Split(' ')
+                select cluster.Members.FindIndex(member => member.Name == name),
+            ];
 
-        var (minority, others) = (Named("^first: (.*)$"), Named(@"^stop order: (\w+) with SIGTERM; when it has ended, (.*) with SIGKILL$"));
+        var (minority, others) = (
+            Named("^first: (.*)$"),
+            Named(@"^stop order: (\w+) with SIGTERM; when it has ended, (.*) with SIGKILL$")
+        );
         minority.Should().HaveCount(cluster.Members.Count / 2, advice);
         minority.Concat(others).Should().BeEquivalentTo(Enumerable.Range(0, cluster.Members.Count), advice);
         return (minority, others);
@@ -131,7 +172,9 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     {
         var clock = Stopwatch.StartNew();
         await (isClean ? cluster.Members[member].TerminateAsync() : cluster.Members[member].KillAsync());
-        output.WriteLine($"m{member + 1}: etcd ended after {clock.Elapsed.TotalSeconds:F1} s ({(isClean ? "SIGTERM" : "SIGKILL")})");
+        output.WriteLine(
+            $"m{member + 1}: etcd ended after {clock.Elapsed.TotalSeconds:F1} s ({(isClean ? "SIGTERM" : "SIGKILL")})"
+        );
     }
 
     private async Task ConvertAsync(EtcdCluster cluster, int member, Random random)
@@ -139,7 +182,10 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         var clock = Stopwatch.StartNew();
         if (Megabytes == 0 && random.Next(3) > 0)
         {
-            await EtcdCluster.UntilLoggedAsync(cluster.Start(member, Checkout.Server), Steps[random.Next(Steps.Length)]);
+            await EtcdCluster.UntilLoggedAsync(
+                cluster.Start(member, Checkout.Server),
+                Steps[random.Next(Steps.Length)]
+            );
             await cluster.Members[member].KillAsync();
         }
 
@@ -148,10 +194,17 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
     }
 
     /// <summary>etcd's files are unchanged, so etcd can start alone on a copy of them. Its last write is the last one that it knew to be committed.</summary>
-    private static async Task<(long Revision, uint Value)> LastHashOfEtcdAsync(EtcdCluster cluster, ServerProcess member)
+    private static async Task<(long Revision, uint Value)> LastHashOfEtcdAsync(
+        EtcdCluster cluster,
+        ServerProcess member
+    )
     {
         var (data, copy) = (cluster.PathOf(member.Name), cluster.PathOf("copy"));
-        foreach (var file in EtcdCluster.EtcdFiles(data).Where(static file => !file.EndsWith(".tmp", StringComparison.Ordinal)))
+        foreach (
+            var file in EtcdCluster
+                .EtcdFiles(data)
+                .Where(static file => !file.EndsWith(".tmp", StringComparison.Ordinal))
+        )
         {
             var target = Path.Combine(copy, Path.GetRelativePath(data, file));
             Directory.CreateDirectory(Path.GetDirectoryName(target)!);
@@ -160,15 +213,30 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         }
 
         var ports = FreePorts.Take(2);
-        using var etcd = new ServerProcess(Checkout.Etcd, member.Name, ports[0], ports[1],
-        [
-            .. member.Arguments, "--data-dir", copy, "--force-new-cluster", "--heartbeat-interval=10", "--election-timeout=100",
-            "--listen-client-urls", $"https://127.0.0.1:{ports[0]}", "--listen-peer-urls", $"https://127.0.0.1:{ports[1]}",
-        ]);
+        using var etcd = new ServerProcess(
+            Checkout.Etcd,
+            member.Name,
+            ports[0],
+            ports[1],
+            [
+                .. member.Arguments,
+                "--data-dir",
+                copy,
+                "--force-new-cluster",
+                "--heartbeat-interval=10",
+                "--election-timeout=100",
+                "--listen-client-urls",
+                $"https://127.0.0.1:{ports[0]}",
+                "--listen-peer-urls",
+                $"https://127.0.0.1:{ports[1]}",
+            ]
+        );
         etcd.Start();
         await etcd.UntilReadyAsync();
         using var client = cluster.Client(user: null, etcd);
-        var written = await client.Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("w"), RangeEnd = ByteString.CopyFromUtf8("x") });
+        var written = await client.Kv.RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8("w"), RangeEnd = ByteString.CopyFromUtf8("x") }
+        );
         var revision = written.Kvs.Max(static pair => pair.ModRevision);
         return (revision, (await client.Maintenance.HashKvAsync(new HashKVRequest { Revision = revision })).Hash);
     }

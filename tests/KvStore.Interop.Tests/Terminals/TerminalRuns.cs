@@ -16,9 +16,13 @@ public sealed class TerminalRuns : IAsyncLifetime
 
     private readonly TestFolder _folder = new();
 
-    private static string Script { get; } = Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Terminals/testdata/rows.sh");
+    private static string Script { get; } =
+        Path.Combine(Checkout.Root, "tests/KvStore.Interop.Tests/Terminals/testdata/rows.sh");
 
-    public static IEnumerable<string> Rows => File.ReadLines(Script).Where(line => line.StartsWith("row '", StringComparison.Ordinal)).Select(line => line[5..^1]);
+    public static IEnumerable<string> Rows =>
+        File.ReadLines(Script)
+            .Where(line => line.StartsWith("row '", StringComparison.Ordinal))
+            .Select(line => line[5..^1]);
 
     public IReadOnlyDictionary<string, string> Etcdctl { get; private set; } = new Dictionary<string, string>();
 
@@ -27,7 +31,15 @@ public sealed class TerminalRuns : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var recorded = await RecordedAnswers.OfAsync("Terminals/testdata/rows", async () =>
-            [.. (await RunAsync(Checkout.Etcdctl, Checkout.Etcd)).Select(row => new ScriptStep(row.Key, row.Value, NeedsNoServer: false, IsByKvctl: false))]);
+            [
+                .. (await RunAsync(Checkout.Etcdctl, Checkout.Etcd)).Select(row => new ScriptStep(
+                    row.Key,
+                    row.Value,
+                    NeedsNoServer: false,
+                    IsByKvctl: false
+                )),
+            ]
+        );
         Etcdctl = recorded.ToDictionary(row => row.Title, row => row.Result);
         Kvctl = await RunAsync(Checkout.Ctl, Checkout.Server);
     }
@@ -50,7 +62,11 @@ public sealed class TerminalRuns : IAsyncLifetime
         var work = Directory.CreateDirectory(Path.Combine(own, "work")).FullName;
         var environment = new Dictionary<string, string> { ["ETCDCTL_ENDPOINTS"] = server.Endpoint };
         var result = await ChildProcess.RunAsync("bash", [Script, link, work], environment: environment, limit: Limit);
-        return result.Output.Split('\n' + Mark).Skip(1).Select(row => row.Split('\n', 2)).ToDictionary(row => row[0], row => AsBytes(WithoutLog(row[1])));
+        return result
+            .Output.Split('\n' + Mark)
+            .Skip(1)
+            .Select(row => row.Split('\n', 2))
+            .ToDictionary(row => row[0], row => AsBytes(WithoutLog(row[1])));
     }
 
     /// <summary>One char for each byte, as kept answers have it.</summary>

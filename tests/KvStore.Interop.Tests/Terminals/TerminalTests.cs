@@ -13,7 +13,8 @@ public sealed partial class TerminalTests(TerminalRuns runs) : IClassFixture<Ter
 
     [Theory]
     [MemberData(nameof(Rows))]
-    public void Row_IsAnsweredAsByEtcdctl(string row) => runs.Kvctl[row].Should().Be(WithoutPasswords(runs.Etcdctl[row]));
+    public void Row_IsAnsweredAsByEtcdctl(string row) =>
+        runs.Kvctl[row].Should().Be(WithoutPasswords(runs.Etcdctl[row]));
 
     /// <summary>etcdctl prompts before it turns off echo, so a password typed at once is visible. kvctl must not show the password.</summary>
     private static string WithoutPasswords(string screen) => Typed().Replace(screen, "$1");

@@ -13,13 +13,32 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     {
         var before = await RevisionAsync();
         // 200 puts one after the other fill the space of 100 keys, so that the reads below find them.
-        var put = await RunAsync("put", "--sequential-keys", "--key-space", "100", "--total", "200", "--clients", "10", "--conns", "2", "--key-prefix", "b/");
+        var put = await RunAsync(
+            "put",
+            "--sequential-keys",
+            "--key-space",
+            "100",
+            "--total",
+            "200",
+            "--clients",
+            "10",
+            "--conns",
+            "2",
+            "--key-prefix",
+            "b/"
+        );
         Figures(put).Should().Be((200, 0));
         (await RevisionAsync()).Should().Be(before + 200);
 
-        Figures(await RunAsync("range", "--key-space", "100", "--total", "50", "--key-prefix", "b/")).Should().Be((50, 0));
-        Figures(await RunAsync("range", "--key-space", "100", "--total", "50", "--consistency", "s")).Should().Be((50, 0));
-        Figures(await RunAsync("mixed", "--key-space", "100", "--total", "50", "--read-percent", "100")).Should().Be((50, 0));
+        Figures(await RunAsync("range", "--key-space", "100", "--total", "50", "--key-prefix", "b/"))
+            .Should()
+            .Be((50, 0));
+        Figures(await RunAsync("range", "--key-space", "100", "--total", "50", "--consistency", "s"))
+            .Should()
+            .Be((50, 0));
+        Figures(await RunAsync("mixed", "--key-space", "100", "--total", "50", "--read-percent", "100"))
+            .Should()
+            .Be((50, 0));
         Figures(await RunAsync("list", "--key-prefix", "b/", "--limit", "10", "--total", "5")).Should().Be((5, 0));
         Figures(await RunAsync("list", "--key-prefix", "b/", "--count-only", "--total", "5")).Should().Be((5, 0));
         Figures(await RunAsync("list", "--key-prefix", "b/", "--stream", "--total", "5")).Should().Be((5, 0));
@@ -34,7 +53,23 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     [Fact]
     public async Task BenchWatch_DeliversEveryEventToEveryWatcher()
     {
-        var result = await RunAsync("watch", "--watchers", "6", "--streams", "3", "--watch-conns", "2", "--stuck", "2", "--total", "40", "--clients", "4", "--key-space", "10");
+        var result = await RunAsync(
+            "watch",
+            "--watchers",
+            "6",
+            "--streams",
+            "3",
+            "--watch-conns",
+            "2",
+            "--stuck",
+            "2",
+            "--total",
+            "40",
+            "--clients",
+            "4",
+            "--key-space",
+            "10"
+        );
 
         Figures(result.GetProperty("events")).Should().Be((240, 0));
         Figures(result.GetProperty("puts")).Should().Be((40, 0));
@@ -45,7 +80,21 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     [Fact]
     public async Task BenchWatch_CountsNoEventsOfTheWarmUp()
     {
-        var result = await RunAsync("watch", "--watchers", "2", "--streams", "1", "--watch-conns", "1", "--rate", "40", "--warm-up", "1s", "--duration", "500ms");
+        var result = await RunAsync(
+            "watch",
+            "--watchers",
+            "2",
+            "--streams",
+            "1",
+            "--watch-conns",
+            "1",
+            "--rate",
+            "40",
+            "--warm-up",
+            "1s",
+            "--duration",
+            "500ms"
+        );
 
         var (puts, _) = Figures(result.GetProperty("puts"));
         var (events, _) = Figures(result.GetProperty("events"));
@@ -84,8 +133,17 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
     [Fact]
     public async Task Bench_OfAServerThatIsNotThere_Fails()
     {
-        var result = await ChildProcess.RunAsync(Checkout.Ctl,
-            ["--endpoints", string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FreePorts.Take(1)[0]}"), "bench", "put", "--total", "3"]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [
+                "--endpoints",
+                string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{FreePorts.Take(1)[0]}"),
+                "bench",
+                "put",
+                "--total",
+                "3",
+            ]
+        );
 
         result.ExitCode.Should().Be(1);
         result.Errors.Should().StartWith("Error: put: no call succeeded (Unavailable: ");
@@ -93,7 +151,12 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
 
     private static (long Done, int Failures) Figures(JsonElement result)
     {
-        result.GetProperty("latency").GetProperty("count").GetInt64().Should().Be(result.GetProperty("done").GetInt64());
+        result
+            .GetProperty("latency")
+            .GetProperty("count")
+            .GetInt64()
+            .Should()
+            .Be(result.GetProperty("done").GetInt64());
         return (result.GetProperty("done").GetInt64(), result.GetProperty("failures").EnumerateObject().Count());
     }
 
@@ -110,5 +173,6 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         return JsonDocument.Parse(result.Output).RootElement.GetProperty("header").GetProperty("revision").GetInt64();
     }
 
-    private Task<ProcessResult> CtlAsync(params string[] arguments) => ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. arguments]);
+    private Task<ProcessResult> CtlAsync(params string[] arguments) =>
+        ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. arguments]);
 }

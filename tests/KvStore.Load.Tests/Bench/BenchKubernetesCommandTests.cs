@@ -10,20 +10,42 @@ namespace KvStore.Load.Tests;
 [Trait("Tier", "e2e")]
 public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixture<OneMember>
 {
-    private static readonly string[] Short = ["bench", "kubernetes", "--nodes", "2", "--period", "500ms", "--warm-up", "0s"];
+    private static readonly string[] Short =
+    [
+        "bench",
+        "kubernetes",
+        "--nodes",
+        "2",
+        "--period",
+        "500ms",
+        "--warm-up",
+        "0s",
+    ];
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(3);
 
     // Whether the times pass depends on the machine.
     [Fact]
     public async Task Run_MakesEveryKindOfCall_AndLeavesNothing()
     {
-        var run = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. Short, "-w", "json"], limit: Patience);
+        var run = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. CtlWords.At(member.Endpoint), .. Short, "-w", "json"],
+            limit: Patience
+        );
 
         var result = JsonDocument.Parse(run.Output).RootElement;
         long Count(string row) => result.GetProperty(row).GetProperty("count").GetInt64();
         (run.ExitCode, run.Errors).Should().Be((result.GetProperty("passed").GetBoolean() ? 0 : 1, ""));
-        result.GetProperty("reasons").EnumerateArray().Select(static reason => reason.GetString()!).Where(static reason => !reason.Contains(" took up to ")).Should().BeEmpty();
-        (Count("writes"), Count("events"), Count("reads"), Count("progress"), Count("counts"), Count("compactions")).Should().Be((5, 12, 1, 38, 38, 2));
+        result
+            .GetProperty("reasons")
+            .EnumerateArray()
+            .Select(static reason => reason.GetString()!)
+            .Where(static reason => !reason.Contains(" took up to "))
+            .Should()
+            .BeEmpty();
+        (Count("writes"), Count("events"), Count("reads"), Count("progress"), Count("counts"), Count("compactions"))
+            .Should()
+            .Be((5, 12, 1, 38, 38, 2));
         Count("lists").Should().BeInRange(360, 540);
         await ShouldBeEmptyAsync();
     }
@@ -33,16 +55,26 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     {
         await using var store = new FaultyStore(member.Endpoint)
         {
-            OnCall = static (method, request) => method == "Txn" && TxnRequest.Parser.ParseFrom(request).Compare is [var compare] && compare.Key.ToStringUtf8().Contains("/leases/")
-                ? throw new GrpcException(StatusCode.ResourceExhausted, "etcdserver: too many requests")
-                : Task.FromResult<byte[]?>(null),
+            OnCall = static (method, request) =>
+                method == "Txn"
+                && TxnRequest.Parser.ParseFrom(request).Compare is [var compare]
+                && compare.Key.ToStringUtf8().Contains("/leases/")
+                    ? throw new GrpcException(StatusCode.ResourceExhausted, "etcdserver: too many requests")
+                    : Task.FromResult<byte[]?>(null),
         };
         await store.StartAsync();
 
-        var run = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(store.Endpoint), .. Short], limit: Patience);
+        var run = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. CtlWords.At(store.Endpoint), .. Short],
+            limit: Patience
+        );
 
         (run.ExitCode, run.Errors).Should().Be((1, ""));
-        run.Output.Should().StartWith("2 nodes: 481 keys with ").And.Contain("\nFAIL: 1 failed: put: ResourceExhausted: etcdserver: too many requests\n").And.NotContain("PASS");
+        run.Output.Should()
+            .StartWith("2 nodes: 481 keys with ")
+            .And.Contain("\nFAIL: 1 failed: put: ResourceExhausted: etcdserver: too many requests\n")
+            .And.NotContain("PASS");
         await ShouldBeEmptyAsync();
     }
 
@@ -64,7 +96,10 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
             },
         };
         await store.StartAsync();
-        using var run = ChildProcess.Start(Checkout.Ctl, [.. CtlWords.At(store.Endpoint), .. Short, "--duration", "1h", "--allow-other-keys"]);
+        using var run = ChildProcess.Start(
+            Checkout.Ctl,
+            [.. CtlWords.At(store.Endpoint), .. Short, "--duration", "1h", "--allow-other-keys"]
+        );
 
         await reached.Task;
         run.Signal(ChildProcess.SignalTerminate);
@@ -76,8 +111,16 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     }
 
     [Theory]
-    [InlineData("other", "--allow-other-keys=false", "the cluster has other keys, and the run would compact their history; use an empty cluster, or add --allow-other-keys")]
-    [InlineData("/p/mine", "--allow-other-keys", "prefix \"/p/\" has keys, which the run would delete; choose another --key-prefix, or run `kvctl del --prefix \"/p/\"`")]
+    [InlineData(
+        "other",
+        "--allow-other-keys=false",
+        "the cluster has other keys, and the run would compact their history; use an empty cluster, or add --allow-other-keys"
+    )]
+    [InlineData(
+        "/p/mine",
+        "--allow-other-keys",
+        "prefix \"/p/\" has keys, which the run would delete; choose another --key-prefix, or run `kvctl del --prefix \"/p/\"`"
+    )]
     public async Task Cluster_WithKeys_IsRefusedAndNotChanged(string key, string flag, string error)
     {
         var put = await CtlAsync("put", key, "kept", "-w", "json");
@@ -93,13 +136,21 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     public async Task Endpoints_OfTwoClusters_AreRefused()
     {
         var answer = new RangeResponse { Header = new ResponseHeader { ClusterId = 0xabc } }.ToByteArray();
-        await using var other = new FaultyStore(member.Endpoint) { OnCall = (method, _) => Task.FromResult(method == "Range" ? answer : null) };
+        await using var other = new FaultyStore(member.Endpoint)
+        {
+            OnCall = (method, _) => Task.FromResult(method == "Range" ? answer : null),
+        };
         await other.StartAsync();
 
-        var run = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At($"{member.Endpoint},{other.Endpoint}"), .. Short], limit: Patience);
+        var run = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. CtlWords.At($"{member.Endpoint},{other.Endpoint}"), .. Short],
+            limit: Patience
+        );
 
         run.ExitCode.Should().Be(3);
-        run.Errors.Should().Match("Error: the endpoints belong to different clusters, * and abc; give the members of one cluster\n");
+        run.Errors.Should()
+            .Match("Error: the endpoints belong to different clusters, * and abc; give the members of one cluster\n");
     }
 
     [Fact]
@@ -108,14 +159,23 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         await using var store = new FaultyStore(member.Endpoint)
         {
             OnCall = static (method, _) =>
-                method == "Txn" ? throw new GrpcException(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded") : Task.FromResult<byte[]?>(null),
+                method == "Txn"
+                    ? throw new GrpcException(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded")
+                    : Task.FromResult<byte[]?>(null),
         };
         await store.StartAsync();
 
-        var run = await ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(store.Endpoint), .. Short], limit: Patience);
+        var run = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. CtlWords.At(store.Endpoint), .. Short],
+            limit: Patience
+        );
 
         run.ExitCode.Should().Be(1);
-        run.Errors.Should().Match("Error: etcdserver: mvcc: database space exceeded; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the 1.1 MB of this size\n");
+        run.Errors.Should()
+            .Match(
+                "Error: etcdserver: mvcc: database space exceeded; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the 1.1 MB of this size\n"
+            );
         await ShouldBeEmptyAsync();
     }
 
@@ -123,7 +183,11 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
     [InlineData("--nodes is missing; give the number of Kubernetes nodes, such as --nodes 500")]
     [InlineData("--nodes must be from 1 to 100000, not 0", "--nodes=0")]
     [InlineData("--period must be from 500ms to 1h", "--nodes=1", "--period=0s")]
-    [InlineData("--duration must be more than two periods (600s), to include a full compaction; raise it or lower --period", "--nodes=1", "--duration=10m")]
+    [InlineData(
+        "--duration must be more than two periods (600s), to include a full compaction; raise it or lower --period",
+        "--nodes=1",
+        "--duration=10m"
+    )]
     [InlineData("--key-prefix must not be empty, because all keys with it are deleted", "--nodes=1", "--key-prefix=")]
     public async Task Flags_OutOfBounds_AreRefused(string error, params string[] flags)
     {
@@ -132,7 +196,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         (run.ExitCode, run.Errors).Should().Be((128, $"Error: {error}\n"));
     }
 
-    private static long RevisionOf(ProcessResult answer) => JsonDocument.Parse(answer.Output).RootElement.GetProperty("header").GetProperty("revision").GetInt64();
+    private static long RevisionOf(ProcessResult answer) =>
+        JsonDocument.Parse(answer.Output).RootElement.GetProperty("header").GetProperty("revision").GetInt64();
 
     private async Task ShouldBeEmptyAsync()
     {
@@ -140,5 +205,6 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         (await CtlAsync("lease", "list")).Output.Should().Be("found 0 leases\n");
     }
 
-    private Task<ProcessResult> CtlAsync(params string[] arguments) => ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. arguments]);
+    private Task<ProcessResult> CtlAsync(params string[] arguments) =>
+        ChildProcess.RunAsync(Checkout.Ctl, [.. CtlWords.At(member.Endpoint), .. arguments]);
 }

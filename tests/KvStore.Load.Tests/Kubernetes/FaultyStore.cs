@@ -29,12 +29,14 @@ internal sealed class FaultyStore(string member) : IAsyncDisposable
     public async Task StartAsync()
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(static kestrel =>
-        {
-            kestrel.Limits.MinRequestBodyDataRate = null;
-            kestrel.Limits.Http2.MaxStreamsPerConnection = 1000;
-            kestrel.Listen(IPAddress.Loopback, 0, static listen => listen.Protocols = HttpProtocols.Http2);
-        });
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(static kestrel =>
+            {
+                kestrel.Limits.MinRequestBodyDataRate = null;
+                kestrel.Limits.Http2.MaxStreamsPerConnection = 1000;
+                kestrel.Listen(IPAddress.Loopback, 0, static listen => listen.Protocols = HttpProtocols.Http2);
+            });
         _host = builder.Build();
         _host.Run(ServeAsync);
         await _host.StartAsync();
@@ -88,7 +90,12 @@ internal sealed class FaultyStore(string member) : IAsyncDisposable
         }
     }
 
-    private static async Task ForwardRequestsAsync(HttpContext http, byte[] first, StreamCall call, CancellationToken ended)
+    private static async Task ForwardRequestsAsync(
+        HttpContext http,
+        byte[] first,
+        StreamCall call,
+        CancellationToken ended
+    )
     {
         for (var request = first; request is not null; request = await ReadAsync(http, ended))
             await call.WriteAsync(request, ended);

@@ -30,9 +30,24 @@ public sealed class KeyLedgerTests
     [InlineData("lease runs", 0, 0, 1, 0)]
     [InlineData("lease may have ended", 0, 0, 0, 0)]
     [InlineData("lease may have ended", 5, Stamp, 0, 0)]
-    public void Key_IsComparedWithItsLastAcknowledgedWrite(string then, long revision, long stamp, long missing, long wrong)
+    public void Key_IsComparedWithItsLastAcknowledgedWrite(
+        string then,
+        long revision,
+        long stamp,
+        long missing,
+        long wrong
+    )
     {
-        _ledger.OnPut(0, new ObjectVersion(5, Stamp), then switch { "lease runs" => long.MaxValue, "lease may have ended" => Stopwatch.GetTimestamp(), _ => 0 });
+        _ledger.OnPut(
+            0,
+            new ObjectVersion(5, Stamp),
+            then switch
+            {
+                "lease runs" => long.MaxValue,
+                "lease may have ended" => Stopwatch.GetTimestamp(),
+                _ => 0,
+            }
+        );
         if (then.EndsWith("delete", StringComparison.Ordinal))
             _ledger.OnDeleting(0);
         if (then.StartsWith("failed", StringComparison.Ordinal))

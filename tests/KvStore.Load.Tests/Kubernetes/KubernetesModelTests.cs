@@ -9,38 +9,80 @@ public sealed class KubernetesModelTests
     [Theory]
     [InlineData(5_000, 150_000, 900_000, 2.2, 1_167, 4)]
     [InlineData(50_000, 500_000, 3_600_000, 8.3, 7_767, 20)]
-    public void Model_HasTheSizesOfABusyCluster(int nodes, long pods, long events, double gigabytes, double writes, double megabytesPerSecond)
+    public void Model_HasTheSizesOfABusyCluster(
+        int nodes,
+        long pods,
+        long events,
+        double gigabytes,
+        double writes,
+        double megabytesPerSecond
+    )
     {
         var model = KubernetesModel.Of(nodes);
 
         (model.Pods, model.Events, Math.Round(model.StoredBytes / 1e9, 1)).Should().Be((pods, events, gigabytes));
-        (Math.Round(model.WritesPerSecond), Math.Round(model.WrittenBytesPerSecond / 1e6)).Should().Be((writes, megabytesPerSecond));
+        (Math.Round(model.WritesPerSecond), Math.Round(model.WrittenBytesPerSecond / 1e6))
+            .Should()
+            .Be((writes, megabytesPerSecond));
     }
 
     [Fact]
     public void Schedule_HasEachCallAtItsRate()
     {
         var (resources, calls) = Schedule(nodes: 100, seconds: 750);
-        int Count(DueKind kind, params IEnumerable<KubernetesResource> of) => calls.Count(call => call.Kind == kind && of.Contains(call.Resource));
+        int Count(DueKind kind, params IEnumerable<KubernetesResource> of) =>
+            calls.Count(call => call.Kind == kind && of.Contains(call.Resource));
 
         calls.Select(static call => call.At).Should().BeInAscendingOrder();
-        (Count(DueKind.Put, resources.Leases), Count(DueKind.Put, resources.Nodes), Count(DueKind.Put, resources.Others)).Should().Be((7500, 250, 750));
-        (Count(DueKind.Put, resources.Pods), Count(DueKind.Delete, resources.Pods), Count(DueKind.Put, resources.Events)).Should().Be((4500, 750, 3750));
-        (Count(DueKind.Read, resources.Watched), Count(DueKind.Progress, resources.Watched), Count(DueKind.Count, resources.Events)).Should().Be((3000, 22_500, 38));
-        calls.Where(static call => call.Kind == DueKind.Compact).Select(static call => call.At.TotalSeconds).Should().Equal(0, 300, 600);
+        (
+            Count(DueKind.Put, resources.Leases),
+            Count(DueKind.Put, resources.Nodes),
+            Count(DueKind.Put, resources.Others)
+        )
+            .Should()
+            .Be((7500, 250, 750));
+        (
+            Count(DueKind.Put, resources.Pods),
+            Count(DueKind.Delete, resources.Pods),
+            Count(DueKind.Put, resources.Events)
+        )
+            .Should()
+            .Be((4500, 750, 3750));
+        (
+            Count(DueKind.Read, resources.Watched),
+            Count(DueKind.Progress, resources.Watched),
+            Count(DueKind.Count, resources.Events)
+        )
+            .Should()
+            .Be((3000, 22_500, 38));
+        calls
+            .Where(static call => call.Kind == DueKind.Compact)
+            .Select(static call => call.At.TotalSeconds)
+            .Should()
+            .Equal(0, 300, 600);
         calls.Count(static call => call.Conflicts).Should().BeCloseTo(175, 40);
-        calls.Where(static call => call.Kind is DueKind.Put or DueKind.Delete).CountBy(static call => call.Server).Select(static each => each.Value)
-            .Should().HaveCount(3).And.AllSatisfy(static writes => writes.Should().BeCloseTo(17_500 / 3, 3));
+        calls
+            .Where(static call => call.Kind is DueKind.Put or DueKind.Delete)
+            .CountBy(static call => call.Server)
+            .Select(static each => each.Value)
+            .Should()
+            .HaveCount(3)
+            .And.AllSatisfy(static writes => writes.Should().BeCloseTo(17_500 / 3, 3));
     }
 
     [Fact]
     public void Schedule_ListsEachWatchedResourceOfEachServer_EveryPeriodOrUpToHalfAPeriodLater()
     {
-        var lists = Schedule(nodes: 1, seconds: 750).Calls.Where(static call => call.Kind == DueKind.List)
-            .GroupBy(static call => (call.Server, call.Resource), static call => call.At.TotalSeconds).ToList();
+        var lists = Schedule(nodes: 1, seconds: 750)
+            .Calls.Where(static call => call.Kind == DueKind.List)
+            .GroupBy(static call => (call.Server, call.Resource), static call => call.At.TotalSeconds)
+            .ToList();
 
         lists.Should().HaveCount(180).And.OnlyContain(times => times.First() < 300 && times.Count() >= 2);
-        lists.SelectMany(static times => times.Zip(times.Skip(1), static (earlier, later) => later - earlier)).Should().OnlyContain(pause => pause >= 300 && pause <= 450);
+        lists
+            .SelectMany(static times => times.Zip(times.Skip(1), static (earlier, later) => later - earlier))
+            .Should()
+            .OnlyContain(pause => pause >= 300 && pause <= 450);
     }
 
     [Fact]
@@ -48,8 +90,15 @@ public sealed class KubernetesModelTests
     {
         var (resources, calls) = Schedule(nodes: 1, seconds: 4000);
 
-        calls.Where(call => call.Kind is DueKind.Put or DueKind.Delete && call.Resource == resources.Pods && call.Number == resources.Pods.Stored)
-            .Select(static call => call.Kind).Should().Equal([.. Enumerable.Repeat(DueKind.Put, 6), DueKind.Delete]);
+        calls
+            .Where(call =>
+                call.Kind is DueKind.Put or DueKind.Delete
+                && call.Resource == resources.Pods
+                && call.Number == resources.Pods.Stored
+            )
+            .Select(static call => call.Kind)
+            .Should()
+            .Equal([.. Enumerable.Repeat(DueKind.Put, 6), DueKind.Delete]);
     }
 
     [Fact]
@@ -88,8 +137,14 @@ public sealed class KubernetesModelTests
     {
         var plan = new KubernetesPlan
         {
-            Model = KubernetesModel.Of(nodes), Prefix = "/", Channels = [], ListChannels = [], Options = CallOptions.None,
-            Period = TimeSpan.FromMinutes(5), Duration = TimeSpan.FromSeconds(seconds), WarmUp = TimeSpan.Zero,
+            Model = KubernetesModel.Of(nodes),
+            Prefix = "/",
+            Channels = [],
+            ListChannels = [],
+            Options = CallOptions.None,
+            Period = TimeSpan.FromMinutes(5),
+            Duration = TimeSpan.FromSeconds(seconds),
+            WarmUp = TimeSpan.Zero,
         };
         var resources = new KubernetesResources(plan.Model, plan.Prefix, plan.Duration, new KubernetesTally());
         return (resources, [.. new KubernetesSchedule(plan, resources).Calls()]);

@@ -4,10 +4,22 @@ public sealed class KubernetesResultTests
 {
     private static readonly KubernetesResult AtTheLimits = new()
     {
-        Nodes = 1, Seconds = 750, PeriodSeconds = 300, StoredKeys = 1, StoredBytes = 1, UsedRangeStream = true,
-        Writes = Times(99.9, 9000), Events = Times(99.9, 9000), Progress = Times(3000, 3000),
-        Reads = Times(9000, 9000), Counts = Times(9000, 9000), Lists = Times(9000, 9000), Compactions = Times(9000, 9000), OwnDelay = Times(1, 1),
-        Failures = new Dictionary<string, long>(), Faults = new KubernetesFaults(),
+        Nodes = 1,
+        Seconds = 750,
+        PeriodSeconds = 300,
+        StoredKeys = 1,
+        StoredBytes = 1,
+        UsedRangeStream = true,
+        Writes = Times(99.9, 9000),
+        Events = Times(99.9, 9000),
+        Progress = Times(3000, 3000),
+        Reads = Times(9000, 9000),
+        Counts = Times(9000, 9000),
+        Lists = Times(9000, 9000),
+        Compactions = Times(9000, 9000),
+        OwnDelay = Times(1, 1),
+        Failures = new Dictionary<string, long>(),
+        Faults = new KubernetesFaults(),
     };
 
     [Fact]
@@ -18,10 +30,28 @@ public sealed class KubernetesResultTests
     {
         (KubernetesResult Result, string Reason)[] cases =
         [
-            (AtTheLimits with { Writes = Times(100, 100) }, "99 % of the writes took up to 100 ms; the limit is 100 ms"),
-            (AtTheLimits with { Events = Times(120, 120) }, "99 % of the events took up to 120 ms; the limit is 100 ms"),
+            (
+                AtTheLimits with
+                {
+                    Writes = Times(100, 100),
+                },
+                "99 % of the writes took up to 100 ms; the limit is 100 ms"
+            ),
+            (
+                AtTheLimits with
+                {
+                    Events = Times(120, 120),
+                },
+                "99 % of the events took up to 120 ms; the limit is 100 ms"
+            ),
             (AtTheLimits with { Progress = Times(1, 3001) }, "progress took up to 3,001 ms; the limit is 3,000 ms"),
-            (AtTheLimits with { Failures = new Dictionary<string, long> { ["list: Unavailable: gone"] = 2 } }, "2 failed: list: Unavailable: gone"),
+            (
+                AtTheLimits with
+                {
+                    Failures = new Dictionary<string, long> { ["list: Unavailable: gone"] = 2 },
+                },
+                "2 failed: list: Unavailable: gone"
+            ),
             (AtTheLimits with { Writes = LatencySummary.Empty }, "no write was measured"),
             (AtTheLimits with { Lists = LatencySummary.Empty }, "no list was measured"),
             (AtTheLimits with { Compactions = LatencySummary.Empty }, "no compaction was measured"),

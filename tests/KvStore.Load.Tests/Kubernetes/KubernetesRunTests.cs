@@ -16,7 +16,14 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     private const int WatchedWrites = 40;
     private const int Writes = WatchedWrites + 15;
 
-    private static readonly KubernetesModel Small = KubernetesModel.Of(1) with { Pods = 60, Events = 5, LeasesPerSecond = 50, PodsPerSecond = 10, ReadsPerSecond = 50 };
+    private static readonly KubernetesModel Small = KubernetesModel.Of(1) with
+    {
+        Pods = 60,
+        Events = 5,
+        LeasesPerSecond = 50,
+        PodsPerSecond = 10,
+        ReadsPerSecond = 50,
+    };
 
     private readonly string _prefix = $"/{Guid.NewGuid():N}/";
     private int _faults;
@@ -26,7 +33,9 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     {
         var result = await RunAsync(new FaultyStore(member.Endpoint));
 
-        (result.Writes.Count, result.Events.Count, result.Reads.Count, result.Progress.Count).Should().Be((Writes, 3 * WatchedWrites, 15, 9));
+        (result.Writes.Count, result.Events.Count, result.Reads.Count, result.Progress.Count)
+            .Should()
+            .Be((Writes, 3 * WatchedWrites, 15, 9));
         result.UsedRangeStream.Should().BeTrue();
         ShouldHaveOnly(result, new KubernetesFaults());
     }
@@ -34,34 +43,57 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     [Fact]
     public async Task WriteThatIsAcknowledgedButNotStored_IsMissing()
     {
-        var acknowledgement = new TxnResponse { Header = new ResponseHeader { Revision = 2 }, Succeeded = true }.ToByteArray();
-
-        var result = await RunAsync(new FaultyStore(member.Endpoint)
+        var acknowledgement = new TxnResponse
         {
-            OnCall = (method, request) => Task.FromResult(IsCreate(method, request, "events/") && IsFirstFault() ? acknowledgement : null),
-        });
+            Header = new ResponseHeader { Revision = 2 },
+            Succeeded = true,
+        }.ToByteArray();
+
+        var result = await RunAsync(
+            new FaultyStore(member.Endpoint)
+            {
+                OnCall = (method, request) =>
+                    Task.FromResult(IsCreate(method, request, "events/") && IsFirstFault() ? acknowledgement : null),
+            }
+        );
 
         ShouldHaveOnly(result, new KubernetesFaults { MissingWrites = 1 });
-        result.Faults.Examples.Should().ContainSingle().Which.Should().Match($"{_prefix}events/* is missing, but revision 2 was acknowledged");
+        result
+            .Faults.Examples.Should()
+            .ContainSingle()
+            .Which.Should()
+            .Match($"{_prefix}events/* is missing, but revision 2 was acknowledged");
         result.Reasons.Should().Contain("acknowledged writes that are missing: 1");
     }
 
     [Fact]
     public async Task EventThatIsDropped_IsMissing() =>
-        ShouldHaveOnly(await RunWithFirstEventAsync(static _ => [], static (_, second) => [second]), new KubernetesFaults { MissingEvents = 1 });
+        ShouldHaveOnly(
+            await RunWithFirstEventAsync(static _ => [], static (_, second) => [second]),
+            new KubernetesFaults { MissingEvents = 1 }
+        );
 
     [Fact]
     public async Task EventThatIsSentTwice_IsDoubled() =>
-        ShouldHaveOnly(await RunWithFirstEventAsync(static first => [first], static (first, second) => [second, first]), new KubernetesFaults { DoubledEvents = 1 });
+        ShouldHaveOnly(
+            await RunWithFirstEventAsync(static first => [first], static (first, second) => [second, first]),
+            new KubernetesFaults { DoubledEvents = 1 }
+        );
 
     [Fact]
     public async Task EventThatIsOvertaken_IsReordered() =>
-        ShouldHaveOnly(await RunWithFirstEventAsync(static _ => [], static (first, second) => [second, first]), new KubernetesFaults { ReorderedEvents = 1 });
+        ShouldHaveOnly(
+            await RunWithFirstEventAsync(static _ => [], static (first, second) => [second, first]),
+            new KubernetesFaults { ReorderedEvents = 1 }
+        );
 
     [Fact]
     public async Task WatchThatBreaks_IsAFailedCall_AndResumesWithoutAGap()
     {
-        var result = await RunWithFirstEventAsync(static first => [first], static (_, _) => throw new GrpcException(StatusCode.Unavailable, "broken"));
+        var result = await RunWithFirstEventAsync(
+            static first => [first],
+            static (_, _) => throw new GrpcException(StatusCode.Unavailable, "broken")
+        );
 
         ShouldHaveOnly(result, new KubernetesFaults(), "watch: Unavailable: broken");
         result.Events.Count.Should().Be(3 * WatchedWrites);
@@ -74,15 +106,28 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     {
         // The next write of the lease compares a revision that may be outdated.
         bool Fails(string method, byte[] request) =>
-            method == "Txn" && TxnRequest.Parser.ParseFrom(request).Compare is [{ ModRevision: > 1 } compare] && Is(compare.Key, "leases/") && IsFirstFault();
+            method == "Txn"
+            && TxnRequest.Parser.ParseFrom(request).Compare is [{ ModRevision: > 1 } compare]
+            && Is(compare.Key, "leases/")
+            && IsFirstFault();
         var lost = new GrpcException(StatusCode.Unavailable, "lost");
 
-        var result = await RunAsync(takesEffect
-            ? new FaultyStore(member.Endpoint) { AnswersOf = (method, request) => Fails(method, request) ? _ => throw lost : null }
-            : new FaultyStore(member.Endpoint) { OnCall = (method, request) => Fails(method, request) ? throw lost : Task.FromResult<byte[]?>(null) });
+        var result = await RunAsync(
+            takesEffect
+                ? new FaultyStore(member.Endpoint)
+                {
+                    AnswersOf = (method, request) => Fails(method, request) ? _ => throw lost : null,
+                }
+                : new FaultyStore(member.Endpoint)
+                {
+                    OnCall = (method, request) => Fails(method, request) ? throw lost : Task.FromResult<byte[]?>(null),
+                }
+        );
 
         ShouldHaveOnly(result, new KubernetesFaults(), "put: Unavailable: lost");
-        (result.Writes.Count, result.Events.Count).Should().Be((Writes - 1, 3 * (takesEffect ? WatchedWrites : WatchedWrites - 1)));
+        (result.Writes.Count, result.Events.Count)
+            .Should()
+            .Be((Writes - 1, 3 * (takesEffect ? WatchedWrites : WatchedWrites - 1)));
     }
 
     // The lease's first write is held until the last event is sent, which is due at 280 ms. Its next writes are due every 20 ms, and wait unsent.
@@ -92,17 +137,26 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         var lastEvent = new TaskCompletionSource();
         var events = 0;
 
-        var result = await RunAsync(new FaultyStore(member.Endpoint)
-        {
-            OnCall = async (method, request) =>
+        var result = await RunAsync(
+            new FaultyStore(member.Endpoint)
             {
-                if (IsCreate(method, request, "events/") && Interlocked.Increment(ref events) == Writes - WatchedWrites)
-                    lastEvent.SetResult();
-                if (method == "Txn" && TxnRequest.Parser.ParseFrom(request).Compare is [var compare] && Is(compare.Key, "leases/"))
-                    await lastEvent.Task;
-                return null;
-            },
-        });
+                OnCall = async (method, request) =>
+                {
+                    if (
+                        IsCreate(method, request, "events/")
+                        && Interlocked.Increment(ref events) == Writes - WatchedWrites
+                    )
+                        lastEvent.SetResult();
+                    if (
+                        method == "Txn"
+                        && TxnRequest.Parser.ParseFrom(request).Compare is [var compare]
+                        && Is(compare.Key, "leases/")
+                    )
+                        await lastEvent.Task;
+                    return null;
+                },
+            }
+        );
 
         ShouldHaveOnly(result, new KubernetesFaults());
         result.Writes.Micros(90).Should().BeGreaterThan(150_000);
@@ -121,14 +175,26 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
             {
                 OnCall = (method, request) =>
                 {
-                    if (method == "Range" && RangeRequest.Parser.ParseFrom(request) is { Limit: > 0 } page && Is(page.Key, "events/"))
+                    if (
+                        method == "Range"
+                        && RangeRequest.Parser.ParseFrom(request) is { Limit: > 0 } page
+                        && Is(page.Key, "events/")
+                    )
                         pages.Enqueue(page);
                     return method == "RangeStream"
-                        ? throw (IsFirstFault() ? new GrpcException(StatusCode.Unavailable, "reset") : new GrpcException(StatusCode.Unimplemented, "unknown method"))
+                        ? throw (
+                            IsFirstFault()
+                                ? new GrpcException(StatusCode.Unavailable, "reset")
+                                : new GrpcException(StatusCode.Unimplemented, "unknown method")
+                        )
                         : Task.FromResult<byte[]?>(null);
                 },
             },
-            Small with { Events = 10_000 });
+            Small with
+            {
+                Events = 10_000,
+            }
+        );
 
         ShouldHaveOnly(result, new KubernetesFaults());
         result.UsedRangeStream.Should().BeFalse();
@@ -138,34 +204,63 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
     private static void ShouldHaveOnly(KubernetesResult result, KubernetesFaults faults, params string[] failures)
     {
         result.Failures.Should().Equal(failures.ToDictionary(static failure => failure, static _ => 1L));
-        result.Faults.Should().BeEquivalentTo(faults with { Examples = result.Faults.Examples }, string.Join("; ", result.Faults.Examples));
+        result
+            .Faults.Should()
+            .BeEquivalentTo(
+                faults with
+                {
+                    Examples = result.Faults.Examples,
+                },
+                string.Join("; ", result.Faults.Examples)
+            );
     }
 
     private bool IsFirstFault() => Interlocked.Increment(ref _faults) == 1;
 
-    private bool Is(ByteString key, string resource) => key.ToStringUtf8().StartsWith(_prefix + resource, StringComparison.Ordinal);
+    private bool Is(ByteString key, string resource) =>
+        key.ToStringUtf8().StartsWith(_prefix + resource, StringComparison.Ordinal);
 
     private bool IsCreate(string method, byte[] request, string resource) =>
-        method == "Txn" && TxnRequest.Parser.ParseFrom(request).Compare is [{ ModRevision: 0 } compare] && Is(compare.Key, resource);
+        method == "Txn"
+        && TxnRequest.Parser.ParseFrom(request).Compare is [{ ModRevision: 0 } compare]
+        && Is(compare.Key, resource);
 
     /// <summary>Changes what one watch of the pods gets in place of its first and its second event.</summary>
-    private Task<KubernetesResult> RunWithFirstEventAsync(Func<Event, Event[]> atFirst, Func<Event, Event, Event[]> atSecond)
+    private Task<KubernetesResult> RunWithFirstEventAsync(
+        Func<Event, Event[]> atFirst,
+        Func<Event, Event, Event[]> atSecond
+    )
     {
         var seen = new List<Event>();
         Event[] Changed(Event next)
         {
             seen.Add(next);
-            return seen.Count switch { 1 => atFirst(next), 2 => atSecond(seen[0], next), _ => [next] };
+            return seen.Count switch
+            {
+                1 => atFirst(next),
+                2 => atSecond(seen[0], next),
+                _ => [next],
+            };
         }
 
-        IEnumerable<byte[]> Answers(byte[] encoded) => WatchResponse.Parser.ParseFrom(encoded) is { Events.Count: > 0 } answer
-            ? answer.Events.SelectMany(Changed).Select(each => new WatchResponse { Header = answer.Header, Events = { each } }.ToByteArray())
-            : [encoded];
+        IEnumerable<byte[]> Answers(byte[] encoded) =>
+            WatchResponse.Parser.ParseFrom(encoded) is { Events.Count: > 0 } answer
+                ? answer
+                    .Events.SelectMany(Changed)
+                    .Select(each => new WatchResponse { Header = answer.Header, Events = { each } }.ToByteArray())
+                : [encoded];
 
-        return RunAsync(new FaultyStore(member.Endpoint)
-        {
-            AnswersOf = (method, request) => method == "Watch" && Is(WatchRequest.Parser.ParseFrom(request).CreateRequest.Key, "pods/") && IsFirstFault() ? Answers : null,
-        });
+        return RunAsync(
+            new FaultyStore(member.Endpoint)
+            {
+                AnswersOf = (method, request) =>
+                    method == "Watch"
+                    && Is(WatchRequest.Parser.ParseFrom(request).CreateRequest.Key, "pods/")
+                    && IsFirstFault()
+                        ? Answers
+                        : null,
+            }
+        );
     }
 
     /// <summary>The period is too long for a compaction, which could overtake a watch on a busy machine.</summary>
@@ -174,11 +269,19 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
         await using var disposed = store;
         await store.StartAsync();
         using var channel = new GrpcChannel(store.Endpoint);
-        var run = new KubernetesRun(new KubernetesPlan
-        {
-            Model = model ?? Small, Prefix = _prefix, Channels = [channel], ListChannels = [channel], Options = CallOptions.None,
-            Period = TimeSpan.FromHours(1), Duration = TimeSpan.FromMilliseconds(299), WarmUp = TimeSpan.Zero,
-        });
+        var run = new KubernetesRun(
+            new KubernetesPlan
+            {
+                Model = model ?? Small,
+                Prefix = _prefix,
+                Channels = [channel],
+                ListChannels = [channel],
+                Options = CallOptions.None,
+                Period = TimeSpan.FromHours(1),
+                Duration = TimeSpan.FromMilliseconds(299),
+                WarmUp = TimeSpan.Zero,
+            }
+        );
         return await run.RunAsync(CancellationToken.None);
     }
 }

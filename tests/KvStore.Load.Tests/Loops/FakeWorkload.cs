@@ -18,10 +18,12 @@ internal sealed class FakeWorkload(Func<int, int, CancellationToken, ValueTask<l
     {
         private int _calls;
 
-        public ValueTask<long> CallAsync(CancellationToken cancellationToken) => load.Answer(number, _calls++, cancellationToken);
+        public ValueTask<long> CallAsync(CancellationToken cancellationToken) =>
+            load.Answer(number, _calls++, cancellationToken);
 
         public void Dispose() => Interlocked.Increment(ref load._disposed);
     }
 
-    private ValueTask<long> Answer(int number, int index, CancellationToken cancellationToken) => call(number, index, cancellationToken);
+    private ValueTask<long> Answer(int number, int index, CancellationToken cancellationToken) =>
+        call(number, index, cancellationToken);
 }

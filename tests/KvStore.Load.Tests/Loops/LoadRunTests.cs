@@ -28,14 +28,18 @@ public sealed class LoadRunTests : IDisposable
     [Fact]
     public async Task Run_AtARateBehindAStall_CountsLatencyFromWhenACallWasDue()
     {
-        var load = new FakeWorkload((_, call, _) =>
-        {
-            if (call == 0)
-                _time.Advance(TimeSpan.FromMilliseconds(50));
-            return ValueTask.FromResult(0L);
-        });
+        var load = new FakeWorkload(
+            (_, call, _) =>
+            {
+                if (call == 0)
+                    _time.Advance(TimeSpan.FromMilliseconds(50));
+                return ValueTask.FromResult(0L);
+            }
+        );
 
-        var result = await new LoadRun(load, Plan(clients: 1) with { Total = 10, RatePerSecond = 1000 }).RunAsync(CancellationToken.None);
+        var result = await new LoadRun(load, Plan(clients: 1) with { Total = 10, RatePerSecond = 1000 }).RunAsync(
+            CancellationToken.None
+        );
 
         result.Done.Should().Be(10);
         result.Latency.Micros(100).Should().BeInRange(50_000, 50_100); // three digits of precision
@@ -45,11 +49,13 @@ public sealed class LoadRunTests : IDisposable
     [Fact]
     public async Task Run_WithoutARate_CountsLatencyFromTheCall()
     {
-        var load = new FakeWorkload((_, call, _) =>
-        {
-            _time.Advance(TimeSpan.FromMilliseconds(call == 0 ? 50 : 1));
-            return ValueTask.FromResult(0L);
-        });
+        var load = new FakeWorkload(
+            (_, call, _) =>
+            {
+                _time.Advance(TimeSpan.FromMilliseconds(call == 0 ? 50 : 1));
+                return ValueTask.FromResult(0L);
+            }
+        );
 
         var result = await new LoadRun(load, Plan(clients: 1) with { Total = 10 }).RunAsync(CancellationToken.None);
 
@@ -60,11 +66,16 @@ public sealed class LoadRunTests : IDisposable
     [Fact]
     public async Task Run_WithFailures_CountsThemByReasonAndGoesOn()
     {
-        var load = new FakeWorkload((_, call, _) => call % 2 == 0
-            ? throw new GrpcException(StatusCode.Unavailable, "etcdserver: no leader")
-            : ValueTask.FromResult(0L));
+        var load = new FakeWorkload(
+            (_, call, _) =>
+                call % 2 == 0
+                    ? throw new GrpcException(StatusCode.Unavailable, "etcdserver: no leader")
+                    : ValueTask.FromResult(0L)
+        );
 
-        var result = await new LoadRun(load, Plan(clients: 1) with { Total = 4, Time = TimeProvider.System }).RunAsync(CancellationToken.None);
+        var result = await new LoadRun(load, Plan(clients: 1) with { Total = 4, Time = TimeProvider.System }).RunAsync(
+            CancellationToken.None
+        );
 
         result.Done.Should().Be(2);
         Assert.Equal([new("Unavailable: etcdserver: no leader", 2L)], result.Failures);
@@ -74,15 +85,17 @@ public sealed class LoadRunTests : IDisposable
     public async Task Run_ThatIsCancelled_KeepsWhatItMeasured()
     {
         using var stop = new CancellationTokenSource();
-        var load = new FakeWorkload(async (_, call, token) =>
-        {
-            if (call < 5)
+        var load = new FakeWorkload(
+            async (_, call, token) =>
+            {
+                if (call < 5)
+                    return 0;
+                _time.Advance(TimeSpan.FromSeconds(3));
+                await stop.CancelAsync();
+                await new TaskCompletionSource().Task.WaitAsync(token);
                 return 0;
-            _time.Advance(TimeSpan.FromSeconds(3));
-            await stop.CancelAsync();
-            await new TaskCompletionSource().Task.WaitAsync(token);
-            return 0;
-        });
+            }
+        );
 
         var result = await new LoadRun(load, Plan(clients: 1) with { Total = long.MaxValue }).RunAsync(stop.Token);
 
@@ -95,13 +108,23 @@ public sealed class LoadRunTests : IDisposable
     [Fact]
     public async Task Run_WithSharedTurnsBehindAStall_LosesTheTurnsAndCountsLatencyFromTheCall()
     {
-        var load = new FakeWorkload((_, call, _) =>
-        {
-            _time.Advance(TimeSpan.FromMilliseconds(call == 0 ? 50 : 2));
-            return ValueTask.FromResult(0L);
-        });
+        var load = new FakeWorkload(
+            (_, call, _) =>
+            {
+                _time.Advance(TimeSpan.FromMilliseconds(call == 0 ? 50 : 2));
+                return ValueTask.FromResult(0L);
+            }
+        );
 
-        var result = await new LoadRun(load, Plan(clients: 1) with { Total = 10, RatePerSecond = 1000, Pace = Pace.SharedTurns }).RunAsync(CancellationToken.None);
+        var result = await new LoadRun(
+            load,
+            Plan(clients: 1) with
+            {
+                Total = 10,
+                RatePerSecond = 1000,
+                Pace = Pace.SharedTurns,
+            }
+        ).RunAsync(CancellationToken.None);
 
         result.Done.Should().Be(10);
         result.Latency.Micros(100).Should().BeInRange(50_000, 50_100);
@@ -114,16 +137,21 @@ public sealed class LoadRunTests : IDisposable
     {
         var called = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var answer = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var load = new FakeWorkload((_, _, token) =>
-        {
-            called.TrySetResult();
-            return new ValueTask<long>(answer.Task.WaitAsync(token));
-        });
+        var load = new FakeWorkload(
+            (_, _, token) =>
+            {
+                called.TrySetResult();
+                return new ValueTask<long>(answer.Task.WaitAsync(token));
+            }
+        );
 
         // Measuring begins when the call is under way, and its time is over at once.
         var plan = Plan(clients: 1) with
         {
-            WarmUp = TimeSpan.FromTicks(1), Duration = TimeSpan.Zero, FinishesCalls = true, OnMeasuring = begins => called.Task.Wait(begins ? Timeout.Infinite : 0),
+            WarmUp = TimeSpan.FromTicks(1),
+            Duration = TimeSpan.Zero,
+            FinishesCalls = true,
+            OnMeasuring = begins => called.Task.Wait(begins ? Timeout.Infinite : 0),
         };
         var run = new LoadRun(load, plan).RunAsync(CancellationToken.None);
         answer.SetResult(9);
@@ -140,7 +168,10 @@ public sealed class LoadRunTests : IDisposable
         // A client that already runs has time for a call before the count begins.
         var plan = Plan(clients: 1) with
         {
-            WarmUp = TimeSpan.Zero, Duration = TimeSpan.Zero, FinishesCalls = true, OnMeasuring = _ => SpinWait.SpinUntil(() => Volatile.Read(ref calls) > 0, 100),
+            WarmUp = TimeSpan.Zero,
+            Duration = TimeSpan.Zero,
+            FinishesCalls = true,
+            OnMeasuring = _ => SpinWait.SpinUntil(() => Volatile.Read(ref calls) > 0, 100),
         };
 
         (await new LoadRun(load, plan).RunAsync(CancellationToken.None)).Done.Should().Be(calls);
@@ -153,18 +184,24 @@ public sealed class LoadRunTests : IDisposable
         using var stop = new CancellationTokenSource();
         var called = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var answer = new TaskCompletionSource<long>();
-        var load = new FakeWorkload((_, call, _) =>
-        {
-            if (call == 0)
-                return ValueTask.FromResult(0L);
-            called.TrySetResult();
-            return new ValueTask<long>(answer.Task);
-        });
+        var load = new FakeWorkload(
+            (_, call, _) =>
+            {
+                if (call == 0)
+                    return ValueTask.FromResult(0L);
+                called.TrySetResult();
+                return new ValueTask<long>(answer.Task);
+            }
+        );
 
-        var run = new LoadRun(load, Plan(clients: 1) with { Total = long.MaxValue, FinishesCalls = true }).RunAsync(stop.Token);
+        var run = new LoadRun(load, Plan(clients: 1) with { Total = long.MaxValue, FinishesCalls = true }).RunAsync(
+            stop.Token
+        );
         await called.Task;
         // Callbacks run in reverse order of registration.
-        using var first = stop.Token.Register(() => answer.SetException(new GrpcException(StatusCode.Unavailable, "gone")));
+        using var first = stop.Token.Register(() =>
+            answer.SetException(new GrpcException(StatusCode.Unavailable, "gone"))
+        );
         await stop.CancelAsync();
         var result = await run;
 
@@ -172,5 +209,11 @@ public sealed class LoadRunTests : IDisposable
         result.Failures.Should().BeEmpty();
     }
 
-    private LoadPlan Plan(int clients) => new() { Channels = [_channel], Clients = clients, Time = _time };
+    private LoadPlan Plan(int clients) =>
+        new()
+        {
+            Channels = [_channel],
+            Clients = clients,
+            Time = _time,
+        };
 }

@@ -10,12 +10,21 @@ public sealed class EventStampTests
     [Fact]
     public void TryRead_FindsTheStampOfEveryEventInAnEncodedAnswer()
     {
-        var answer = new WatchResponse { Header = new ResponseHeader { Revision = 9 }, WatchId = 3 };
+        var answer = new WatchResponse
+        {
+            Header = new ResponseHeader { Revision = 9 },
+            WatchId = 3,
+        };
         foreach (var moment in new long[] { 1, long.MaxValue, 77 })
         {
             var value = RandomNumberGenerator.GetBytes(64);
             EventStamp.Write(value, moment);
-            answer.Events.Add(new Event { Kv = new KeyValue { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(value) } });
+            answer.Events.Add(
+                new Event
+                {
+                    Kv = new KeyValue { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(value) },
+                }
+            );
         }
 
         ReadOnlySpan<byte> rest = answer.ToByteArray();

@@ -18,10 +18,22 @@ public sealed class WatchRunTests
         using var watching = new GrpcChannel(server.Endpoint);
         using var writing = new GrpcChannel(server.Endpoint);
         var run = new WatchRun(
-            new WatchPlan { Channels = [watching], Watchers = 4, Streams = 2, Prefix = "w/" },
-            new LoadPlan { Channels = [writing], Clients = 1, Duration = TimeSpan.FromHours(1) },
+            new WatchPlan
+            {
+                Channels = [watching],
+                Watchers = 4,
+                Streams = 2,
+                Prefix = "w/",
+            },
+            new LoadPlan
+            {
+                Channels = [writing],
+                Clients = 1,
+                Duration = TimeSpan.FromHours(1),
+            },
             new KeySpace(),
-            new CallOptions { Repeat = RepeatRule.Never });
+            new CallOptions { Repeat = RepeatRule.Never }
+        );
         using var stop = new CancellationTokenSource();
 
         var running = run.RunAsync(stop.Token);

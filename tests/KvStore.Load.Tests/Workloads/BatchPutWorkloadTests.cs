@@ -13,11 +13,17 @@ public sealed class BatchPutWorkloadTests
     [InlineData(2, 1_048_576, 2)]
     public void Batches_WriteEveryKeyOnce(long count, int valueBytes, long calls)
     {
-        var keys = new KeySpace { Prefix = "b/", Count = count, ValueBytes = valueBytes };
+        var keys = new KeySpace
+        {
+            Prefix = "b/",
+            Count = count,
+            ValueBytes = valueBytes,
+        };
         var batches = new BatchPutWorkload(keys, new CallOptions());
         var random = new Prng(1);
 
-        var puts = Enumerable.Range(0, (int)batches.Calls)
+        var puts = Enumerable
+            .Range(0, (int)batches.Calls)
             .SelectMany(number => TxnRequest.Parser.ParseFrom(batches.Batch(number, random)).Success)
             .Select(operation => operation.RequestPut)
             .ToList();

@@ -11,8 +11,19 @@ public sealed class RequestTemplateTests
     [InlineData("p", 40, 1, 0)]
     public void Encode_IsWhatTheMessageWithThatKeyEncodesTo(string prefix, int keyBytes, long count, long number)
     {
-        var keys = new KeySpace { Prefix = prefix, KeyBytes = keyBytes, Count = count };
-        static PutRequest Put(ByteString key) => new() { Key = key, Value = ByteString.CopyFromUtf8("value ????"), Lease = 7 };
+        var keys = new KeySpace
+        {
+            Prefix = prefix,
+            KeyBytes = keyBytes,
+            Count = count,
+        };
+        static PutRequest Put(ByteString key) =>
+            new()
+            {
+                Key = key,
+                Value = ByteString.CopyFromUtf8("value ????"),
+                Lease = 7,
+            };
 
         new RequestTemplate(keys, Put).Encode(number).Should().Equal(Put(keys.Key(number)).ToByteArray());
     }
@@ -21,11 +32,12 @@ public sealed class RequestTemplateTests
     public void Encode_FillsInEveryKey()
     {
         var keys = new KeySpace();
-        static TxnRequest Txn(ByteString key) => new()
-        {
-            Compare = { new Compare { Key = key } },
-            Success = { new RequestOp { RequestPut = new PutRequest { Key = key } } },
-        };
+        static TxnRequest Txn(ByteString key) =>
+            new()
+            {
+                Compare = { new Compare { Key = key } },
+                Success = { new RequestOp { RequestPut = new PutRequest { Key = key } } },
+            };
 
         new RequestTemplate(keys, Txn).Encode(123).Should().Equal(Txn(keys.Key(123)).ToByteArray());
     }

@@ -18,10 +18,25 @@ public sealed class KvHashTests
     {
         (uint Hash, long Compacted, long Revision)[] expected =
         [
-            (4082599214, -1, 35), (2279933401, 35, 106), (3284231217, 106, 177), (126286495, 177, 248), (900108730, 248, 319),
-            (2475485232, 319, 390), (1226296507, 390, 461), (2503661030, 461, 532), (4155130747, 532, 603), (106915399, 603, 674),
-            (406914006, 674, 745), (1882211381, 745, 816), (806177088, 816, 887), (664311366, 887, 958), (1496914449, 958, 1029),
-            (2434525091, 1029, 1100), (3988652253, 1100, 1171), (1122462288, 1171, 1242), (724436716, 1242, 1883),
+            (4082599214, -1, 35),
+            (2279933401, 35, 106),
+            (3284231217, 106, 177),
+            (126286495, 177, 248),
+            (900108730, 248, 319),
+            (2475485232, 319, 390),
+            (1226296507, 390, 461),
+            (2503661030, 461, 532),
+            (4155130747, 532, 603),
+            (106915399, 603, 674),
+            (406914006, 674, 745),
+            (1882211381, 745, 816),
+            (806177088, 816, 887),
+            (664311366, 887, 958),
+            (1496914449, 958, 1029),
+            (2434525091, 1029, 1100),
+            (3988652253, 1100, 1171),
+            (1122462288, 1171, 1242),
+            (724436716, 1242, 1883),
         ];
         Run(revision => revision + (Cycle / 2), revision => revision + (Revisions / 2)).Should().Equal(expected);
     }
@@ -32,10 +47,25 @@ public sealed class KvHashTests
     {
         (uint Hash, long Compacted, long Revision)[] expected =
         [
-            (1913897190, -1, 73), (224860069, 73, 145), (1565167519, 145, 217), (1566261620, 217, 289), (2037173024, 289, 361),
-            (691659396, 361, 433), (2713730748, 433, 505), (3919322507, 505, 577), (769967540, 577, 649), (2909194793, 649, 721),
-            (1576921157, 721, 793), (4067701532, 793, 865), (2226384237, 865, 937), (2923408134, 937, 1009), (2680329256, 1009, 1081),
-            (1546717673, 1081, 1153), (2713657846, 1153, 1225), (1046575299, 1225, 1297), (2017735779, 1297, 2508),
+            (1913897190, -1, 73),
+            (224860069, 73, 145),
+            (1565167519, 145, 217),
+            (1566261620, 217, 289),
+            (2037173024, 289, 361),
+            (691659396, 361, 433),
+            (2713730748, 433, 505),
+            (3919322507, 505, 577),
+            (769967540, 577, 649),
+            (2909194793, 649, 721),
+            (1576921157, 721, 793),
+            (4067701532, 793, 865),
+            (2226384237, 865, 937),
+            (2923408134, 937, 1009),
+            (2680329256, 1009, 1081),
+            (1546717673, 1081, 1153),
+            (2713657846, 1153, 1225),
+            (1046575299, 1225, 1297),
+            (2017735779, 1297, 2508),
         ];
         Run(_ => 0, _ => 0).Should().Equal(expected);
     }
@@ -68,7 +98,11 @@ public sealed class KvHashTests
 
     private static List<(uint Hash, long Compacted, long Revision)> Run(Func<long, long> at, Func<long, long> lastAt)
     {
-        var store = MvccStore.Open(new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"), new MvccOptions(), new SilentTrace());
+        var store = MvccStore.Open(
+            new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"),
+            new MvccOptions(),
+            new SilentTrace()
+        );
         var got = new List<(uint, long, long)>();
         long revision = 0;
         for (; revision < Revisions; revision += Cycle)
@@ -87,7 +121,11 @@ public sealed class KvHashTests
         for (var i = from; i <= from + count; i++)
         {
             store.Writer.BeginTxn();
-            store.Writer.Put(PickKey(i), Encoding.ASCII.GetBytes(i.ToString(CultureInfo.InvariantCulture)), LeaseId.None);
+            store.Writer.Put(
+                PickKey(i),
+                Encoding.ASCII.GetBytes(i.ToString(CultureInfo.InvariantCulture)),
+                LeaseId.None
+            );
             store.Writer.EndTxn();
         }
 
@@ -119,7 +157,11 @@ public sealed class KvHashTests
     [Fact]
     public void Hash_AllKeysDeletedAndOnePutAgainInTheHashedRevision_IsEtcds()
     {
-        var store = MvccStore.Open(new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"), new MvccOptions(), new SilentTrace());
+        var store = MvccStore.Open(
+            new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"),
+            new MvccOptions(),
+            new SilentTrace()
+        );
         PutAlone(store, "a"u8, "1"u8);
         PutAlone(store, "a"u8, "2"u8);
         PutAlone(store, "b"u8, "1"u8);
@@ -138,13 +180,21 @@ public sealed class KvHashTests
     [Fact]
     public void Step_OverLargeValues_EndsAtItsBytes()
     {
-        var store = MvccStore.Open(new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"), new MvccOptions(), new SilentTrace());
+        var store = MvccStore.Open(
+            new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db"),
+            new MvccOptions(),
+            new SilentTrace()
+        );
         for (var i = 0; i < 7; i++)
             PutAlone(store, "a"u8, new byte[1000]);
         using var view = store.OpenView();
         var hash = view.BeginHash(Revision.Zero);
 
-        Enumerable.Range(0, 3).Select(_ => hash.Next(revisionsMax: 100, bytesMax: 2500)).Should().Equal(false, false, true);
+        Enumerable
+            .Range(0, 3)
+            .Select(_ => hash.Next(revisionsMax: 100, bytesMax: 2500))
+            .Should()
+            .Equal(false, false, true);
 
         hash.Value.Should().Be(HashOf(view, at: 8, slice: 100));
     }
@@ -164,9 +214,7 @@ public sealed class KvHashTests
         using (var view = store.OpenView())
         {
             var hash = view.BeginHash(new Revision(at));
-            while (!hash.Next(1000))
-            {
-            }
+            while (!hash.Next(1000)) { }
 
             revision = hash.Revision.Value;
             result = (hash.Value, hash.CompactRevision, revision);
@@ -181,9 +229,7 @@ public sealed class KvHashTests
     private static uint HashOf(MvccView view, long at, int slice)
     {
         var hash = view.BeginHash(new Revision(at));
-        while (!hash.Next(slice))
-        {
-        }
+        while (!hash.Next(slice)) { }
 
         return hash.Value;
     }
@@ -193,11 +239,19 @@ public sealed class KvHashTests
         var kept = model.Range([0], [0], at);
         // With nothing kept etcd leaves nothing out: what counts is what the finished sweep has left. A key that the hashed revision
         // deletes and puts again is not kept.
-        var ignoresKept = kept.All(version => version.Created == at && at > model.Compacted && model.Get(version.Key, at - 1) is not null);
+        var ignoresKept = kept.All(version =>
+            version.Created == at && at > model.Compacted && model.Get(version.Key, at - 1) is not null
+        );
         var crc = Crc32C.Of("key"u8);
         foreach (var version in model.History(1, at))
         {
-            if (version.Main <= model.Compacted && (version.IsDelete || !(ignoresKept ? model.Range(version.Key, [], model.Compacted) : kept).Contains(version)))
+            if (
+                version.Main <= model.Compacted
+                && (
+                    version.IsDelete
+                    || !(ignoresKept ? model.Range(version.Key, [], model.Compacted) : kept).Contains(version)
+                )
+            )
                 continue;
             var key = new byte[18];
             BinaryPrimitives.WriteInt64BigEndian(key, version.Main);

@@ -43,11 +43,21 @@ public sealed class HistoryTests
     private static List<(byte[] From, byte[]? To)> SomeRanges(StoreScript script)
     {
         var keys = script.Model.History(1, script.Model.Current).Select(static v => v.Key).Append([1]).ToArray();
-        return [.. Enumerable.Range(0, 1 + script.Prng.Below(4)).Select(_ =>
-        {
-            var (from, to) = (keys[script.Prng.Below(keys.Length)], keys[script.Prng.Below(keys.Length)]);
-            return (from, script.Prng.Chance(1, 6) ? null : Order(from, to) < 0 ? to : (byte[]?)[.. from, 0]);
-        })];
+        return
+        [
+            .. Enumerable
+                .Range(0, 1 + script.Prng.Below(4))
+                .Select(_ =>
+                {
+                    var (from, to) = (keys[script.Prng.Below(keys.Length)], keys[script.Prng.Below(keys.Length)]);
+                    return (
+                        from,
+                        script.Prng.Chance(1, 6) ? null
+                        : Order(from, to) < 0 ? to
+                        : (byte[]?)[.. from, 0]
+                    );
+                }),
+        ];
     }
 
     private static int Order(byte[] left, byte[] right) => left.AsSpan().SequenceCompareTo(right);
@@ -57,15 +67,29 @@ public sealed class HistoryTests
         var compacted = view.Compacted.Value;
         var survivors = script.Model.Survivors(compacted);
         var ranges = script.Prng.Chance(1, 3) ? [([], null)] : SomeRanges(script);
-        var expected = script.Model.History(from, to).Where(v => v.Main > compacted || survivors.Contains(v))
-            .Where(v => ranges.Exists(range => Order(range.From, v.Key) <= 0 && (range.To is null || Order(v.Key, range.To) < 0))).ToList();
+        var expected = script
+            .Model.History(from, to)
+            .Where(v => v.Main > compacted || survivors.Contains(v))
+            .Where(v =>
+                ranges.Exists(range =>
+                    Order(range.From, v.Key) <= 0 && (range.To is null || Order(v.Key, range.To) < 0)
+                )
+            )
+            .ToList();
         var events = new List<KeyEvent>();
-        for (var next = from; next <= to;)
+        for (var next = from; next <= to; )
         {
             var revisionsMax = 1 + script.Prng.Below(4);
             var portion = new List<KeyEvent>();
             var read = view.ReadEvents(
-                new WantedKeys(ranges), new Revision(next), new Revision(to), revisionsMax, script.Prng.Below(200), withPrevious: true, portion);
+                new WantedKeys(ranges),
+                new Revision(next),
+                new Revision(to),
+                revisionsMax,
+                script.Prng.Below(200),
+                withPrevious: true,
+                portion
+            );
             portion.Select(e => e.Revision.Main).Distinct().Count().Should().BeInRange(0, revisionsMax);
             Assert.All(portion, e => e.Revision.Main.Value.Should().BeInRange(next, read.Value - 1));
             read.Value.Should().BeGreaterThan(next);
@@ -74,9 +98,15 @@ public sealed class HistoryTests
         }
 
         // At the compacted revision itself, what a transaction has overwritten may or may not be swept yet.
-        events.RemoveAll(e => e.Revision.Main.Value == compacted && !expected.Exists(v => v.Main == compacted && v.Sub == e.Revision.Sub));
+        events.RemoveAll(e =>
+            e.Revision.Main.Value == compacted && !expected.Exists(v => v.Main == compacted && v.Sub == e.Revision.Sub)
+        );
         events.Should().HaveCount(expected.Count);
         for (var i = 0; i < expected.Count; i++)
-            StoreScript.CompareEvent(expected[i], events[i], expected[i].Main <= compacted ? null : script.Model.Before(expected[i]));
+            StoreScript.CompareEvent(
+                expected[i],
+                events[i],
+                expected[i].Main <= compacted ? null : script.Model.Before(expected[i])
+            );
     }
 }

@@ -10,7 +10,14 @@ public sealed class IndexSizesTests
     {
         var writer = new StoreScript(seed: 1, keys: 1).Store.Writer;
         var bytes = new byte[(1 << 21) + 2];
-        int[] lengths = [0, 1, .. Enumerable.Range(124, 8), .. Enumerable.Range(16380, 8), .. Enumerable.Range((1 << 21) - 3, 5)];
+        int[] lengths =
+        [
+            0,
+            1,
+            .. Enumerable.Range(124, 8),
+            .. Enumerable.Range(16380, 8),
+            .. Enumerable.Range((1 << 21) - 3, 5),
+        ];
         RangeSize all = default;
         for (var i = 0; i < lengths.Length; i++)
         {

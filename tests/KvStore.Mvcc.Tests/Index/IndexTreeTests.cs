@@ -23,9 +23,13 @@ public sealed class IndexTreeTests
     public void Tree_FilledAndEmptied_KeepsItsRulesAndReturnsItsMemory(bool inOrder)
     {
         var prng = new Prng(3);
-        var store = MvccStore.Open(new SimulatedStoreProvider(prng.Fork(), new SimulatedStoreOptions()).Open("db"), new MvccOptions(), new SilentTrace());
+        var store = MvccStore.Open(
+            new SimulatedStoreProvider(prng.Fork(), new SimulatedStoreOptions()).Open("db"),
+            new MvccOptions(),
+            new SilentTrace()
+        );
         var keys = MakeKeys(prng, inOrder);
-        for (var i = 0; i < Keys;)
+        for (var i = 0; i < Keys; )
         {
             store.Writer.BeginTxn();
             for (var until = Math.Min(i + 500, Keys); i < until; i++)
@@ -38,7 +42,7 @@ public sealed class IndexTreeTests
         store.State.Tree.Root.Height.Should().BeInRange(2, 3);
         if (!inOrder)
             Shuffle(keys, prng);
-        for (var i = 0; i < Keys;)
+        for (var i = 0; i < Keys; )
         {
             store.Writer.BeginTxn();
             for (var until = Math.Min(i + 1000, Keys); i < until; i++)
@@ -49,15 +53,15 @@ public sealed class IndexTreeTests
             store.Writer.EndTxn();
             store.Writer.ScheduleCompact(store.Writer.Current);
             store.Writer.Commit();
-            while (store.Sweep.Next(300) == SweepProgress.More)
-            {
-            }
+            while (store.Sweep.Next(300) == SweepProgress.More) { }
 
             Audit(store, expected: Keys - i + 1);
         }
 
         store.Writer.Commit();
-        (store.State.Slabs.Leaves.Used, store.State.Slabs.Inners.Used, store.State.Slabs.Records.Used).Should().Be((1, 0, 1));
+        (store.State.Slabs.Leaves.Used, store.State.Slabs.Inners.Used, store.State.Slabs.Records.Used)
+            .Should()
+            .Be((1, 0, 1));
     }
 
     private static void Audit(MvccStore store, int expected)

@@ -24,7 +24,14 @@ public sealed class KeyBytesTests
                 continue;
             }
 
-            var key = new byte[prng.Below(200) switch { 0 => prng.Below(1 << 19), < 5 => prng.Below(1 << 14), _ => 1 + prng.Below(600) }];
+            var key = new byte[
+                prng.Below(200) switch
+                {
+                    0 => prng.Below(1 << 19),
+                    < 5 => prng.Below(1 << 14),
+                    _ => 1 + prng.Below(600),
+                }
+            ];
             prng.Fill(key);
             live.Add((bytes.Add(key), key));
             live[^1].Reference.Should().NotBe(0u);

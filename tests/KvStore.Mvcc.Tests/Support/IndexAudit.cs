@@ -43,7 +43,9 @@ internal sealed class IndexAudit
             var child = Walk(inner.Slots.Targets[slot], height - 1, isTop: false, childLow, childHigh);
             Holds(child.Live == (long)inner.Live[slot]);
             var target = inner.Slots.Targets[slot];
-            Holds(inner.Bytes[slot] == (height == 1 ? _slabs.Leaves[target].Bytes : _slabs.Inners[target].Total().Bytes));
+            Holds(
+                inner.Bytes[slot] == (height == 1 ? _slabs.Leaves[target].Bytes : _slabs.Inners[target].Total().Bytes)
+            );
             Holds(inner.LivenessChanged[slot] >= child.Changed);
             live += child.Live;
             changed = Math.Max(changed, child.Changed);

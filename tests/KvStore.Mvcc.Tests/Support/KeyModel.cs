@@ -31,16 +31,21 @@ internal sealed class KeyModel
     }
 
     public Version? Get(byte[] key, long at) =>
-        _keys.TryGetValue(key, out var versions) && versions.LastOrDefault(version => version.Main <= at) is { IsDelete: false } live ? live : null;
+        _keys.TryGetValue(key, out var versions)
+        && versions.LastOrDefault(version => version.Main <= at) is { IsDelete: false } live
+            ? live
+            : null;
 
     public List<Version> Range(byte[] key, byte[] end, long at)
     {
         var found = new List<Version>();
         foreach (var candidate in _keys.Keys)
         {
-            var inRange = end.Length == 0
-                ? candidate.AsSpan().SequenceEqual(key)
-                : candidate.AsSpan().SequenceCompareTo(key) >= 0 && (end is [0] || candidate.AsSpan().SequenceCompareTo(end) < 0);
+            var inRange =
+                end.Length == 0
+                    ? candidate.AsSpan().SequenceEqual(key)
+                    : candidate.AsSpan().SequenceCompareTo(key) >= 0
+                        && (end is [0] || candidate.AsSpan().SequenceCompareTo(end) < 0);
             if (inRange && Get(candidate, at) is { } live)
                 found.Add(live);
         }
@@ -50,11 +55,20 @@ internal sealed class KeyModel
 
     /// <summary>All changes of [from, to] in revision order.</summary>
     public List<Version> History(long from, long to) =>
-        [.. _keys.Values.SelectMany(versions => versions).Where(v => v.Main >= from && v.Main <= to).OrderBy(v => v.Main).ThenBy(v => v.Sub)];
+        [
+            .. _keys
+                .Values.SelectMany(versions => versions)
+                .Where(v => v.Main >= from && v.Main <= to)
+                .OrderBy(v => v.Main)
+                .ThenBy(v => v.Sub),
+        ];
 
     /// <summary>The version that was live before a change's revision. Null if the key did not exist or was created in that revision.</summary>
     public Version? Before(Version change) =>
-        change.Created != change.Main && _keys[change.Key].LastOrDefault(v => v.Main < change.Main) is { IsDelete: false } live ? live : null;
+        change.Created != change.Main
+        && _keys[change.Key].LastOrDefault(v => v.Main < change.Main) is { IsDelete: false } live
+            ? live
+            : null;
 
     /// <summary>
     /// The versions left by a finished compaction at r: everything above r, the live version at r, the deletes at r, and versions that the same
@@ -85,15 +99,18 @@ internal sealed class KeyModel
         public bool IsDelete => Count == 0;
 
         /// <summary>The expected stored bytes, encoded by the generated code, which shares nothing with ours.</summary>
-        public byte[] Stored() => _stored ??= Google.Protobuf.MessageExtensions.ToByteArray(new Protocol.Mvcc.KeyValue
-        {
-            Key = Google.Protobuf.ByteString.CopyFrom(Key),
-            CreateRevision = Created,
-            ModRevision = IsDelete ? 0 : Main,
-            Version = Count,
-            Value = Google.Protobuf.ByteString.CopyFrom(Value),
-            Lease = Lease,
-        });
+        public byte[] Stored() =>
+            _stored ??= Google.Protobuf.MessageExtensions.ToByteArray(
+                new Protocol.Mvcc.KeyValue
+                {
+                    Key = Google.Protobuf.ByteString.CopyFrom(Key),
+                    CreateRevision = Created,
+                    ModRevision = IsDelete ? 0 : Main,
+                    Version = Count,
+                    Value = Google.Protobuf.ByteString.CopyFrom(Value),
+                    Lease = Lease,
+                }
+            );
 
         public byte[] EventPair()
         {

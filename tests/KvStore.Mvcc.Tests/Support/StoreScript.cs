@@ -18,9 +18,7 @@ internal sealed class StoreScript
     private readonly List<(long Current, long Compacted)> _batches = [(1, 0)];
 
     public StoreScript(ulong seed, int keys, SimulatedStoreOptions? options = null)
-        : this(seed, keys, new SimulatedStoreProvider(new Prng(seed), options ?? new SimulatedStoreOptions()), "db")
-    {
-    }
+        : this(seed, keys, new SimulatedStoreProvider(new Prng(seed), options ?? new SimulatedStoreOptions()), "db") { }
 
     public StoreScript(ulong seed, int keys, IOrderedStoreProvider provider, string directory)
     {
@@ -249,7 +247,15 @@ internal sealed class StoreScript
         _prng.Fill(value);
         var lease = _prng.Chance(1, 3) ? _prng.Between(-5, 5) : 0;
         var previous = Model.Get(key, long.MaxValue);
-        var put = new KeyModel.Version(key, main, sub, previous?.Created ?? main, (previous?.Count ?? 0) + 1, lease, value);
+        var put = new KeyModel.Version(
+            key,
+            main,
+            sub,
+            previous?.Created ?? main,
+            (previous?.Count ?? 0) + 1,
+            lease,
+            value
+        );
         var result = Store.Writer.Put(key, value, new LeaseId(lease));
         result.Modified.Should().Be(new ItemRevision(new Revision(main), sub));
         CompareMeta(previous, result.Previous);
@@ -284,7 +290,10 @@ internal sealed class StoreScript
         var expected = Model.Range(key, end, effective);
         reader.Count(key, end, new Revision(at)).Should().Be(expected.Count);
         if (at == 0)
-            reader.Measure(key, end).Should().Be(new RangeSize(expected.Count, expected.Sum(version => version.Key.Length + version.Value.Length)));
+            reader
+                .Measure(key, end)
+                .Should()
+                .Be(new RangeSize(expected.Count, expected.Sum(version => version.Key.Length + version.Value.Length)));
         var cursor = reader.Seek(key, end, new Revision(at));
         foreach (var version in expected)
         {
@@ -310,8 +319,17 @@ internal sealed class StoreScript
         (actual is null).Should().Be(expected is null);
         if (expected is null || actual is not { } version)
             return;
-        version.Should().Be(
-            new KeyVersion(new ItemRevision(new Revision(expected.Main), expected.Sub), new Revision(expected.Created), expected.Count, new LeaseId(expected.Lease), expected.Stored().Length));
+        version
+            .Should()
+            .Be(
+                new KeyVersion(
+                    new ItemRevision(new Revision(expected.Main), expected.Sub),
+                    new Revision(expected.Created),
+                    expected.Count,
+                    new LeaseId(expected.Lease),
+                    expected.Stored().Length
+                )
+            );
     }
 
     public static void CompareEvent(KeyModel.Version expected, KeyEvent actual, KeyModel.Version? previous)
@@ -320,7 +338,10 @@ internal sealed class StoreScript
         actual.Revision.Should().Be(new ItemRevision(new Revision(expected.Main), expected.Sub));
         actual.Key.ToArray().Should().Equal(expected.Key);
         actual.KeyValue.ToArray().Should().Equal(expected.EventPair());
-        Assert.Equal(previous is null ? null : new ItemRevision(new Revision(previous.Main), previous.Sub), actual.Previous);
+        Assert.Equal(
+            previous is null ? null : new ItemRevision(new Revision(previous.Main), previous.Sub),
+            actual.Previous
+        );
     }
 
     private (byte[] Key, byte[] End) RandomRange()
@@ -351,5 +372,6 @@ internal sealed class StoreScript
         return [.. keys];
     }
 
-    private MvccStore Open() => MvccStore.Open(Disk, new MvccOptions { EventBlockBytes = 256 }, Trace ?? new SilentTrace());
+    private MvccStore Open() =>
+        MvccStore.Open(Disk, new MvccOptions { EventBlockBytes = 256 }, Trace ?? new SilentTrace());
 }

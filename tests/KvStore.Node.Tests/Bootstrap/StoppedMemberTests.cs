@@ -42,7 +42,10 @@ public sealed class StoppedMemberTests
     public void Rewrite_KeepsHashAndEntry()
     {
         var (_, member) = NewStoppedMember(77);
-        SnapshotHash Hash() => StoppedMember.Read(member.Disk, member.Stores, Options, store => SnapshotHash.Of(store, Revision.Zero, NoTrace.Instance));
+        SnapshotHash Hash() =>
+            StoppedMember.Read(member.Disk, member.Stores, Options, store =>
+                SnapshotHash.Of(store, Revision.Zero, NoTrace.Instance)
+            );
         var before = Hash();
         StoppedMember.Rewrite(member.Disk, member.Stores, Options);
         Hash().Should().Be(before);
@@ -55,8 +58,16 @@ public sealed class StoppedMemberTests
         var cluster = TestCluster.Found(1, seed: 5);
         var member = cluster.Leader();
         cluster.AwaitOk(member, member.Put("k", "v"));
-        Invoking(() => StoppedMember.Rewrite(member.Disk, member.Stores, Options)).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.Locked);
-        Invoking(() => StoppedMember.Read(member.Disk, member.Stores, Options, _ => 0)).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.Locked);
+        Invoking(() => StoppedMember.Rewrite(member.Disk, member.Stores, Options))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.Locked);
+        Invoking(() => StoppedMember.Read(member.Disk, member.Stores, Options, _ => 0))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.Locked);
         cluster.AwaitOk(member, member.Put("k", "w"));
         member.Get("k").Should().Be("w");
     }
@@ -66,7 +77,11 @@ public sealed class StoppedMemberTests
     {
         var (_, member) = NewStoppedMember(6);
         var nowhere = Options with { DataDirectory = "elsewhere" };
-        Invoking(() => StoppedMember.Rewrite(member.Disk, member.Stores, nowhere)).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NotFound);
+        Invoking(() => StoppedMember.Rewrite(member.Disk, member.Stores, nowhere))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NotFound);
         member.Disk.List("elsewhere").Should().BeEmpty();
     }
 

@@ -18,12 +18,14 @@ public sealed class AbandonedWorkTests
 
     public AbandonedWorkTests()
     {
-        _cluster = TestCluster.Found(1, seed: 7, options => options with
-        {
-            HashRevisionsMax = 1,
-            WaitingHashesMax = HashesMax,
-            Applier = options.Applier with { IsAwaitedHere = request => !_gone.Contains(request) },
-        });
+        _cluster = TestCluster.Found(1, seed: 7, options =>
+            options with
+            {
+                HashRevisionsMax = 1,
+                WaitingHashesMax = HashesMax,
+                Applier = options.Applier with { IsAwaitedHere = request => !_gone.Contains(request) },
+            }
+        );
         _member = _cluster.Leader();
         for (var i = 0; i < Versions; i++)
             _cluster.AwaitOk(_member, _member.Put("a", "1"));
@@ -49,7 +51,10 @@ public sealed class AbandonedWorkTests
 
         _cluster.AwaitOk(_member, Compact());
 
-        HashKVResponse.Parser.ParseFrom(_cluster.AwaitOk(_member, hashes[^1]).Body.Span).CompactRevision.Should().Be(Versions);
+        HashKVResponse
+            .Parser.ParseFrom(_cluster.AwaitOk(_member, hashes[^1]).Body.Span)
+            .CompactRevision.Should()
+            .Be(Versions);
     }
 
     [Fact]
@@ -92,9 +97,17 @@ public sealed class AbandonedWorkTests
     }
 
     private RequestId[] Ask(int count) =>
-        [.. Enumerable.Range(0, count).Select(_ => _member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero))))];
+        [
+            .. Enumerable
+                .Range(0, count)
+                .Select(_ => _member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero)))),
+        ];
 
     private bool IsAnswered(RequestId request) => _member.Answers.TryGet(request, out _);
 
-    private RequestId Compact() => _member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = Versions, Physical = true }.ToByteArray());
+    private RequestId Compact() =>
+        _member.Propose(
+            CommandKind.Compaction,
+            new CompactionRequest { Revision = Versions, Physical = true }.ToByteArray()
+        );
 }

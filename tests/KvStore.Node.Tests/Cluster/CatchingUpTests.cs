@@ -26,11 +26,13 @@ public sealed class CatchingUpTests
     [InlineData(300, 1 << 20)]
     public void EntriesThatLeftTheMemory_ComeFromDisk(int chunkEntries, long segmentBytes)
     {
-        var cluster = TestCluster.Found(3, seed: 4, options => options with
-        {
-            LogChunkEntriesMax = chunkEntries,
-            Wal = options.Wal with { SegmentBytes = segmentBytes },
-        });
+        var cluster = TestCluster.Found(3, seed: 4, options =>
+            options with
+            {
+                LogChunkEntriesMax = chunkEntries,
+                Wal = options.Wal with { SegmentBytes = segmentBytes },
+            }
+        );
         var (leader, late) = LeaveOneBehind(cluster, puts: 700, valueBytes: 2_000);
         late.Start();
         cluster.Until(() => late.CurrentRevision.Value > 100, "the first entries");
@@ -59,7 +61,12 @@ public sealed class CatchingUpTests
     [Fact]
     public void LogBeyondTheMemory_IsAppliedFromDiskAtTheStart()
     {
-        var cluster = TestCluster.Found(3, seed: 5, static options => options with { Wal = options.Wal with { LoadedBytesMax = 10_000 } });
+        var cluster = TestCluster.Found(3, seed: 5, static options =>
+            options with
+            {
+                Wal = options.Wal with { LoadedBytesMax = 10_000 },
+            }
+        );
         var (leader, _) = LeaveOneBehind(cluster, puts: 300, valueBytes: 1_000);
         var revision = leader.CurrentRevision;
         // The second start shows that the first has not given up entries that only a memory table had.
@@ -67,7 +74,9 @@ public sealed class CatchingUpTests
         {
             leader.LosePower();
             leader.Start();
-            leader.CurrentRevision.Value.Should().BeGreaterThan(100, "these entries were applied before the lanes began");
+            leader
+                .CurrentRevision.Value.Should()
+                .BeGreaterThan(100, "these entries were applied before the lanes began");
         }
 
         cluster.UntilConverged();
@@ -77,10 +86,17 @@ public sealed class CatchingUpTests
     [Fact]
     public void LogBeyondTheMemory_IsNotAppliedToAStoreOfAnotherHistory()
     {
-        var cluster = TestCluster.Found(3, seed: 5, static options => options with { Wal = options.Wal with { LoadedBytesMax = 10_000 } });
+        var cluster = TestCluster.Found(3, seed: 5, static options =>
+            options with
+            {
+                Wal = options.Wal with { LoadedBytesMax = 10_000 },
+            }
+        );
         var (leader, _) = LeaveOneBehind(cluster, puts: 300, valueBytes: 1_000);
         leader.LosePower();
-        using (var store = leader.Stores.Open(StoreCatalog.Open(leader.Disk, leader.Stores, "data/member/snap").Current))
+        using (
+            var store = leader.Stores.Open(StoreCatalog.Open(leader.Disk, leader.Stores, "data/member/snap").Current)
+        )
         {
             var batch = new StoreBatch();
             MetaRecords.PutConsistent(batch, new LogIndex(50), new Term(1));
@@ -91,7 +107,9 @@ public sealed class CatchingUpTests
         for (var start = 0; start < 2; start++)
         {
             leader.Start();
-            leader.EndedBecause.Should().Contain("the store ends at entry 50 of term 1, but in the log that entry has term");
+            leader
+                .EndedBecause.Should()
+                .Contain("the store ends at entry 50 of term 1, but in the log that entry has term");
         }
     }
 
@@ -101,7 +119,8 @@ public sealed class CatchingUpTests
         var cluster = TestCluster.Found(2, seed: 6);
         var leader = cluster.Leader();
         var small = cluster.Members.First(member => member != leader);
-        small.BeforeStart = static (platform, options) => (platform, options with { UncommittedBytesMax = 1_000, BacklogBytesMax = 1_000 });
+        small.BeforeStart = static (platform, options) =>
+            (platform, options with { UncommittedBytesMax = 1_000, BacklogBytesMax = 1_000 });
         small.Kill();
         var puts = Enumerable.Range(0, 8).Select(key => leader.Put("k" + key, new string('v', 600_000))).ToList();
         cluster.Run(TestMember.TickInterval);
@@ -117,12 +136,21 @@ public sealed class CatchingUpTests
     [Fact]
     public void SnapshotBeforeTheFirstTick_IsTakenTheFirstTime()
     {
-        var cluster = TestCluster.Found(3, seed: 3, static options => options with { CatchUpEntries = 5, CompactLogEvery = 5 });
+        var cluster = TestCluster.Found(3, seed: 3, static options =>
+            options with
+            {
+                CatchUpEntries = 5,
+                CompactLogEvery = 5,
+            }
+        );
         var (_, late) = LeaveOneBehind(cluster, puts: 300, valueBytes: 1);
         late.Traced.Clear();
         late.FirstTickAfter = TimeSpan.FromSeconds(1);
         late.Start();
-        cluster.Until(() => late.Traced.Exists(static traced => traced.Kind == TraceKind.SnapshotInstalled), "the snapshot");
+        cluster.Until(
+            () => late.Traced.Exists(static traced => traced.Kind == TraceKind.SnapshotInstalled),
+            "the snapshot"
+        );
         cluster.UntilConverged();
         late.Traced.Should().ContainSingle(static traced => traced.Kind == TraceKind.SnapshotReceiveStarted);
     }

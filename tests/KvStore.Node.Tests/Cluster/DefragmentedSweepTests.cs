@@ -16,12 +16,14 @@ public sealed class DefragmentedSweepTests
 
     public DefragmentedSweepTests()
     {
-        _cluster = TestCluster.Found(1, seed: 7, options => options with
-        {
-            SweepVersionsMax = 1,
-            SweepPause = Pause,
-            Applier = options.Applier with { IsAwaitedHere = request => !_gone.Contains(request) },
-        });
+        _cluster = TestCluster.Found(1, seed: 7, options =>
+            options with
+            {
+                SweepVersionsMax = 1,
+                SweepPause = Pause,
+                Applier = options.Applier with { IsAwaitedHere = request => !_gone.Contains(request) },
+            }
+        );
         _member = _cluster.Leader();
         for (var i = 0; i < 10; i++)
             _cluster.AwaitOk(_member, _member.Put("a", "1"));
@@ -35,7 +37,10 @@ public sealed class DefragmentedSweepTests
         _cluster.Run(TimeSpan.FromSeconds(1));
         var begun = _cluster.World.Now;
         _cluster.AwaitOk(_member, AwaitSweep());
-        (_cluster.World.Now - begun).Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1));
+        (_cluster.World.Now - begun)
+            .Should()
+            .BeGreaterThanOrEqualTo(TimeSpan.Zero)
+            .And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1));
 
         // One step for its only version, and one that finds no more.
         _cluster.AwaitOk(_member, _member.Put("a", "2"));
@@ -61,5 +66,8 @@ public sealed class DefragmentedSweepTests
     private RequestId AwaitSweep() => _member.Call(static (node, id) => node.TryAsk(id, NodeRequest.AwaitSweep));
 
     private RequestId Compact(long revision, bool physical) =>
-        _member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = revision, Physical = physical }.ToByteArray());
+        _member.Propose(
+            CommandKind.Compaction,
+            new CompactionRequest { Revision = revision, Physical = physical }.ToByteArray()
+        );
 }

@@ -14,9 +14,18 @@ public sealed class DirectoryNameTests
         var failures = 0;
         for (var nth = 1; failures == nth - 1; nth++)
         {
-            var cluster = TestCluster.Founded(1, seed: 90, options => log is null
-                ? options with { DataDirectory = data }
-                : options with { DataDirectory = data, WalDirectory = log });
+            var cluster = TestCluster.Founded(1, seed: 90, options =>
+                log is null
+                    ? options with
+                    {
+                        DataDirectory = data,
+                    }
+                    : options with
+                    {
+                        DataDirectory = data,
+                        WalDirectory = log,
+                    }
+            );
             var member = cluster.Members[0];
             // The first sync is of the test's own directory.
             member.Disk.FaultOnce(DiskCall.SyncDirectory, 1 + nth, DiskFault.FailIo);

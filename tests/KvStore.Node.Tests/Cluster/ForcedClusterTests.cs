@@ -61,14 +61,22 @@ public sealed class ForcedClusterTests
     public void UncommittedRemovalOfTheSurvivor_IsNotCarriedOut(int members)
     {
         var isForced = false;
-        var cluster = TestCluster.Found(members, seed: 50, options => options with { ForcesNewCluster = isForced, StrictReconfigCheck = false });
+        var cluster = TestCluster.Found(members, seed: 50, options =>
+            options with
+            {
+                ForcesNewCluster = isForced,
+                StrictReconfigCheck = false,
+            }
+        );
         var survivor = cluster.Leader();
         for (var i = 0; i < 50; i++)
             cluster.AwaitOk(survivor, survivor.Put("key" + i, "value" + i));
         foreach (var other in cluster.Members.Where(member => member != survivor))
             other.LosePower();
-        var removal = survivor.Call((node, id) =>
-            node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = survivor.Id }));
+        var removal = survivor.Call(
+            (node, id) =>
+                node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = survivor.Id })
+        );
         cluster.Run(TimeSpan.FromSeconds(1));
         survivor.Answers.TryGet(removal, out _).Should().BeFalse();
         survivor.LosePower();
@@ -92,8 +100,21 @@ public sealed class ForcedClusterTests
     {
         var cluster = TestCluster.Found(1, seed: 51, options => options with { ForcesNewCluster = true });
         var member = cluster.Leader();
-        cluster.AwaitOk(member, member.Call((node, id) => node.TryAsk(
-            id, new MembershipRequest { Kind = MembershipRequestKind.Update, Member = member.Id, PeerUrls = ["http://elsewhere:2380"] })));
+        cluster.AwaitOk(
+            member,
+            member.Call(
+                (node, id) =>
+                    node.TryAsk(
+                        id,
+                        new MembershipRequest
+                        {
+                            Kind = MembershipRequestKind.Update,
+                            Member = member.Id,
+                            PeerUrls = ["http://elsewhere:2380"],
+                        }
+                    )
+            )
+        );
         member.Plan = BootstrapPlan.Restart;
         member.LosePower();
         member.Start();
@@ -190,10 +211,15 @@ public sealed class ForcedClusterTests
         for (var nth = 1; nth <= 40; nth++)
         {
             var isForced = false;
-            var cluster = TestCluster.Found(3, seed: 60, options => options with
-            {
-                ForcesNewCluster = isForced, CatchUpEntries = 5, CompactLogEvery = 5, FlushAfterEntries = 10,
-            });
+            var cluster = TestCluster.Found(3, seed: 60, options =>
+                options with
+                {
+                    ForcesNewCluster = isForced,
+                    CatchUpEntries = 5,
+                    CompactLogEvery = 5,
+                    FlushAfterEntries = 10,
+                }
+            );
             var late = cluster.Leader();
             cluster.AwaitOk(late, late.Put("k", "before"));
             cluster.Isolate(late);
@@ -206,7 +232,10 @@ public sealed class ForcedClusterTests
             for (var i = 0; i < 40; i++)
                 cluster.AwaitOk(leader, leader.Put("k", "after"));
             cluster.Network.Heal();
-            late.Disk.FaultOnce(nth, nth % 2 == 0 ? KvStore.Simulation.DiskFault.CrashBefore : KvStore.Simulation.DiskFault.CrashAfter);
+            late.Disk.FaultOnce(
+                nth,
+                nth % 2 == 0 ? KvStore.Simulation.DiskFault.CrashBefore : KvStore.Simulation.DiskFault.CrashAfter
+            );
             late.Start();
             cluster.Run(TimeSpan.FromSeconds(3));
             foreach (var member in cluster.Members)

@@ -75,10 +75,23 @@ public sealed class FoundingTests
     {
         const string Directory = "data/member/wal";
         founder.Disk.CreateDirectory(Directory);
-        var options = new WalOptions { Identity = new WalIdentity(founder.Plan.Cluster, founder.Id), SegmentBytes = 16 << 10 };
+        var options = new WalOptions
+        {
+            Identity = new WalIdentity(founder.Plan.Cluster, founder.Id),
+            SegmentBytes = 16 << 10,
+        };
         using var log = WriteAheadLog.Open(founder.Disk, Directory, options, NoTrace.Instance, out _);
-        var entries = founder.Plan.Members.Take(count).Select((member, i) => new LogEntry(
-            new Term(1), new LogIndex((ulong)i + 1), LogEntryKind.Membership, MembershipCodec.EncodeFounder(member)));
+        var entries = founder
+            .Plan.Members.Take(count)
+            .Select(
+                (member, i) =>
+                    new LogEntry(
+                        new Term(1),
+                        new LogIndex((ulong)i + 1),
+                        LogEntryKind.Membership,
+                        MembershipCodec.EncodeFounder(member)
+                    )
+            );
         log.Append(null, [.. entries]);
         log.Sync();
         foreach (var directory in new[] { "data/member", "data", "/" })

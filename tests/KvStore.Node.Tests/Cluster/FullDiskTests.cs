@@ -26,7 +26,10 @@ public sealed class FullDiskTests
         cluster.AwaitOk(member, member.Put("k", "1"));
         Fill(member, place);
         var refused = new StoreCopy();
-        cluster.Await(member, member.Call((node, id) => node.TryAsk(id, new NodeRequest.CopyStore(refused)))).Error.Should().Be(KvStoreErrors.NoSpaceForCopy);
+        cluster
+            .Await(member, member.Call((node, id) => node.TryAsk(id, new NodeRequest.CopyStore(refused))))
+            .Error.Should()
+            .Be(KvStoreErrors.NoSpaceForCopy);
         member.Node!.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(refused)).Should().BeTrue();
         cluster.AwaitOk(member, member.Put("k", "2"));
         MakeSpace(member);
@@ -72,8 +75,12 @@ public sealed class FullDiskTests
             late.Start();
             // Its own store is opened by then, and nothing is written to it meanwhile.
             if (call != StoreCall.Open)
-                cluster.Until(() => late.Traced.Exists(traced => traced.Kind == Primitives.TraceKind.SnapshotReceiveStarted), "the beginning");
-            late.Stores.Options.BeforeCall = made => _ = made == call ? throw new StorageException(StorageFailure.NoSpace, "no space left on device") : 0;
+                cluster.Until(
+                    () => late.Traced.Exists(traced => traced.Kind == Primitives.TraceKind.SnapshotReceiveStarted),
+                    "the beginning"
+                );
+            late.Stores.Options.BeforeCall = made =>
+                _ = made == call ? throw new StorageException(StorageFailure.NoSpace, "no space left on device") : 0;
             cluster.Until(() => Failures(leader) > 0, $"a failure at {call}");
             late.IsAlive.Should().BeTrue(late.EndedBecause);
             MakeSpace(late);
@@ -89,14 +96,26 @@ public sealed class FullDiskTests
         var leader = cluster.Leader();
         for (var i = 0; i < 60; i++)
             cluster.AwaitOk(leader, leader.Put("k", "after"));
-        var add = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"] };
+        var add = new MembershipRequest
+        {
+            Kind = MembershipRequestKind.AddLearner,
+            Member = new MemberId(9),
+            PeerUrls = ["http://m9:2380"],
+        };
         cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, add)));
         var learner = cluster.Join(add.Member, "m9");
         learner.Disk.CapacityBytes = 10_000_000;
-        learner.Stores.Options.BeforeCall = static call => _ = call == StoreCall.Write ? throw new StorageException(StorageFailure.NoSpace, "no space left on device") : 0;
+        learner.Stores.Options.BeforeCall = static call =>
+            _ =
+                call == StoreCall.Write
+                    ? throw new StorageException(StorageFailure.NoSpace, "no space left on device")
+                    : 0;
 
         cluster.Run(TimeSpan.FromMinutes(10));
-        learner.Traced.Count(static traced => traced.Kind == TraceKind.SnapshotReceiveStarted).Should().Be(4, "it pauses for 15 s, one minute, four, and sixteen");
+        learner
+            .Traced.Count(static traced => traced.Kind == TraceKind.SnapshotReceiveStarted)
+            .Should()
+            .Be(4, "it pauses for 15 s, one minute, four, and sixteen");
         Failures(leader).Should().BeInRange(4, 8, "one more offer may come before the leader hears of a pause");
         learner.Status.Withdrawal.Should().Be(Withdrawal.ForDisk);
 
@@ -108,9 +127,17 @@ public sealed class FullDiskTests
     }
 
     private static int Failures(TestMember member) =>
-        member.Traced.Count(traced => traced.Kind == Primitives.TraceKind.SnapshotSendFinished && traced.Detail?.Length > 0);
+        member.Traced.Count(traced =>
+            traced.Kind == Primitives.TraceKind.SnapshotSendFinished && traced.Detail?.Length > 0
+        );
 
-    private static NodeOptions ShortLog(NodeOptions options) => options with { CatchUpEntries = 5, CompactLogEvery = 5, FlushAfterEntries = 10 };
+    private static NodeOptions ShortLog(NodeOptions options) =>
+        options with
+        {
+            CatchUpEntries = 5,
+            CompactLogEvery = 5,
+            FlushAfterEntries = 10,
+        };
 
     private static (TestMember Leader, TestMember Late) LeaveOneBehind(TestCluster cluster)
     {
@@ -127,10 +154,12 @@ public sealed class FullDiskTests
     private static void Fill(TestMember member, Place place)
     {
         if (place == Place.Catalog)
-            member.Disk.Faults = (_, path) => path.EndsWith("/stores.new", StringComparison.Ordinal) ? DiskFault.FailNoSpace : DiskFault.None;
+            member.Disk.Faults = (_, path) =>
+                path.EndsWith("/stores.new", StringComparison.Ordinal) ? DiskFault.FailNoSpace : DiskFault.None;
         var full = place == Place.Checkpoint ? StoreCall.Checkpoint : StoreCall.Open;
         if (place != Place.Catalog)
-            member.Stores.Options.BeforeCall = call => _ = call == full ? throw new StorageException(StorageFailure.NoSpace, "no space left on device") : 0;
+            member.Stores.Options.BeforeCall = call =>
+                _ = call == full ? throw new StorageException(StorageFailure.NoSpace, "no space left on device") : 0;
     }
 
     private static void MakeSpace(TestMember member)

@@ -11,7 +11,12 @@ public sealed class GrowingValuesTests
 {
     private const int Keys = 10;
 
-    private readonly TestCluster _cluster = TestCluster.Found(3, seed: 1, static options => options with { Entries = new() { TxnBytesMax = 10_000 } });
+    private readonly TestCluster _cluster = TestCluster.Found(3, seed: 1, static options =>
+        options with
+        {
+            Entries = new() { TxnBytesMax = 10_000 },
+        }
+    );
 
     public GrowingValuesTests()
     {
@@ -24,7 +29,10 @@ public sealed class GrowingValuesTests
     {
         var leader = _cluster.Leader();
 
-        _cluster.Await(leader, PutAndRewrite(leader, valueBytes: 2000, further: 0)).Error.Should().Be(KvStoreErrors.TxnBeyondMemory);
+        _cluster
+            .Await(leader, PutAndRewrite(leader, valueBytes: 2000, further: 0))
+            .Error.Should()
+            .Be(KvStoreErrors.TxnBeyondMemory);
 
         leader.CurrentRevision.Value.Should().Be(1 + Keys);
     }
@@ -52,8 +60,11 @@ public sealed class GrowingValuesTests
         Rewrite(follower);
         _cluster.AwaitOk(follower, follower.Put("later", "v"));
 
-        leader.Traced.Where(static traced => traced.Kind == TraceKind.PeerFrameRefused).Select(static traced => (traced.A, traced.Detail))
-            .Should().Equal((follower.Id.Value, "a transaction that writes too much for the smallest memory budget"));
+        leader
+            .Traced.Where(static traced => traced.Kind == TraceKind.PeerFrameRefused)
+            .Select(static traced => (traced.A, traced.Detail))
+            .Should()
+            .Equal((follower.Id.Value, "a transaction that writes too much for the smallest memory budget"));
     }
 
     [Theory]
@@ -66,7 +77,9 @@ public sealed class GrowingValuesTests
         var rewrite = PutAndRewrite(follower, valueBytes, further: 20_000);
         _cluster.AwaitOk(follower, follower.Put("later", "v"));
 
-        (follower.Answers.TryGet(rewrite, out _), follower.CurrentRevision.Value).Should().Be((rewrites > 0, 1 + Keys + 2 + rewrites));
+        (follower.Answers.TryGet(rewrite, out _), follower.CurrentRevision.Value)
+            .Should()
+            .Be((rewrites > 0, 1 + Keys + 2 + rewrites));
     }
 
     private static RequestId PutAndRewrite(TestMember member, int valueBytes, int further)
@@ -80,7 +93,12 @@ public sealed class GrowingValuesTests
 
     private static RequestId Rewrite(TestMember member)
     {
-        var puts = Enumerable.Range(0, Keys).Select(static key => new PutRequest { Key = ByteString.CopyFromUtf8($"k{key}"), IgnoreValue = true });
-        return member.Propose(CommandKind.Txn, new TxnRequest { Success = { puts.Select(static put => new RequestOp { RequestPut = put }) } }.ToByteArray());
+        var puts = Enumerable
+            .Range(0, Keys)
+            .Select(static key => new PutRequest { Key = ByteString.CopyFromUtf8($"k{key}"), IgnoreValue = true });
+        return member.Propose(
+            CommandKind.Txn,
+            new TxnRequest { Success = { puts.Select(static put => new RequestOp { RequestPut = put }) } }.ToByteArray()
+        );
     }
 }

@@ -38,7 +38,12 @@ public sealed class KeptLogTests
     [InlineData("added", "stays", null)]
     [InlineData("added", "hands over", null)]
     [InlineData("replaced", "stays", null)]
-    public void MemberBehindASlowLink_CatchesUpWithOneSnapshot(string how, string leaderThen, ulong? entries, ulong compactLogEvery = 5)
+    public void MemberBehindASlowLink_CatchesUpWithOneSnapshot(
+        string how,
+        string leaderThen,
+        ulong? entries,
+        ulong compactLogEvery = 5
+    )
     {
         var (leader, other, late) = Begin(entries, compactLogEvery);
         if (how != "added")
@@ -67,7 +72,10 @@ public sealed class KeptLogTests
         }
 
         if (leaderThen == "hands over")
-            _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
+            _cluster.AwaitOk(
+                leader,
+                leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id)))
+            );
         if (leaderThen == "hands over to a busy member")
         {
             // The votes and the next tick reach it in one batch.
@@ -92,7 +100,10 @@ public sealed class KeptLogTests
         late.Kill();
         _cluster.Run(_shorterThanASnapshot - TimeSpan.FromSeconds(2));
         if (meanwhile == "the leader hands over")
-            _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
+            _cluster.AwaitOk(
+                leader,
+                leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id)))
+            );
         foreach (var member in meanwhile == "all lose power" ? [leader, other] : Array.Empty<TestMember>())
         {
             member.LosePower();
@@ -114,10 +125,20 @@ public sealed class KeptLogTests
         var (leader, other, late) = Begin();
         late.Kill();
 
-        LargestLogWithin(_longerThanASnapshot, leader, other).Should().BeInRange(Keys * ValueBytes, (Keys * ValueBytes * 3 / 2) + ShortLogBytesMax);
+        LargestLogWithin(_longerThanASnapshot, leader, other)
+            .Should()
+            .BeInRange(Keys * ValueBytes, (Keys * ValueBytes * 3 / 2) + ShortLogBytesMax);
         LargestLogWithin(TimeSpan.FromSeconds(5), leader, other).Should().BeLessThan(ShortLogBytesMax);
-        leader.Traced.Should().ContainSingle(static traced => traced.Kind == TraceKind.WalGivenUp).Which.Detail.Should().Contain("snapshot is smaller");
-        leader.Traced.Where(static traced => traced.Kind == TraceKind.WalPrefixRemoved).Max(static traced => traced.B).Should().Be(4, "syncs go on meanwhile");
+        leader
+            .Traced.Should()
+            .ContainSingle(static traced => traced.Kind == TraceKind.WalGivenUp)
+            .Which.Detail.Should()
+            .Contain("snapshot is smaller");
+        leader
+            .Traced.Where(static traced => traced.Kind == TraceKind.WalPrefixRemoved)
+            .Max(static traced => traced.B)
+            .Should()
+            .Be(4, "syncs go on meanwhile");
     }
 
     /// <summary>The simulated store takes no room on the disk, so this one has just the room for a merge and a snapshot, and 300 KB more.</summary>
@@ -126,12 +147,17 @@ public sealed class KeptLogTests
     {
         const int SpareBytes = 300_000;
         var (leader, other, late) = Begin();
-        leader.Disk.CapacityBytes = other.Disk.CapacityBytes = (2 * leader.Node!.Sizes.TotalBytes) + (3 * SegmentBytes) + UsualBytes + SpareBytes;
+        leader.Disk.CapacityBytes = other.Disk.CapacityBytes =
+            (2 * leader.Node!.Sizes.TotalBytes) + (3 * SegmentBytes) + UsualBytes + SpareBytes;
         late.Kill();
 
-        LargestLogWithin(2 * _longerThanASnapshot, leader, other).Should().BeInRange(ShortLogBytesMax, ShortLogBytesMax + (SpareBytes / 2));
+        LargestLogWithin(2 * _longerThanASnapshot, leader, other)
+            .Should()
+            .BeInRange(ShortLogBytesMax, ShortLogBytesMax + (SpareBytes / 2));
         _cluster.AwaitOk(other, other.Put("still", "serving"));
-        leader.Traced.Should().Contain(static traced => traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains("disk space"));
+        leader
+            .Traced.Should()
+            .Contain(static traced => traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains("disk space"));
     }
 
     [Fact]
@@ -157,7 +183,9 @@ public sealed class KeptLogTests
         var (leader, other, _) = Begin(entries: 200);
         _cluster.Run(2 * _longerThanASnapshot);
 
-        LargestLogWithin(TimeSpan.FromSeconds(5), leader, other).Should().BeInRange(170 * ValueBytes, (200 * ValueBytes) + ShortLogBytesMax);
+        LargestLogWithin(TimeSpan.FromSeconds(5), leader, other)
+            .Should()
+            .BeInRange(170 * ValueBytes, (200 * ValueBytes) + ShortLogBytesMax);
     }
 
     [Theory]
@@ -170,14 +198,23 @@ public sealed class KeptLogTests
         _cluster.Run(_shorterThanASnapshot);
         var name = leader.Disk.List("data/member/wal")[5];
         if (isUnreadable)
-            leader.Disk.Faults = (call, path) => call == DiskCall.Read && path.EndsWith(name, StringComparison.Ordinal) ? DiskFault.FailIo : DiskFault.None;
+            leader.Disk.Faults = (call, path) =>
+                call == DiskCall.Read && path.EndsWith(name, StringComparison.Ordinal)
+                    ? DiskFault.FailIo
+                    : DiskFault.None;
         else
             leader.Disk.FlipBit("data/member/wal/" + name, 1000, 0);
         late.Start();
 
         UntilCaughtUp(late);
-        (leader.Status.IsLeader, leader.IsAlive, Count(late, TraceKind.SnapshotReceiveStarted)).Should().Be((true, true, 1));
-        leader.Traced.Should().Contain(traced => traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains(isUnreadable ? name : "damaged"));
+        (leader.Status.IsLeader, leader.IsAlive, Count(late, TraceKind.SnapshotReceiveStarted))
+            .Should()
+            .Be((true, true, 1));
+        leader
+            .Traced.Should()
+            .Contain(traced =>
+                traced.Kind == TraceKind.WalGivenUp && traced.Detail!.Contains(isUnreadable ? name : "damaged")
+            );
     }
 
     /// <summary>The received store is empty, so it needs the whole log.</summary>
@@ -201,15 +238,26 @@ public sealed class KeptLogTests
 
     private TestMember Found(ulong? entries, ulong compactLogEvery = 5)
     {
-        _cluster = TestCluster.Found(3, seed: 1, options => options with
-        {
-            CatchUpBytes = UsualBytes, CatchUpEntries = entries, CompactLogEvery = compactLogEvery, FlushAfterBytes = SegmentBytes, LogChunkEntriesMax = 4,
-            LoadedLogBytesMax = 20_000, SnapshotChunkBytes = 8_000, Wal = options.Wal with { LoadedBytesMax = 20_000 },
-        });
+        _cluster = TestCluster.Found(3, seed: 1, options =>
+            options with
+            {
+                CatchUpBytes = UsualBytes,
+                CatchUpEntries = entries,
+                CompactLogEvery = compactLogEvery,
+                FlushAfterBytes = SegmentBytes,
+                LogChunkEntriesMax = 4,
+                LoadedLogBytesMax = 20_000,
+                SnapshotChunkBytes = 8_000,
+                Wal = options.Wal with { LoadedBytesMax = 20_000 },
+            }
+        );
         return _cluster.Leader();
     }
 
-    private (TestMember Leader, TestMember Other, TestMember Late) Begin(ulong? entries = null, ulong compactLogEvery = 5)
+    private (TestMember Leader, TestMember Other, TestMember Late) Begin(
+        ulong? entries = null,
+        ulong compactLogEvery = 5
+    )
     {
         var leader = Found(entries, compactLogEvery);
         while (_writes < Keys)
@@ -222,38 +270,62 @@ public sealed class KeptLogTests
 
     /// <summary>Overwrites ten keys a second, and compacts once, until <see cref="_writes"/> is set to -1.</summary>
     private void WriteOn() => _cluster.World.After(TimeSpan.FromMilliseconds(100), () =>
-    {
-        if (_writes < 0)
-            return;
-        WriteOn();
-        if (_cluster.Alive.FirstOrDefault(static member => member.Status.IsLeader) is not { } leader)
-            return;
-        Put(leader);
-        if (_writes % 10 == 0)
-            leader.Propose(CommandKind.Compaction, new CompactionRequest { Revision = leader.CurrentRevision.Value }.ToByteArray());
-    });
+        {
+            if (_writes < 0)
+                return;
+            WriteOn();
+            if (_cluster.Alive.FirstOrDefault(static member => member.Status.IsLeader) is not { } leader)
+                return;
+            Put(leader);
+            if (_writes % 10 == 0)
+                leader.Propose(
+                    CommandKind.Compaction,
+                    new CompactionRequest { Revision = leader.CurrentRevision.Value }.ToByteArray()
+                );
+        });
 
     private RequestId Put(TestMember member)
     {
         var value = new byte[ValueBytes];
         _cluster.World.Chance.Fill(value);
-        return member.Propose(CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8("k" + (_writes++ % Keys)), Value = ByteString.CopyFrom(value) }.ToByteArray());
+        return member.Propose(
+            CommandKind.Put,
+            new PutRequest
+            {
+                Key = ByteString.CopyFromUtf8("k" + (_writes++ % Keys)),
+                Value = ByteString.CopyFrom(value),
+            }.ToByteArray()
+        );
     }
 
     private TestMember Add(TestMember leader, MemberId replaces)
     {
         var request = new MembershipRequest
         {
-            Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"], AutoPromote = true, Replaces = replaces,
+            Kind = MembershipRequestKind.AddLearner,
+            Member = new MemberId(9),
+            PeerUrls = ["http://m9:2380"],
+            AutoPromote = true,
+            Replaces = replaces,
         };
         _cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, request)));
         return _cluster.Join(request.Member, "m9");
     }
 
-    private void UntilCaughtUp(TestMember late) => _cluster.Until(
-        () => _cluster.Alive.Any(member => member.Status.IsLeader && member.Status.LastIndex <= late.Status.AppliedIndex), "the end of the log");
+    private void UntilCaughtUp(TestMember late) =>
+        _cluster.Until(
+            () =>
+                _cluster.Alive.Any(member =>
+                    member.Status.IsLeader && member.Status.LastIndex <= late.Status.AppliedIndex
+                ),
+            "the end of the log"
+        );
 
-    private void UntilLogsAreShort() => _cluster.Until(() => _cluster.Members.All(static member => member.Disk.UsedBytes < ShortLogBytesMax), "short logs");
+    private void UntilLogsAreShort() =>
+        _cluster.Until(
+            () => _cluster.Members.All(static member => member.Disk.UsedBytes < ShortLogBytesMax),
+            "short logs"
+        );
 
     private long LargestLogWithin(TimeSpan time, params TestMember[] members)
     {

@@ -13,16 +13,32 @@ public sealed class LargeRequestTests
     public void LargestCommand_FitsIntoAFrame()
     {
         var command = new byte[1000];
-        var largest = new LogEntry(new Term(ulong.MaxValue), new LogIndex(ulong.MaxValue), LogEntryKind.Command, command);
+        var largest = new LogEntry(
+            new Term(ulong.MaxValue),
+            new LogIndex(ulong.MaxValue),
+            LogEntryKind.Command,
+            command
+        );
         var message = new RaftMessage
         {
-            Kind = RaftMessageKind.Append, From = new MemberId(1), To = new MemberId(2), Term = largest.Term, Index = largest.Index, LogTerm = largest.Term,
-            Commit = largest.Index, CommitTerm = largest.Term, HintIndex = largest.Index, Token = new ReadToken(ulong.MaxValue, ulong.MaxValue),
-            Target = new MemberId(ulong.MaxValue), Entries = new[] { largest },
+            Kind = RaftMessageKind.Append,
+            From = new MemberId(1),
+            To = new MemberId(2),
+            Term = largest.Term,
+            Index = largest.Index,
+            LogTerm = largest.Term,
+            Commit = largest.Index,
+            CommitTerm = largest.Term,
+            HintIndex = largest.Index,
+            Token = new ReadToken(ulong.MaxValue, ulong.MaxValue),
+            Target = new MemberId(ulong.MaxValue),
+            Entries = new[] { largest },
         };
         var frame = new PeerCodec(new ClusterId(1), message.From).Encode(message);
         frame.Length.Should().BeInRange(command.Length, command.Length + PeerCodec.AroundOneEntryBytesMax);
-        RequestSizes.RequestBytesMax.Should().BeInRange(0, RequestSizes.FrameBytesMax - PeerCodec.AroundOneEntryBytesMax);
+        RequestSizes
+            .RequestBytesMax.Should()
+            .BeInRange(0, RequestSizes.FrameBytesMax - PeerCodec.AroundOneEntryBytesMax);
     }
 
     /// <summary>A rolling upgrade: an entry that one member can never be sent would keep it from all that follow.</summary>
@@ -33,10 +49,14 @@ public sealed class LargeRequestTests
         var large = new byte[RequestSizes.FormerFrameBytesMax];
         var cluster = TestCluster.Found(3, seed: 2, options => options with { CommandBytesMax = large.Length });
         var former = cluster.Members.First(member => member != cluster.Leader()).Id;
-        cluster.Network.FrameBytesMax = member => member == former ? RequestSizes.FormerFrameBytesMax : RequestSizes.FrameBytesMax;
+        cluster.Network.FrameBytesMax = member =>
+            member == former ? RequestSizes.FormerFrameBytesMax : RequestSizes.FrameBytesMax;
         foreach (var member in cluster.Members.Where(member => member.Id != former))
         {
-            cluster.Await(member, member.Call((node, id) => node.TryPropose(id, large))).Error.Should().Be(EtcdErrors.RequestTooLarge);
+            cluster
+                .Await(member, member.Call((node, id) => node.TryPropose(id, large)))
+                .Error.Should()
+                .Be(EtcdErrors.RequestTooLarge);
             cluster.AwaitOk(member, member.Put("small", "value"));
         }
 
@@ -56,10 +76,16 @@ public sealed class LargeRequestTests
     [Fact]
     public void RecordLongerThanAChunk_ArrivesWithTheSnapshot()
     {
-        var cluster = TestCluster.Found(3, seed: 3, static options => options with
-        {
-            CatchUpEntries = 5, CompactLogEvery = 5, FlushAfterEntries = 10, SnapshotChunkBytes = 64, SnapshotChunkBytesMax = 100,
-        });
+        var cluster = TestCluster.Found(3, seed: 3, static options =>
+            options with
+            {
+                CatchUpEntries = 5,
+                CompactLogEvery = 5,
+                FlushAfterEntries = 10,
+                SnapshotChunkBytes = 64,
+                SnapshotChunkBytesMax = 100,
+            }
+        );
         var leader = cluster.Leader();
         var late = cluster.Members.First(member => member != leader);
         late.Kill();
@@ -75,13 +101,23 @@ public sealed class LargeRequestTests
     [Fact]
     public void KeysOfALease_MoreThanAnAnswerHolds_AreRefused()
     {
-        var cluster = TestCluster.Found(1, seed: 4, static options => options with { Applier = new ApplierOptions { ResponseBytesMax = 100 } });
+        var cluster = TestCluster.Found(1, seed: 4, static options =>
+            options with
+            {
+                Applier = new ApplierOptions { ResponseBytesMax = 100 },
+            }
+        );
         var member = cluster.Leader();
         cluster.AwaitOk(member, member.Propose(CommandKind.LeaseGrant, [0x08, 60, 0x10, 7]));
         for (var i = 0; i < 3; i++)
         {
             cluster.AwaitOk(member, member.Put(new string((char)('a' + i), 40), "", lease: 7));
-            var reply = cluster.Await(member, member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.TimeToLive(new LeaseId(7), WithKeys: true))));
+            var reply = cluster.Await(
+                member,
+                member.Call(
+                    static (node, id) => node.TryAsk(id, new NodeRequest.TimeToLive(new LeaseId(7), WithKeys: true))
+                )
+            );
             reply.Error.Should().Be(i < 2 ? null : EtcdErrors.ResponseTooLarge);
         }
     }

@@ -16,11 +16,17 @@ public sealed class LeaseEndTests
         for (var lease = 1; lease <= 40; lease++)
         {
             var asked = cluster.World.Now;
-            cluster.AwaitOk(leader, leader.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = 2 }.ToByteArray()));
+            cluster.AwaitOk(
+                leader,
+                leader.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = 2 }.ToByteArray())
+            );
             cluster.AwaitOk(leader, leader.Put("key", "value", lease));
             cluster.Until(() => leader.Get("key") is null, "the end");
             // The clock of a member runs up to 2 % wrong.
-            (cluster.World.Now - asked).Should().BeGreaterThanOrEqualTo(time * 0.98).And.BeLessThanOrEqualTo((time * 1.02) + TimeSpan.FromMilliseconds(100));
+            (cluster.World.Now - asked)
+                .Should()
+                .BeGreaterThanOrEqualTo(time * 0.98)
+                .And.BeLessThanOrEqualTo((time * 1.02) + TimeSpan.FromMilliseconds(100));
             cluster.Run(cluster.World.Between(TimeSpan.Zero, TestMember.TickInterval));
         }
     }

@@ -44,8 +44,18 @@ public sealed class LeaseTests
         (left.GrantedTTL, left.Keys.Single().ToStringUtf8()).Should().Be((5L, "a"));
         left.TTL.Should().BeInRange(4, 5);
         var follower = cluster.Members.First(member => member != leader);
-        cluster.Await(follower, follower.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease))))).Error.Should().Be(EtcdErrors.NotLeader);
-        var leases = LeaseLeasesResponse.Parser.ParseFrom(cluster.AwaitOk(follower, follower.Call(static (node, id) => node.TryAsk(id, new NodeRequest.ListLeases()))).Body.Span);
+        cluster
+            .Await(
+                follower,
+                follower.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease))))
+            )
+            .Error.Should()
+            .Be(EtcdErrors.NotLeader);
+        var leases = LeaseLeasesResponse.Parser.ParseFrom(
+            cluster
+                .AwaitOk(follower, follower.Call(static (node, id) => node.TryAsk(id, new NodeRequest.ListLeases())))
+                .Body.Span
+        );
         leases.Leases.Single().ID.Should().Be(Lease);
     }
 
@@ -81,7 +91,10 @@ public sealed class LeaseTests
         var old = cluster.Leader();
         Grant(cluster, old, ttl: 60);
         cluster.Isolate(old);
-        var reply = cluster.Await(old, old.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease)))));
+        var reply = cluster.Await(
+            old,
+            old.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease))))
+        );
         reply.Error.Should().BeOneOf(EtcdErrors.LeaderChanged, EtcdErrors.Timeout, EtcdErrors.NotLeader);
     }
 
@@ -99,7 +112,10 @@ public sealed class LeaseTests
         }
 
         cluster.Isolate(leader);
-        cluster.Await(leader, leader.Call(AskForGroup)).Error.Should().BeOneOf(EtcdErrors.LeaderChanged, EtcdErrors.Timeout, EtcdErrors.NotLeader);
+        cluster
+            .Await(leader, leader.Call(AskForGroup))
+            .Error.Should()
+            .BeOneOf(EtcdErrors.LeaderChanged, EtcdErrors.Timeout, EtcdErrors.NotLeader);
     }
 
     [Fact]
@@ -109,12 +125,25 @@ public sealed class LeaseTests
         var leader = cluster.Leader();
         Grant(cluster, leader, ttl: 60);
         // They end together and are revoked in several groups, the last one last.
-        var grants = Enumerable.Range(1000, 5000).Select(id => leader.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = id, TTL = 3 }.ToByteArray())).ToList();
+        var grants = Enumerable
+            .Range(1000, 5000)
+            .Select(id =>
+                leader.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = id, TTL = 3 }.ToByteArray())
+            )
+            .ToList();
         cluster.AwaitOk(leader, grants[^1]);
         cluster.Until(() => leader.Node!.Applied.Leases < 5001, "the first revocations");
 
-        NodeRequest.KeepAlive[] renewals = [.. Enumerable.Range(1000, 5000).Append((int)Lease).Select(static id => new NodeRequest.KeepAlive(new LeaseId(id)))];
-        var ttls = TtlsOf(cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.KeepAlives(renewals)))));
+        NodeRequest.KeepAlive[] renewals =
+        [
+            .. Enumerable
+                .Range(1000, 5000)
+                .Append((int)Lease)
+                .Select(static id => new NodeRequest.KeepAlive(new LeaseId(id))),
+        ];
+        var ttls = TtlsOf(
+            cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.KeepAlives(renewals))))
+        );
 
         ttls.Should().Contain(NodeRequest.KeepAlives.AskAlone).And.EndWith(60);
     }
@@ -127,7 +156,10 @@ public sealed class LeaseTests
         var leader = cluster.Leader();
         Grant(cluster, leader, ttl: 60);
         var follower = cluster.Members.First(member => member != leader);
-        cluster.AwaitOk(follower, follower.Propose(CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = Lease }.ToByteArray()));
+        cluster.AwaitOk(
+            follower,
+            follower.Propose(CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = Lease }.ToByteArray())
+        );
         KeepAlive(cluster, leader).TTL.Should().Be(0);
     }
 
@@ -176,12 +208,18 @@ public sealed class LeaseTests
     public void Leases_EndingInOneInstant_LeaveRoomForHeartbeatsAndPuts(double syncMillis)
     {
         const int Group = 1_000;
-        var count = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_LEASES") ?? "10000", CultureInfo.InvariantCulture);
+        var count = int.Parse(
+            Environment.GetEnvironmentVariable("KVSTORE_LEASES") ?? "10000",
+            CultureInfo.InvariantCulture
+        );
         var cluster = TestCluster.Found(3, seed: 9);
         var first = cluster.Leader();
         for (var lease = 1; lease <= count; lease++)
         {
-            var grant = first.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = 10 }.ToByteArray());
+            var grant = first.Propose(
+                CommandKind.LeaseGrant,
+                new LeaseGrantRequest { ID = lease, TTL = 10 }.ToByteArray()
+            );
             if (lease % Group == 0)
                 cluster.AwaitOk(first, grant);
         }
@@ -194,7 +232,9 @@ public sealed class LeaseTests
         cluster.Until(() => leader.Node!.Applied.Leases < count, "the first revocations");
         cluster.AwaitOk(leader, leader.Put("a", "1"));
 
-        leader.Node!.Applied.Leases.Should().BeGreaterThanOrEqualTo(count - (4 * Group), "a put waits only for the groups before it");
+        leader
+            .Node!.Applied.Leases.Should()
+            .BeGreaterThanOrEqualTo(count - (4 * Group), "a put waits only for the groups before it");
         while (leader.Node.Applied.Leases is > 0 and var left)
             cluster.Until(() => leader.Node.Applied.Leases < left, "the next revocations");
         (leader.Status.IsLeader, leader.Status.Term).Should().Be((true, term));
@@ -233,7 +273,11 @@ public sealed class LeaseTests
         cluster.AwaitOk(leader, last);
         var term = leader.Status.Term;
         cluster.Run(TimeSpan.FromSeconds(7));
-        var leases = LeaseLeasesResponse.Parser.ParseFrom(cluster.AwaitOk(leader, leader.Call(static (node, id) => node.TryAsk(id, new NodeRequest.ListLeases()))).Body.Span);
+        var leases = LeaseLeasesResponse.Parser.ParseFrom(
+            cluster
+                .AwaitOk(leader, leader.Call(static (node, id) => node.TryAsk(id, new NodeRequest.ListLeases())))
+                .Body.Span
+        );
         leases.Leases.Should().BeEmpty();
         leader.Status.Term.Should().Be(term);
     }
@@ -264,26 +308,41 @@ public sealed class LeaseTests
     private static bool AskForGroup(IKvNode node, RequestId id) =>
         node.TryAsk(id, new NodeRequest.KeepAlives([new(new LeaseId(Lease + 1)), new(new LeaseId(Lease))]));
 
-    private static List<long> TtlsOf(Reply reply) => [.. Protocol.Peers.LeaseTtls.Parser.ParseFrom(reply.Body.Span).Ttls];
+    private static List<long> TtlsOf(Reply reply) =>
+        [.. Protocol.Peers.LeaseTtls.Parser.ParseFrom(reply.Body.Span).Ttls];
 
     private static void Grant(TestCluster cluster, TestMember member, long ttl) =>
-        cluster.AwaitOk(member, member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease, TTL = ttl }.ToByteArray()));
+        cluster.AwaitOk(
+            member,
+            member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease, TTL = ttl }.ToByteArray())
+        );
 
     private static LeaseKeepAliveResponse KeepAlive(TestCluster cluster, TestMember member)
     {
-        var reply = cluster.AwaitOk(member, member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease)))));
+        var reply = cluster.AwaitOk(
+            member,
+            member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease))))
+        );
         return LeaseKeepAliveResponse.Parser.ParseFrom(reply.Body.Span);
     }
 
     private static LeaseKeepAliveResponse? KeepAliveOrNull(TestCluster cluster, TestMember member)
     {
-        var reply = cluster.Await(member, member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease)))));
+        var reply = cluster.Await(
+            member,
+            member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.KeepAlive(new LeaseId(Lease))))
+        );
         return reply.Error is null ? LeaseKeepAliveResponse.Parser.ParseFrom(reply.Body.Span) : null;
     }
 
     private static LeaseTimeToLiveResponse TimeToLive(TestCluster cluster, TestMember member)
     {
-        var reply = cluster.AwaitOk(member, member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.TimeToLive(new LeaseId(Lease), WithKeys: true))));
+        var reply = cluster.AwaitOk(
+            member,
+            member.Call(
+                static (node, id) => node.TryAsk(id, new NodeRequest.TimeToLive(new LeaseId(Lease), WithKeys: true))
+            )
+        );
         return LeaseTimeToLiveResponse.Parser.ParseFrom(reply.Body.Span);
     }
 }

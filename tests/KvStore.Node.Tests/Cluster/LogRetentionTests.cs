@@ -11,8 +11,14 @@ public sealed class LogRetentionTests
     [Fact]
     public void Log_UnderSteadyLoad_IsCutOnDisk()
     {
-        var cluster = TestCluster.Found(
-            1, seed: 7, options => options with { CatchUpEntries = 4, CompactLogEvery = 2, FlushInterval = TimeSpan.FromMilliseconds(200) });
+        var cluster = TestCluster.Found(1, seed: 7, options =>
+            options with
+            {
+                CatchUpEntries = 4,
+                CompactLogEvery = 2,
+                FlushInterval = TimeSpan.FromMilliseconds(200),
+            }
+        );
         var member = cluster.Leader();
         for (var i = 0; i < 1000; i++)
         {
@@ -36,10 +42,15 @@ public sealed class LogRetentionTests
     [InlineData(2, null, false)]
     public void Log_WithinItsBytes_IsCutOnlyOnALoneMemberWithoutASetNumber(int members, ulong? entries, bool isCut)
     {
-        var cluster = TestCluster.Found(members, seed: 9, options => options with
-        {
-            CatchUpEntries = entries, LoneCatchUpEntries = 4, CompactLogEvery = 2, FlushInterval = TimeSpan.FromMilliseconds(200),
-        });
+        var cluster = TestCluster.Found(members, seed: 9, options =>
+            options with
+            {
+                CatchUpEntries = entries,
+                LoneCatchUpEntries = 4,
+                CompactLogEvery = 2,
+                FlushInterval = TimeSpan.FromMilliseconds(200),
+            }
+        );
         var leader = cluster.Leader();
         for (var i = 0; i < 100; i++)
             cluster.AwaitOk(leader, leader.Put("k", new string('v', 1_000)));
@@ -51,7 +62,13 @@ public sealed class LogRetentionTests
     [Fact]
     public void Store_AfterSoManyBytes_IsFlushed()
     {
-        var cluster = TestCluster.Found(1, seed: 8, options => options with { FlushAfterBytes = 10_000, FlushInterval = TimeSpan.FromDays(1) });
+        var cluster = TestCluster.Found(1, seed: 8, options =>
+            options with
+            {
+                FlushAfterBytes = 10_000,
+                FlushInterval = TimeSpan.FromDays(1),
+            }
+        );
         var member = cluster.Leader();
         cluster.AwaitOk(member, member.Put("small", "value"));
         cluster.Run(TimeSpan.FromSeconds(1));

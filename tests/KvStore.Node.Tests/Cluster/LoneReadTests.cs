@@ -41,7 +41,12 @@ public sealed class LoneReadTests
         var cluster = TestCluster.Found(1, seed: 3);
         var member = cluster.Leader();
         cluster.Until(() => member.Status is { AnswersAlone: true, IsPublished: true }, "a member that answers alone");
-        var add = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"] };
+        var add = new MembershipRequest
+        {
+            Kind = MembershipRequestKind.AddLearner,
+            Member = new MemberId(9),
+            PeerUrls = ["http://m9:2380"],
+        };
         member.Call((node, id) => node.TryAsk(id, add));
         cluster.Until(() => member.Status.Members.Count == 2, "the learner in the status");
         member.Status.AnswersAlone.Should().BeFalse();
@@ -52,7 +57,10 @@ public sealed class LoneReadTests
     public void AnswersAlone_AfterTheOtherMemberIsRemoved_WaitsForWhatThatMemberAnswered()
     {
         var cluster = TestCluster.Found(2, seed: 4, static options => options with { ApplyBatchMax = 1 });
-        cluster.Until(() => cluster.Members.All(member => member.Node is not null && member.Status.IsPublished), "publication");
+        cluster.Until(
+            () => cluster.Members.All(member => member.Node is not null && member.Status.IsPublished),
+            "publication"
+        );
         cluster.Run(TimeSpan.FromSeconds(10));
         var leader = cluster.Leader();
         var other = cluster.Members.Single(member => member != leader);
@@ -61,7 +69,10 @@ public sealed class LoneReadTests
         SlowDownApply(other);
 
         var before = leader.Status.CommitIndex;
-        leader.Call((node, id) => node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = other.Id }));
+        leader.Call(
+            (node, id) =>
+                node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = other.Id })
+        );
         cluster.Until(() => leader.Status.CommitIndex > before, "the committed removal");
         other.Process.LaneDelay = static _ => TimeSpan.FromMicroseconds(50);
         var put = other.Put("k", "answered");
@@ -78,7 +89,10 @@ public sealed class LoneReadTests
     {
         var cluster = TestCluster.Found(1, seed: 5);
         var member = cluster.Leader();
-        cluster.AwaitOk(member, member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 60 }.ToByteArray()));
+        cluster.AwaitOk(
+            member,
+            member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 60 }.ToByteArray())
+        );
         cluster.AwaitOk(member, member.Put("k", "leased", lease: 7));
         cluster.Until(() => member.Status is { AnswersAlone: true, IsPublished: true }, "a member that answers alone");
         SlowDownApply(member);

@@ -28,7 +28,11 @@ public sealed class LostLogTests
         {
             member.Start();
             member.IsAlive.Should().BeFalse();
-            member.EndedBecause.Should().MatchRegex($"^.*{directory}: the log is missing, but the store in data/member/snap has data up to entry [1-9][0-9]*: .*$");
+            member
+                .EndedBecause.Should()
+                .MatchRegex(
+                    $"^.*{directory}: the log is missing, but the store in data/member/snap has data up to entry [1-9][0-9]*: .*$"
+                );
         }
     }
 
@@ -52,7 +56,13 @@ public sealed class LostLogTests
             catalog.Adopt(path, (new LogIndex(1000), new Term(9)));
         }
 
-        var segment = Inside + "/" + member.Disk.List(Inside).Where(name => name.EndsWith(".wal", StringComparison.Ordinal)).Min(StringComparer.Ordinal);
+        var segment =
+            Inside
+            + "/"
+            + member
+                .Disk.List(Inside)
+                .Where(name => name.EndsWith(".wal", StringComparison.Ordinal))
+                .Min(StringComparer.Ordinal);
         member.Disk.FlipBit(segment, 20, 1);
         member.Start();
         member.IsAlive.Should().BeFalse();
@@ -71,7 +81,13 @@ public sealed class LostLogTests
     public void LogCutShort_BelowWhatTheStoreHolds_IsRefusedEveryTime(bool losesPower)
     {
         var isForced = false;
-        var cluster = TestCluster.Found(1, seed: 6, options => options with { FlushAfterEntries = 5, ForcesNewCluster = isForced });
+        var cluster = TestCluster.Found(1, seed: 6, options =>
+            options with
+            {
+                FlushAfterEntries = 5,
+                ForcesNewCluster = isForced,
+            }
+        );
         var member = cluster.Leader();
         for (var i = 0; i < 20; i++)
             cluster.AwaitOk(member, member.Put("k" + i, "v"));
@@ -80,7 +96,13 @@ public sealed class LostLogTests
             member.LosePower();
         else
             member.Kill();
-        var segment = Inside + "/" + member.Disk.List(Inside).Where(name => name.EndsWith(".wal", StringComparison.Ordinal)).Max(StringComparer.Ordinal);
+        var segment =
+            Inside
+            + "/"
+            + member
+                .Disk.List(Inside)
+                .Where(name => name.EndsWith(".wal", StringComparison.Ordinal))
+                .Max(StringComparer.Ordinal);
         using (var file = member.Disk.Open(segment))
         {
             file.Truncate(400);
@@ -91,7 +113,11 @@ public sealed class LostLogTests
         {
             member.Start();
             member.IsAlive.Should().BeFalse();
-            member.EndedBecause.Should().MatchRegex($"^.*{Inside}: the log ends at entry [0-9]+, but the store in data/member/snap has data up to entry [1-9][0-9]*: .*$");
+            member
+                .EndedBecause.Should()
+                .MatchRegex(
+                    $"^.*{Inside}: the log ends at entry [0-9]+, but the store in data/member/snap has data up to entry [1-9][0-9]*: .*$"
+                );
         }
 
         isForced = true;
@@ -128,7 +154,13 @@ public sealed class LostLogTests
 
     private static (TestCluster Cluster, TestMember Member) NewMember(ulong seed, string directory, ulong flushAfter)
     {
-        var cluster = TestCluster.Founded(1, seed, options => options with { WalDirectory = directory, FlushAfterEntries = flushAfter });
+        var cluster = TestCluster.Founded(1, seed, options =>
+            options with
+            {
+                WalDirectory = directory,
+                FlushAfterEntries = flushAfter,
+            }
+        );
         var member = cluster.Members[0];
         member.Disk.CreateDirectory("logs");
         member.Disk.SyncDirectory("/");

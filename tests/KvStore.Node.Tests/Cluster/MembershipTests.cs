@@ -26,12 +26,22 @@ public sealed class MembershipTests
     [InlineData(150, true)]
     public void LoneMember_KeepsItsWholeLogOrNothing_AndANewMemberCatchesUp(int puts, bool isTooLong)
     {
-        var cluster = Published(1, seed: 19, options => options with { LoneCatchUpEntries = 100, CompactLogEvery = 2, FlushInterval = TimeSpan.FromMilliseconds(200) });
+        var cluster = Published(1, seed: 19, options =>
+            options with
+            {
+                LoneCatchUpEntries = 100,
+                CompactLogEvery = 2,
+                FlushInterval = TimeSpan.FromMilliseconds(200),
+            }
+        );
         var first = cluster.Leader();
         for (var i = 0; i < puts; i++)
             cluster.AwaitOk(first, first.Put("k" + i, new string('v', 4_000)));
         cluster.Run(TimeSpan.FromSeconds(2));
-        first.Traced.Exists(traced => traced.Kind == TraceKind.WalPrefixRemoved && traced.A > (ulong)puts - 10).Should().Be(isTooLong);
+        first
+            .Traced.Exists(traced => traced.Kind == TraceKind.WalPrefixRemoved && traced.A > (ulong)puts - 10)
+            .Should()
+            .Be(isTooLong);
         first.LosePower();
         first.Start();
         cluster.Leader();
@@ -46,7 +56,14 @@ public sealed class MembershipTests
     [Fact]
     public void GrowAndShrink_WithSnapshots()
     {
-        var cluster = Published(1, seed: 2, options => options with { CatchUpEntries = 2, CompactLogEvery = 2, SnapshotChunkBytes = 512 });
+        var cluster = Published(1, seed: 2, options =>
+            options with
+            {
+                CatchUpEntries = 2,
+                CompactLogEvery = 2,
+                SnapshotChunkBytes = 512,
+            }
+        );
         var first = cluster.Leader();
         for (var i = 0; i < 50; i++)
             cluster.AwaitOk(first, first.Put("k" + i, "v"));
@@ -158,7 +175,10 @@ public sealed class MembershipTests
         cluster.Until(() => away.Status.IsRemoved, "the removed member's knowledge");
         cluster.Await(away, away.Put("a", "1")).Error.Should().Be(EtcdErrors.Stopped);
         leader.Status.Term.Should().Be(term);
-        cluster.Await(leader, leader.Call((node, id) => node.TryAsk(id, Remove(away.Id)))).Error.Should().Be(EtcdErrors.MemberNotFound);
+        cluster
+            .Await(leader, leader.Call((node, id) => node.TryAsk(id, Remove(away.Id))))
+            .Error.Should()
+            .Be(EtcdErrors.MemberNotFound);
     }
 
     /// <summary>
@@ -185,12 +205,22 @@ public sealed class MembershipTests
     {
         var cluster = Published(3, seed: 6);
         var follower = cluster.Members.First(member => !member.Status.IsLeader);
-        var update = new MembershipRequest { Kind = MembershipRequestKind.Update, Member = follower.Id, PeerUrls = ["http://new:2380"] };
+        var update = new MembershipRequest
+        {
+            Kind = MembershipRequestKind.Update,
+            Member = follower.Id,
+            PeerUrls = ["http://new:2380"],
+        };
         cluster.AwaitOk(follower, follower.Call((node, id) => node.TryAsk(id, update)));
         cluster.UntilConverged();
-        Assert.All(cluster.Members, member => member.Status.Members.Single(info => info.Id == follower.Id).PeerUrls.Should().Equal("http://new:2380"));
+        Assert.All(cluster.Members, member =>
+            member.Status.Members.Single(info => info.Id == follower.Id).PeerUrls.Should().Equal("http://new:2380")
+        );
         var taken = update with { Member = cluster.Members.First(member => member != follower).Id };
-        cluster.Await(follower, follower.Call((node, id) => node.TryAsk(id, taken))).Error.Should().Be(EtcdErrors.PeerUrlExists);
+        cluster
+            .Await(follower, follower.Call((node, id) => node.TryAsk(id, taken)))
+            .Error.Should()
+            .Be(EtcdErrors.PeerUrlExists);
     }
 
     /// <summary>R14: changes asked for at once are carried out one after the other.</summary>
@@ -199,7 +229,12 @@ public sealed class MembershipTests
     {
         var cluster = Published(3, seed: 7, options => options with { LearnersMax = 3 });
         var leader = cluster.Leader();
-        var requests = Enumerable.Range(0, 3).Select(i => leader.Call((node, id) => node.TryAsk(id, Request("m" + (7 + i), MembershipRequestKind.AddLearner)))).ToList();
+        var requests = Enumerable
+            .Range(0, 3)
+            .Select(i =>
+                leader.Call((node, id) => node.TryAsk(id, Request("m" + (7 + i), MembershipRequestKind.AddLearner)))
+            )
+            .ToList();
         foreach (var request in requests)
             cluster.AwaitOk(leader, request);
         cluster.Until(() => leader.Status.Members.Count == 6, "six members");
@@ -211,8 +246,12 @@ public sealed class MembershipTests
     {
         var cluster = Published(3, seed: 17, options => options with { LearnersMax = 3, StrictReconfigCheck = false });
         var follower = cluster.Members.First(member => !member.Status.IsLeader);
-        var requests = Enumerable.Range(0, 3).Select(i =>
-            follower.Call((node, id) => node.TryAsk(id, Request("m" + (7 + i), MembershipRequestKind.AddLearner)))).ToList();
+        var requests = Enumerable
+            .Range(0, 3)
+            .Select(i =>
+                follower.Call((node, id) => node.TryAsk(id, Request("m" + (7 + i), MembershipRequestKind.AddLearner)))
+            )
+            .ToList();
         var refused = follower.Call((node, id) => node.TryAsk(id, Request("m8", MembershipRequestKind.AddLearner)));
         foreach (var request in requests)
             cluster.AwaitOk(follower, request);
@@ -234,10 +273,14 @@ public sealed class MembershipTests
         cluster.UntilConverged();
         cluster.Run(TimeSpan.FromSeconds(1));
         var removal = leader.Call((node, id) => node.TryAsk(id, Remove(old.Id)));
-        var promotion = leader.Call((node, id) => node.TryAsk(
-            id, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = added.Member }));
-        var again = leader.Call((node, id) => node.TryAsk(
-            id, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = added.Member }));
+        var promotion = leader.Call(
+            (node, id) =>
+                node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = added.Member })
+        );
+        var again = leader.Call(
+            (node, id) =>
+                node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = added.Member })
+        );
         cluster.AwaitOk(leader, removal);
         cluster.AwaitOk(leader, promotion);
         cluster.Await(leader, again).Error.Should().Be(EtcdErrors.MemberNotLearner);
@@ -261,26 +304,41 @@ public sealed class MembershipTests
         var leader = cluster.Leader();
         cluster.AwaitOk(leader, leader.Put("a", "1"));
         // The put was applied after the promotion; the status follows when the Consensus lane hears of it.
-        cluster.Until(() => leader.Status.Members.All(member => !member.IsLearner), "the promoted member in the status");
+        cluster.Until(
+            () => leader.Status.Members.All(member => !member.IsLearner),
+            "the promoted member in the status"
+        );
     }
 
     private static TestCluster Published(int members, ulong seed, Func<NodeOptions, NodeOptions>? configure = null)
     {
         var cluster = TestCluster.Found(members, seed, configure);
-        cluster.Until(() => cluster.Members.All(member => member.Node is not null && member.Status.IsPublished), "publication");
+        cluster.Until(
+            () => cluster.Members.All(member => member.Node is not null && member.Status.IsPublished),
+            "publication"
+        );
         cluster.UntilConverged();
         cluster.Run(TimeSpan.FromSeconds(1));
         return cluster;
     }
 
-    private static MembershipRequest Request(string name, MembershipRequestKind kind) => new()
-    {
-        Kind = kind, Member = MemberIdentity.OfAdded([$"http://{name}:2380"], 1), PeerUrls = [$"http://{name}:2380"],
-    };
+    private static MembershipRequest Request(string name, MembershipRequestKind kind) =>
+        new()
+        {
+            Kind = kind,
+            Member = MemberIdentity.OfAdded([$"http://{name}:2380"], 1),
+            PeerUrls = [$"http://{name}:2380"],
+        };
 
-    private static MembershipRequest Remove(MemberId member) => new() { Kind = MembershipRequestKind.Remove, Member = member };
+    private static MembershipRequest Remove(MemberId member) =>
+        new() { Kind = MembershipRequestKind.Remove, Member = member };
 
-    private static (MemberId Id, StateMachine.Reply Reply) Add(TestCluster cluster, TestMember member, string name, MembershipRequestKind kind)
+    private static (MemberId Id, StateMachine.Reply Reply) Add(
+        TestCluster cluster,
+        TestMember member,
+        string name,
+        MembershipRequestKind kind
+    )
     {
         var request = Request(name, kind);
         return (request.Member, cluster.AwaitOk(member, member.Call((node, id) => node.TryAsk(id, request))));
@@ -290,8 +348,18 @@ public sealed class MembershipTests
         cluster.Await(member, member.Call((node, id) => node.TryAsk(id, Request(name, kind)))).Error;
 
     private static EtcdError? Promote(TestCluster cluster, TestMember member, MemberId learner) =>
-        cluster.Await(member, member.Call((node, id) => node.TryAsk(
-            id, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = learner }))).Error;
+        cluster
+            .Await(
+                member,
+                member.Call(
+                    (node, id) =>
+                        node.TryAsk(
+                            id,
+                            new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = learner }
+                        )
+                )
+            )
+            .Error;
 
     /// <summary>A linearizable MemberList: a read that follows an acknowledged change sees the change.</summary>
     [Fact]
@@ -300,8 +368,14 @@ public sealed class MembershipTests
         var cluster = TestCluster.Found(1, seed: 12);
         var member = cluster.Leader();
         cluster.Until(() => member.Status.IsPublished, "publication");
-        var change = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"] };
-        RequestId add = default, read = default;
+        var change = new MembershipRequest
+        {
+            Kind = MembershipRequestKind.AddLearner,
+            Member = new MemberId(9),
+            PeerUrls = ["http://m9:2380"],
+        };
+        RequestId add = default,
+            read = default;
         var shown = 0;
         // As the fastest of all clients: it goes on at the very moment of the answer.
         member.Answers.Completed = request =>

@@ -13,13 +13,22 @@ public sealed class OverloadTests
         var cluster = Small();
         var leader = cluster.Leader();
         var value = new string('v', 1000);
-        var puts = cluster.Members.OrderBy(member => member != leader)
-            .SelectMany(member => Enumerable.Range(0, member == leader ? writesAtLeader : 100).Select(_ => (member, Id: member.Put("k", value))))
+        var puts = cluster
+            .Members.OrderBy(member => member != leader)
+            .SelectMany(member =>
+                Enumerable
+                    .Range(0, member == leader ? writesAtLeader : 100)
+                    .Select(_ => (member, Id: member.Put("k", value)))
+            )
             .ToList();
 
         var errors = puts.ConvertAll(put => cluster.Await(put.member, put.Id).Error);
 
-        errors.Should().OnlyContain(static error => error == null || (error == EtcdErrors.TooManyRequests && Overload.Of(error) != null));
+        errors
+            .Should()
+            .OnlyContain(static error =>
+                error == null || (error == EtcdErrors.TooManyRequests && Overload.Of(error) != null)
+            );
         var applied = errors.Count(static error => error is null);
         applied.Should().BeGreaterThan(40);
         cluster.UntilConverged();
@@ -45,7 +54,13 @@ public sealed class OverloadTests
 
     private static TestCluster Small()
     {
-        var cluster = TestCluster.Found(3, seed: 1, static options => options with { UncommittedBytesMax = 40_000, HeldBytesMax = 20_000 });
+        var cluster = TestCluster.Found(3, seed: 1, static options =>
+            options with
+            {
+                UncommittedBytesMax = 40_000,
+                HeldBytesMax = 20_000,
+            }
+        );
         cluster.Leader();
         cluster.Run(TimeSpan.FromSeconds(1));
         return cluster;

@@ -25,7 +25,10 @@ public sealed class PriorityTests
     {
         var cluster = LedByTheFirst(2, 1, 1);
         var (preferred, other) = (cluster.Members[0], cluster.Members[1]);
-        cluster.AwaitOk(preferred, preferred.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id))));
+        cluster.AwaitOk(
+            preferred,
+            preferred.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(other.Id)))
+        );
         // A member's clock may be 2 % wrong.
         cluster.Run(290 * _second);
         cluster.Leader().Name.Should().Be(other.Name);
@@ -91,7 +94,11 @@ public sealed class PriorityTests
         var cluster = LedByTheFirst(priorities);
         cluster.Members[0].Process.Pause(60 * _second);
         cluster.Run(3 * _second);
-        cluster.Members.Skip(1).Select(static member => member.Status.IsLeader).Should().Equal(priorities.Skip(1).Select(static priority => priority == 1));
+        cluster
+            .Members.Skip(1)
+            .Select(static member => member.Status.IsLeader)
+            .Should()
+            .Equal(priorities.Skip(1).Select(static priority => priority == 1));
     }
 
     [Theory]
@@ -100,7 +107,10 @@ public sealed class PriorityTests
     public void LeaderThatStops_HandsOverToTheNextPriority(params int[] priorities)
     {
         var cluster = LedByTheFirst(priorities);
-        cluster.AwaitOk(cluster.Members[0], cluster.Members[0].Call(static (node, id) => node.TryAsk(id, NodeRequest.Stop)));
+        cluster.AwaitOk(
+            cluster.Members[0],
+            cluster.Members[0].Call(static (node, id) => node.TryAsk(id, NodeRequest.Stop))
+        );
         cluster.Members[0].Kill();
         cluster.Leader().Should().BeSameAs(cluster.Members[Array.IndexOf(priorities, 2)]);
     }
@@ -112,12 +122,21 @@ public sealed class PriorityTests
     {
         var cluster = LedByTheFirst(priorities);
         var (leader, next) = (cluster.Members[0], cluster.Members[Array.IndexOf(priorities, 2)]);
-        cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = leader.Id })));
+        cluster.AwaitOk(
+            leader,
+            leader.Call(
+                (node, id) =>
+                    node.TryAsk(id, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = leader.Id })
+            )
+        );
         cluster.Run(_second);
         next.Status.IsLeader.Should().BeTrue();
     }
 
-    private static int Transfers(TestCluster cluster) => cluster.Members.Sum(static member => member.Traced.Count(static traced => traced.Kind == TraceKind.LeadershipTransferStarted));
+    private static int Transfers(TestCluster cluster) =>
+        cluster.Members.Sum(static member =>
+            member.Traced.Count(static traced => traced.Kind == TraceKind.LeadershipTransferStarted)
+        );
 
     /// <summary>After so long that no member remembers a transfer.</summary>
     private static TestCluster LedByTheFirst(params int[] priorities)
@@ -130,7 +149,12 @@ public sealed class PriorityTests
 
     private static TestCluster Found(ulong seed, params int[] priorities)
     {
-        var cluster = TestCluster.Found(priorities.Length, seed, options => options with { Priority = priorities[options.Name[1] - '0'] });
+        var cluster = TestCluster.Found(priorities.Length, seed, options =>
+            options with
+            {
+                Priority = priorities[options.Name[1] - '0'],
+            }
+        );
         cluster.Network.Priorities = id => priorities[cluster.Members.Single(member => member.Id == id).Name[1] - '0'];
         return cluster;
     }

@@ -16,7 +16,11 @@ public sealed class ReplacementTests
         var cluster = Published(3, seed: 1);
         var id = Add(cluster, cluster.Leader(), replaces: MemberId.None);
         cluster.Run(TimeSpan.FromSeconds(5));
-        cluster.Leader().Status.Members.Single(member => member.Id == id).IsLearner.Should().BeTrue("C5: it has not started");
+        cluster
+            .Leader()
+            .Status.Members.Single(member => member.Id == id)
+            .IsLearner.Should()
+            .BeTrue("C5: it has not started");
         var joined = cluster.Join(id, "m9");
         UntilMembers(cluster, [.. cluster.Members.Select(member => member.Id)]);
         joined.Status.IsLearner.Should().BeFalse();
@@ -31,7 +35,10 @@ public sealed class ReplacementTests
         cluster.Until(() => joined.Node is not null && joined.Status.IsPublished, "its start");
         for (var round = 0; round < 5; round++)
         {
-            joined.Call(static (node, id) => node.TryAsk(id, new NodeRequest.Withdraw(new Withdrawal("full", TakesEntries: true))));
+            joined.Call(
+                static (node, id) =>
+                    node.TryAsk(id, new NodeRequest.Withdraw(new Withdrawal("full", TakesEntries: true)))
+            );
             cluster.Run(TimeSpan.FromSeconds(2));
             joined.Call(static (node, id) => node.TryAsk(id, new NodeRequest.Withdraw(null)));
             cluster.Run(TimeSpan.FromSeconds(0.4));
@@ -62,12 +69,17 @@ public sealed class ReplacementTests
             {
                 if (cluster.Alive.FirstOrDefault(member => member.Status.IsLeader) is { } now)
                     votersMin = Math.Min(votersMin, now.Status.Members.Count(static member => !member.IsLearner));
-                return cluster.Alive.All(member => Ids(member.Status).SequenceEqual(rest.Append(id).Order()) || member.Status.IsRemoved);
+                return cluster.Alive.All(member =>
+                    Ids(member.Status).SequenceEqual(rest.Append(id).Order()) || member.Status.IsRemoved
+                );
             },
-            TestCluster.Patience);
+            TestCluster.Patience
+        );
         UntilMembers(cluster, [.. rest, id]);
         votersMin.Should().Be(3);
-        (joined.Status.IsLearner, joined.Status.Members.Single(member => member.Id == id).Replaces).Should().Be((false, old.Id));
+        (joined.Status.IsLearner, joined.Status.Members.Single(member => member.Id == id).Replaces)
+            .Should()
+            .Be((false, old.Id));
         if (whom != "dead")
             cluster.Until(() => old.Status.IsRemoved, "the replaced one's knowledge (C1)");
         var next = cluster.Leader();
@@ -109,13 +121,22 @@ public sealed class ReplacementTests
         var old = cluster.Members.First(member => member != leader);
         var id = Add(cluster, leader, old.Id);
         cluster.Join(id, "m9");
-        cluster.Until(() => cluster.Members.Any(member => member.Status.Members.Any(static info => info.Stage != MemberStage.Settled)), "the joint membership");
+        cluster.Until(
+            () =>
+                cluster.Members.Any(member =>
+                    member.Status.Members.Any(static info => info.Stage != MemberStage.Settled)
+                ),
+            "the joint membership"
+        );
         foreach (var member in cluster.Members)
             member.LosePower();
         foreach (var member in cluster.Members)
             member.Start();
         UntilMembers(cluster, [.. cluster.Members.Where(member => member != old).Select(member => member.Id)]);
-        cluster.Leader().Status.Members.Should().NotContain(static member => member.IsLearner || member.Stage != MemberStage.Settled);
+        cluster
+            .Leader()
+            .Status.Members.Should()
+            .NotContain(static member => member.IsLearner || member.Stage != MemberStage.Settled);
     }
 
     /// <summary>
@@ -129,7 +150,10 @@ public sealed class ReplacementTests
         var old = cluster.Leader();
         var id = Add(cluster, old, old.Id);
         var joined = cluster.Join(id, "m9");
-        cluster.Until(() => joined.Status.Members.Any(static info => info.Stage != MemberStage.Settled), "the joint membership, at the new one");
+        cluster.Until(
+            () => joined.Status.Members.Any(static info => info.Stage != MemberStage.Settled),
+            "the joint membership, at the new one"
+        );
         cluster.Isolate(old);
         old.Put("a", "1");
         cluster.Run(TimeSpan.FromSeconds(5));
@@ -143,7 +167,14 @@ public sealed class ReplacementTests
     [Fact]
     public void SnapshotInTheMiddle_CarriesBothSetsOfVoters()
     {
-        var cluster = Published(3, seed: 10, options => options with { CatchUpEntries = 1, CompactLogEvery = 1, FlushAfterEntries = 1 });
+        var cluster = Published(3, seed: 10, options =>
+            options with
+            {
+                CatchUpEntries = 1,
+                CompactLogEvery = 1,
+                FlushAfterEntries = 1,
+            }
+        );
         var leader = cluster.Leader();
         var others = cluster.Members.Where(member => member != leader).ToList();
         cluster.Isolate(others[1]);
@@ -151,11 +182,17 @@ public sealed class ReplacementTests
             cluster.AwaitOk(leader, leader.Put("k" + i, "v"));
         var id = Add(cluster, leader, others[0].Id);
         var joined = cluster.Join(id, "m9");
-        cluster.Until(() => leader.Status.Members.Any(static info => info.Stage != MemberStage.Settled), "the joint membership");
+        cluster.Until(
+            () => leader.Status.Members.Any(static info => info.Stage != MemberStage.Settled),
+            "the joint membership"
+        );
         // The incoming voters are without a majority until the one that was away is back: the change waits for it in its middle.
         cluster.Network.Heal();
         cluster.Isolate(joined);
-        cluster.Until(() => others[1].Status.Members.Any(info => info.Id == others[0].Id && info.Stage == MemberStage.Leaving), "the middle, there");
+        cluster.Until(
+            () => others[1].Status.Members.Any(info => info.Id == others[0].Id && info.Stage == MemberStage.Leaving),
+            "the middle, there"
+        );
         others[1].Traced.Should().Contain(static traced => traced.Kind == TraceKind.SnapshotInstalled);
         cluster.Network.Heal();
         UntilMembers(cluster, [leader.Id, others[1].Id, id]);
@@ -166,16 +203,29 @@ public sealed class ReplacementTests
     [Fact]
     public void PromotedByHand_ReplacesToo()
     {
-        var cluster = Published(3, seed: 11, options => options with { AutoPromoteLagEntriesMax = 0, PromotePercent = 1 });
+        var cluster = Published(3, seed: 11, options =>
+            options with
+            {
+                AutoPromoteLagEntriesMax = 0,
+                PromotePercent = 1,
+            }
+        );
         var leader = cluster.Leader();
         var old = cluster.Members.First(member => member != leader);
         var id = Add(cluster, leader, old.Id);
         cluster.Join(id, "m9");
         cluster.Until(() => cluster.Members[3].Status.IsPublished, "publication");
         cluster.Run(TimeSpan.FromSeconds(1));
-        var reply = cluster.Await(leader, leader.Call((node, request) => node.TryAsk(
-            request, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = id })));
-        (reply.Error is null || reply.Error == EtcdErrors.MemberNotLearner).Should().BeTrue("asked for in time, or the leader was faster");
+        var reply = cluster.Await(
+            leader,
+            leader.Call(
+                (node, request) =>
+                    node.TryAsk(request, new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = id })
+            )
+        );
+        (reply.Error is null || reply.Error == EtcdErrors.MemberNotLearner)
+            .Should()
+            .BeTrue("asked for in time, or the leader was faster");
         UntilMembers(cluster, [.. cluster.Members.Where(member => member != old).Select(member => member.Id)]);
     }
 
@@ -187,8 +237,13 @@ public sealed class ReplacementTests
         var leader = cluster.Leader();
         var old = cluster.Members.First(member => member != leader);
         var id = Add(cluster, leader, old.Id);
-        cluster.AwaitOk(leader, leader.Call((node, request) => node.TryAsk(
-            request, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = old.Id })));
+        cluster.AwaitOk(
+            leader,
+            leader.Call(
+                (node, request) =>
+                    node.TryAsk(request, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = old.Id })
+            )
+        );
         cluster.Join(id, "m9");
         UntilMembers(cluster, [.. cluster.Members.Where(member => member != old).Select(member => member.Id)]);
     }
@@ -205,15 +260,32 @@ public sealed class ReplacementTests
         cluster.Until(() => joined.Status.IsPublished, "publication");
         cluster.Run(TimeSpan.FromSeconds(5));
         joined.Status.IsLearner.Should().BeTrue("nobody asked for its promotion");
-        cluster.AwaitOk(leader, leader.Call((node, request) => node.TryAsk(
-            request, new MembershipRequest { Kind = MembershipRequestKind.Adopt, Member = id, AutoPromote = true, Replaces = old.Id })));
+        cluster.AwaitOk(
+            leader,
+            leader.Call(
+                (node, request) =>
+                    node.TryAsk(
+                        request,
+                        new MembershipRequest
+                        {
+                            Kind = MembershipRequestKind.Adopt,
+                            Member = id,
+                            AutoPromote = true,
+                            Replaces = old.Id,
+                        }
+                    )
+            )
+        );
         UntilMembers(cluster, [.. cluster.Members.Where(member => member != old).Select(member => member.Id)]);
     }
 
     private static TestCluster Published(int members, ulong seed, Func<NodeOptions, NodeOptions>? configure = null)
     {
         var cluster = TestCluster.Found(members, seed, configure);
-        cluster.Until(() => cluster.Members.All(member => member.Node is not null && member.Status.IsPublished), "publication");
+        cluster.Until(
+            () => cluster.Members.All(member => member.Node is not null && member.Status.IsPublished),
+            "publication"
+        );
         cluster.UntilConverged();
         cluster.Run(TimeSpan.FromSeconds(1));
         return cluster;
@@ -223,18 +295,29 @@ public sealed class ReplacementTests
     {
         var request = new MembershipRequest
         {
-            Kind = MembershipRequestKind.AddLearner, Member = MemberIdentity.OfAdded(["http://m9:2380"], 1), PeerUrls = ["http://m9:2380"],
-            AutoPromote = autoPromote, Replaces = replaces,
+            Kind = MembershipRequestKind.AddLearner,
+            Member = MemberIdentity.OfAdded(["http://m9:2380"], 1),
+            PeerUrls = ["http://m9:2380"],
+            AutoPromote = autoPromote,
+            Replaces = replaces,
         };
         cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, request)));
         return request.Member;
     }
 
-    private static void UntilMembers(TestCluster cluster, IReadOnlyList<MemberId> voters) => cluster.Until(
-        () => cluster.Alive.Where(member => !member.Status.IsRemoved).All(
-            member => Ids(member.Status).SequenceEqual(voters.Order())
-                && member.Status.Members.All(static info => !info.IsLearner && info.Stage == MemberStage.Settled)),
-        "the new membership, known to all");
+    private static void UntilMembers(TestCluster cluster, IReadOnlyList<MemberId> voters) =>
+        cluster.Until(
+            () =>
+                cluster
+                    .Alive.Where(member => !member.Status.IsRemoved)
+                    .All(member =>
+                        Ids(member.Status).SequenceEqual(voters.Order())
+                        && member.Status.Members.All(static info =>
+                            !info.IsLearner && info.Stage == MemberStage.Settled
+                        )
+                    ),
+            "the new membership, known to all"
+        );
 
     private static IEnumerable<MemberId> Ids(NodeStatus status) => status.Members.Select(static member => member.Id);
 }

@@ -12,12 +12,21 @@ public sealed class RollCallTests
         var leader = cluster.Leader();
         cluster.Until(() => cluster.Members.All(member => member.Status.IsPublished), "publication");
         cluster.Run(TimeSpan.FromSeconds(3));
-        var (dead, live) = (cluster.Members.First(member => member != leader), cluster.Members.Last(member => member != leader));
+        var (dead, live) = (
+            cluster.Members.First(member => member != leader),
+            cluster.Members.Last(member => member != leader)
+        );
         dead.Kill();
 
-        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = live.Id }).Should().Be(EtcdErrors.Unhealthy);
-        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = leader.Id }).Should().Be(EtcdErrors.Unhealthy);
-        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = dead.Id }).Should().BeNull();
+        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = live.Id })
+            .Should()
+            .Be(EtcdErrors.Unhealthy);
+        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = leader.Id })
+            .Should()
+            .Be(EtcdErrors.Unhealthy);
+        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = dead.Id })
+            .Should()
+            .BeNull();
         cluster.AwaitOk(leader, leader.Put("a", "1"));
     }
 
@@ -34,7 +43,9 @@ public sealed class RollCallTests
             member.Start();
         var leader = cluster.Leader();
         var live = cluster.Alive.First(member => member != leader);
-        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = live.Id }).Should().Be(EtcdErrors.Unhealthy);
+        Change(cluster, leader, new MembershipRequest { Kind = MembershipRequestKind.Remove, Member = live.Id })
+            .Should()
+            .Be(EtcdErrors.Unhealthy);
     }
 
     [Fact]
@@ -50,7 +61,10 @@ public sealed class RollCallTests
         (cluster.World.Now - before).Should().BeLessThan(TestMember.TickInterval);
 
         var follower = cluster.Members.First(member => member != leader);
-        cluster.Await(follower, follower.Call((node, id) => node.TryAsk(id, new NodeRequest.CallRoll(call)))).Error.Should().Be(EtcdErrors.NotLeader);
+        cluster
+            .Await(follower, follower.Call((node, id) => node.TryAsk(id, new NodeRequest.CallRoll(call))))
+            .Error.Should()
+            .Be(EtcdErrors.NotLeader);
     }
 
     /// <summary>As the API does it: the roll call first, then the change.</summary>
@@ -58,6 +72,8 @@ public sealed class RollCallTests
     {
         var call = new RollCall();
         cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.CallRoll(call))));
-        return cluster.Await(leader, leader.Call((node, id) => node.TryAsk(id, change with { Active = call.Answering }))).Error;
+        return cluster
+            .Await(leader, leader.Call((node, id) => node.TryAsk(id, change with { Active = call.Answering })))
+            .Error;
     }
 }

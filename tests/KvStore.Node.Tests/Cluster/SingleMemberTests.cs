@@ -24,12 +24,21 @@ public sealed class SingleMemberTests
     public void PhysicalCompaction_RestsBetweenItsSteps_AndHasNoTimeLimit()
     {
         var pause = TimeSpan.FromSeconds(1);
-        var cluster = TestCluster.Found(1, seed: 4, options => options with { SweepVersionsMax = 1, SweepPause = pause });
+        var cluster = TestCluster.Found(1, seed: 4, options =>
+            options with
+            {
+                SweepVersionsMax = 1,
+                SweepPause = pause,
+            }
+        );
         var member = cluster.Leader();
         for (var i = 0; i < 10; i++)
             cluster.AwaitOk(member, member.Put("a", "1"));
         var begun = cluster.World.Now;
-        var compaction = member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = 11, Physical = true }.ToByteArray());
+        var compaction = member.Propose(
+            CommandKind.Compaction,
+            new CompactionRequest { Revision = 11, Physical = true }.ToByteArray()
+        );
         // Others are served meanwhile.
         cluster.AwaitOk(member, member.Put("a", "2"));
         member.Answers.TryGet(compaction, out _).Should().BeFalse();
@@ -48,18 +57,41 @@ public sealed class SingleMemberTests
     public void Compaction_DoesNotRest_WhenTheNextOneWaitsOrTheStoreIsFull(bool isFull)
     {
         var pause = TimeSpan.FromSeconds(1);
-        var cluster = TestCluster.Found(1, seed: 5, options => options with { SweepVersionsMax = 1, SweepPause = pause });
+        var cluster = TestCluster.Found(1, seed: 5, options =>
+            options with
+            {
+                SweepVersionsMax = 1,
+                SweepPause = pause,
+            }
+        );
         var member = cluster.Leader();
         for (var i = 0; i < 20; i++)
             cluster.AwaitOk(member, member.Put("a", "1"));
         if (isFull)
-            cluster.AwaitOk(member, member.Propose(CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = member.Id.Value }.ToByteArray()));
+            cluster.AwaitOk(
+                member,
+                member.Propose(
+                    CommandKind.Alarm,
+                    new AlarmRequest
+                    {
+                        Action = AlarmRequest.Types.AlarmAction.Activate,
+                        Alarm = AlarmType.Nospace,
+                        MemberID = member.Id.Value,
+                    }.ToByteArray()
+                )
+            );
         var begun = cluster.World.Now;
-        var first = member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = 18, Physical = true }.ToByteArray());
+        var first = member.Propose(
+            CommandKind.Compaction,
+            new CompactionRequest { Revision = 18, Physical = true }.ToByteArray()
+        );
         // Begun, so that the next one waits for it.
         cluster.Run(1.5 * pause);
         if (!isFull)
-            cluster.AwaitOk(member, member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = 19 }.ToByteArray()));
+            cluster.AwaitOk(
+                member,
+                member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = 19 }.ToByteArray())
+            );
         cluster.AwaitOk(member, first);
         (cluster.World.Now - begun).Should().BeLessThan(4 * pause);
     }
@@ -85,7 +117,10 @@ public sealed class SingleMemberTests
         var member = cluster.Members[0];
         member.Start();
         cluster.Until(() => member.Status.IsPublished, "publication");
-        (cluster.World.Now - begun).Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(2 * TestMember.TickInterval);
+        (cluster.World.Now - begun)
+            .Should()
+            .BeGreaterThanOrEqualTo(TimeSpan.Zero)
+            .And.BeLessThanOrEqualTo(2 * TestMember.TickInterval);
     }
 
     [Fact]

@@ -9,15 +9,16 @@ namespace KvStore.Node.Tests;
 /// <summary>A member that needs what the log no longer has gets the store itself (C9, C10, R19, M8).</summary>
 public sealed class SnapshotTests
 {
-    private static NodeOptions ShortLog(NodeOptions options) => options with
-    {
-        CatchUpEntries = 5,
-        CompactLogEvery = 5,
-        SnapshotChunkBytes = 256,
-        SnapshotWindowChunks = 3,
-        FlushAfterEntries = 10,
-        OldStoreGrace = TimeSpan.FromSeconds(1),
-    };
+    private static NodeOptions ShortLog(NodeOptions options) =>
+        options with
+        {
+            CatchUpEntries = 5,
+            CompactLogEvery = 5,
+            SnapshotChunkBytes = 256,
+            SnapshotWindowChunks = 3,
+            FlushAfterEntries = 10,
+            OldStoreGrace = TimeSpan.FromSeconds(1),
+        };
 
     [Fact]
     public void LateMember_GetsTheStore_AndGoesOnFromIt()
@@ -55,19 +56,29 @@ public sealed class SnapshotTests
     {
         var cluster = TestCluster.Found(3, seed: 1, ShortLog);
         var (leader, late) = LeaveOneBehind(cluster);
-        var limit = new Protocol.PrefixLimits.LimitSetRequest { Prefix = ByteString.CopyFromUtf8("limited/"), Bytes = 20 };
+        var limit = new Protocol.PrefixLimits.LimitSetRequest
+        {
+            Prefix = ByteString.CopyFromUtf8("limited/"),
+            Bytes = 20,
+        };
         cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.LimitSet, limit.ToByteArray()));
         for (var i = 0; i < 30; i++)
             cluster.AwaitOk(leader, leader.Put("limited/1", "value"));
         cluster.Run(TimeSpan.FromSeconds(5));
         late.Start();
         cluster.UntilConverged();
-        late.Traced.Should().NotContain(traced => traced.Kind == TraceKind.EntryApplied && traced.A == (ulong)StateMachine.CommandKind.LimitSet);
+        late.Traced.Should()
+            .NotContain(traced =>
+                traced.Kind == TraceKind.EntryApplied && traced.A == (ulong)StateMachine.CommandKind.LimitSet
+            );
         late.Node!.Limits.All.Should().ContainSingle();
         late.Node.IsCurrent(late.Node.Limits).Should().BeTrue();
         late.Node.IsCurrent(StateMachine.LimitTable.Empty).Should().BeFalse();
         foreach (var member in cluster.Members)
-            cluster.Await(member, member.Put("limited/2", "v")).Error!.Text.Should().Contain("it would have 24 bytes, the limit is 20");
+            cluster
+                .Await(member, member.Put("limited/2", "v"))
+                .Error!.Text.Should()
+                .Contain("it would have 24 bytes, the limit is 20");
     }
 
     /// <summary>C15. Member 0 stands for an alarm that names no member.</summary>
@@ -144,10 +155,16 @@ public sealed class SnapshotTests
             var (leader, late) = LeaveOneBehind(cluster);
             cluster.Network.Faults = NetworkFaults.None with
             {
-                DroppedPerMille = 50, DuplicatedPerMille = 50, CorruptedPerMille = 20, ReorderedPerMille = 100,
+                DroppedPerMille = 50,
+                DuplicatedPerMille = 50,
+                CorruptedPerMille = 20,
+                ReorderedPerMille = 100,
             };
             late.Start();
-            cluster.Until(() => late.Traced.Exists(traced => traced.Kind == TraceKind.SnapshotInstalled), "the snapshot");
+            cluster.Until(
+                () => late.Traced.Exists(traced => traced.Kind == TraceKind.SnapshotInstalled),
+                "the snapshot"
+            );
             cluster.Network.Faults = NetworkFaults.None;
             cluster.UntilConverged();
             AssertSameStore(cluster, leader, late);
@@ -164,7 +181,10 @@ public sealed class SnapshotTests
             var cluster = TestCluster.Found(3, seed: 2, ShortLog);
             var (leader, late) = LeaveOneBehind(cluster);
             var calls = 0;
-            late.Disk.Faults = (_, _) => ++calls != nth ? DiskFault.None : nth % 2 == 0 ? DiskFault.CrashBefore : DiskFault.CrashAfter;
+            late.Disk.Faults = (_, _) =>
+                ++calls != nth ? DiskFault.None
+                : nth % 2 == 0 ? DiskFault.CrashBefore
+                : DiskFault.CrashAfter;
             late.Stores.Options.BeforeCall = _ =>
             {
                 if (++calls == nth)
@@ -180,7 +200,12 @@ public sealed class SnapshotTests
             late.IsAlive.Should().BeTrue($"call {nth}: {late.EndedBecause}");
             var isNew = late.CurrentRevision == leader.CurrentRevision;
             var keys = Enumerable.Range(0, 20).Select(static i => "k" + i).ToList();
-            var expected = keys.Select((key, i) => isNew ? leader.Get(key) : i + 2 <= late.CurrentRevision.Value ? "before" : null);
+            var expected = keys.Select(
+                (key, i) =>
+                    isNew ? leader.Get(key)
+                    : i + 2 <= late.CurrentRevision.Value ? "before"
+                    : null
+            );
             keys.Select(late.Get).Should().Equal(expected, $"it crashed at call {nth}");
             outcomes.Add(isNew);
             cluster.UntilConverged();
@@ -210,7 +235,9 @@ public sealed class SnapshotTests
 
         var index = (long)late.Traced.Find(traced => traced.Kind == TraceKind.SnapshotInstalled).A;
         late.CurrentRevision.Value.Should().Be(index - otherEntries);
-        leader.CurrentRevision.Value.Should().BeGreaterThan(late.CurrentRevision.Value, "the leader wrote during the transfer");
+        leader
+            .CurrentRevision.Value.Should()
+            .BeGreaterThan(late.CurrentRevision.Value, "the leader wrote during the transfer");
     }
 
     /// <summary>C12: the member never sees the entries that enabled authentication, or that ended a token.</summary>
@@ -218,14 +245,23 @@ public sealed class SnapshotTests
     public void Users_InASnapshot_ArriveTogetherWithItsKeys()
     {
         var tokens = new Dictionary<string, HeldTokens>(StringComparer.Ordinal);
-        var cluster = TestCluster.Found(3, seed: 12, options => ShortLog(options) with
-        {
-            Applier = options.Applier with { Tokens = tokens[options.Name] = new HeldTokens() },
-        });
+        var cluster = TestCluster.Found(3, seed: 12, options =>
+            ShortLog(options) with
+            {
+                Applier = options.Applier with { Tokens = tokens[options.Name] = new HeldTokens() },
+            }
+        );
         var (leader, late) = LeaveOneBehind(cluster);
         (CommandKind Kind, IMessage Request)[] commands =
         [
-            (CommandKind.UserAdd, new AuthUserAddRequest { Name = "root", Options = new() { NoPassword = true } }),
+            (
+                CommandKind.UserAdd,
+                new AuthUserAddRequest
+                {
+                    Name = "root",
+                    Options = new() { NoPassword = true },
+                }
+            ),
             (CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "root" }),
             (CommandKind.AuthEnable, new AuthEnableRequest()),
         ];
@@ -253,7 +289,10 @@ public sealed class SnapshotTests
             var cluster = TestCluster.Found(3, 30 + seed, ShortLog);
             var (leader, late) = LeaveOneBehind(cluster);
             late.Start();
-            cluster.Until(() => late.Traced.Exists(traced => traced.Kind == TraceKind.SnapshotReceiveStarted), "the beginning");
+            cluster.Until(
+                () => late.Traced.Exists(traced => traced.Kind == TraceKind.SnapshotReceiveStarted),
+                "the beginning"
+            );
             leader.LosePower();
             cluster.Run(TimeSpan.FromSeconds(2));
             leader.Start();
@@ -298,8 +337,18 @@ public sealed class SnapshotTests
 
     private static void AssertSameStore(TestCluster cluster, TestMember left, TestMember right)
     {
-        var hashes = new[] { left, right }.Select(member =>
-            Convert.ToHexString(cluster.AwaitOk(member, member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero)))).Body.Span)).ToList();
+        var hashes = new[] { left, right }
+            .Select(member =>
+                Convert.ToHexString(
+                    cluster
+                        .AwaitOk(
+                            member,
+                            member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero)))
+                        )
+                        .Body.Span
+                )
+            )
+            .ToList();
         hashes[1].Should().Be(hashes[0]);
         right.CurrentRevision.Should().Be(left.CurrentRevision);
     }

@@ -11,14 +11,28 @@ public sealed class SweepPauseTests
     public void LongPause_LastsAsLongAsAskedFor_UnlessTheStoreIsFull()
     {
         var pause = TimeSpan.FromMinutes(2);
-        var cluster = TestCluster.Found(1, seed: 4, options => options with { SweepVersionsMax = 1, SweepPause = pause });
+        var cluster = TestCluster.Found(1, seed: 4, options =>
+            options with
+            {
+                SweepVersionsMax = 1,
+                SweepPause = pause,
+            }
+        );
         var member = cluster.Leader();
         for (var i = 0; i < 4; i++)
             cluster.AwaitOk(member, member.Put("a", "1"));
-        var compaction = member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = 5, Physical = true }.ToByteArray());
+        var compaction = member.Propose(
+            CommandKind.Compaction,
+            new CompactionRequest { Revision = 5, Physical = true }.ToByteArray()
+        );
         cluster.Run(0.9 * pause);
         member.Answers.TryGet(compaction, out _).Should().BeFalse();
-        var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = member.Id.Value };
+        var alarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate,
+            Alarm = AlarmType.Nospace,
+            MemberID = member.Id.Value,
+        };
         cluster.AwaitOk(member, member.Propose(CommandKind.Alarm, alarm.ToByteArray()));
         var full = cluster.World.Now;
         cluster.AwaitOk(member, compaction);

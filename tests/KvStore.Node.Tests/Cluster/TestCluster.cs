@@ -37,7 +37,12 @@ internal sealed class TestCluster
     }
 
     /// <summary>The same, not started yet. A long domain spreads the founding over several sectors.</summary>
-    public static TestCluster Founded(int members, ulong seed, Func<NodeOptions, NodeOptions>? configure = null, string domain = "")
+    public static TestCluster Founded(
+        int members,
+        ulong seed,
+        Func<NodeOptions, NodeOptions>? configure = null,
+        string domain = ""
+    )
     {
         var cluster = new TestCluster(seed, configure);
         var initial = new List<(string Name, IReadOnlyList<string> PeerUrls)>();
@@ -108,18 +113,27 @@ internal sealed class TestCluster
     }
 
     /// <summary>Everybody alive has applied the same.</summary>
-    public void UntilConverged() => Until(
-        () =>
-        {
-            var statuses = Alive.Select(member => member.Status).ToList();
-            return statuses.All(status => status.AppliedIndex == statuses[0].CommitIndex && status.CommitIndex == statuses[0].CommitIndex && status.HasLeader);
-        },
-        "convergence");
+    public void UntilConverged() =>
+        Until(
+            () =>
+            {
+                var statuses = Alive.Select(member => member.Status).ToList();
+                return statuses.All(status =>
+                    status.AppliedIndex == statuses[0].CommitIndex
+                    && status.CommitIndex == statuses[0].CommitIndex
+                    && status.HasLeader
+                );
+            },
+            "convergence"
+        );
 
     private bool IsSettledLeader(TestMember member) =>
-        member.Node is not null && member.Status.IsLeader && Alive.Count(other => other.Status.Leader == member.Id) > Alive.Count() / 2;
+        member.Node is not null
+        && member.Status.IsLeader
+        && Alive.Count(other => other.Status.Leader == member.Id) > Alive.Count() / 2;
 
-    private static string Describe(TestMember member) => member.Node is null
-        ? $"{member.Name}: never started, {member.EndedBecause}"
-        : $"{member.Name}: alive={member.IsAlive} {member.EndedBecause} {member.Status.Role} leader={member.Status.Leader} term={member.Status.Term} commit={member.Status.CommitIndex} applied={member.Status.AppliedIndex} {member.Status.Quarantine}";
+    private static string Describe(TestMember member) =>
+        member.Node is null
+            ? $"{member.Name}: never started, {member.EndedBecause}"
+            : $"{member.Name}: alive={member.IsAlive} {member.EndedBecause} {member.Status.Role} leader={member.Status.Leader} term={member.Status.Term} commit={member.Status.CommitIndex} applied={member.Status.AppliedIndex} {member.Status.Quarantine}";
 }

@@ -58,7 +58,8 @@ internal sealed class TestMember
     public TimeSpan FirstTickAfter { get; set; } = TickInterval;
 
     /// <summary>What the server does with the directory before it starts the node.</summary>
-    public Func<NodePlatform, NodeOptions, (NodePlatform, NodeOptions)> BeforeStart { get; set; } = static (platform, options) => (platform, options);
+    public Func<NodePlatform, NodeOptions, (NodePlatform, NodeOptions)> BeforeStart { get; set; } =
+        static (platform, options) => (platform, options);
 
     public bool IsAlive => Process.IsAlive;
 
@@ -84,14 +85,16 @@ internal sealed class TestMember
                 Now = () => Process.Now,
                 Seed = _prng.NextUInt64(),
             };
-            var options = _cluster.Configure(new NodeOptions
-            {
-                DataDirectory = "data",
-                Name = Name,
-                ClientUrls = ["http://" + Name + ":2379"],
-                // Small ones, so that runs meet their ends.
-                Wal = new WalOptions { SegmentBytes = 16 << 10 },
-            });
+            var options = _cluster.Configure(
+                new NodeOptions
+                {
+                    DataDirectory = "data",
+                    Name = Name,
+                    ClientUrls = ["http://" + Name + ":2379"],
+                    // Small ones, so that runs meet their ends.
+                    Wal = new WalOptions { SegmentBytes = 16 << 10 },
+                }
+            );
             Disk.CreateDirectory("data");
             Disk.SyncDirectory("/");
             (platform, options) = BeforeStart(platform, options);
@@ -132,10 +135,17 @@ internal sealed class TestMember
     }
 
     public RequestId Put(string key, string value, long lease = 0) =>
-        Propose(CommandKind.Put, Google.Protobuf.MessageExtensions.ToByteArray(new PutRequest
-        {
-            Key = Google.Protobuf.ByteString.CopyFromUtf8(key), Value = Google.Protobuf.ByteString.CopyFromUtf8(value), Lease = lease,
-        }));
+        Propose(
+            CommandKind.Put,
+            Google.Protobuf.MessageExtensions.ToByteArray(
+                new PutRequest
+                {
+                    Key = Google.Protobuf.ByteString.CopyFromUtf8(key),
+                    Value = Google.Protobuf.ByteString.CopyFromUtf8(value),
+                    Lease = lease,
+                }
+            )
+        );
 
     public RequestId Call(Func<KvNode, RequestId, bool> call)
     {
@@ -167,10 +177,10 @@ internal sealed class TestMember
     }
 
     private void TickAfter(TimeSpan time) => Process.After(time, () =>
-    {
-        Node!.Tick(Process.Now);
-        TickAfter(TickInterval);
-    });
+        {
+            Node!.Tick(Process.Now);
+            TickAfter(TickInterval);
+        });
 
     private void OnEnded(SimulatedProcess process, string why) => EndedBecause = why;
 

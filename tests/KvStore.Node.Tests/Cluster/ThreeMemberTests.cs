@@ -81,7 +81,12 @@ public sealed class ThreeMemberTests
         for (var seed = 1UL; seed <= 10; seed++)
         {
             var cluster = TestCluster.Found(3, 40 + seed);
-            cluster.Network.Faults = NetworkFaults.None with { DuplicatedPerMille = 100, LatePerMille = 50, ReorderedPerMille = 100 };
+            cluster.Network.Faults = NetworkFaults.None with
+            {
+                DuplicatedPerMille = 100,
+                LatePerMille = 50,
+                ReorderedPerMille = 100,
+            };
             var old = cluster.Leader();
             cluster.AwaitOk(old, old.Put("a", "old"));
             cluster.Isolate(old);
@@ -149,7 +154,9 @@ public sealed class ThreeMemberTests
         var followers = cluster.Members.Where(member => member != leader).ToList();
         var begun = cluster.World.Now;
         var stop = leader.Call(static (node, id) => node.TryAsk(id, NodeRequest.Stop));
-        var meanwhile = followers.Select(follower => (Member: follower, Request: follower.Put(follower.Name, "x"))).ToList();
+        var meanwhile = followers
+            .Select(follower => (Member: follower, Request: follower.Put(follower.Name, "x")))
+            .ToList();
         cluster.AwaitOk(leader, stop);
         leader.Status.IsLeader.Should().BeFalse();
         foreach (var (member, request) in meanwhile)
@@ -193,9 +200,21 @@ public sealed class ThreeMemberTests
         var cluster = TestCluster.Found(3, seed: 8);
         var leader = cluster.Leader();
         var target = cluster.Members.First(member => member != leader);
-        cluster.Await(target, target.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(target.Id)))).Error.Should().Be(EtcdErrors.NotLeader);
-        cluster.Await(leader, leader.Call(static (node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(new MemberId(77))))).Error.Should().Be(EtcdErrors.BadLeaderTransferee);
-        cluster.AwaitOk(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(target.Id))));
+        cluster
+            .Await(target, target.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(target.Id))))
+            .Error.Should()
+            .Be(EtcdErrors.NotLeader);
+        cluster
+            .Await(
+                leader,
+                leader.Call(static (node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(new MemberId(77))))
+            )
+            .Error.Should()
+            .Be(EtcdErrors.BadLeaderTransferee);
+        cluster.AwaitOk(
+            leader,
+            leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(target.Id)))
+        );
         cluster.Leader().Should().Be(target);
     }
 
@@ -220,7 +239,10 @@ public sealed class ThreeMemberTests
         var leader = cluster.Leader();
         var target = cluster.Members.First(member => member != leader);
         target.Kill();
-        var reply = cluster.Await(leader, leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(target.Id))));
+        var reply = cluster.Await(
+            leader,
+            leader.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(target.Id)))
+        );
         reply.Error.Should().Be(EtcdErrors.LeaderTransferTimeout);
         leader = cluster.Leader();
         cluster.AwaitOk(leader, leader.Put("a", "1"));
@@ -251,10 +273,21 @@ public sealed class ThreeMemberTests
     [InlineData(103)]
     public void FaultyNetworkAndKills_EndInAgreement(int seed)
     {
-        var cluster = TestCluster.Found(3, (ulong)seed, options => options with { FlushAfterEntries = 7, CatchUpEntries = 20, CompactLogEvery = 5 });
+        var cluster = TestCluster.Found(3, (ulong)seed, options =>
+            options with
+            {
+                FlushAfterEntries = 7,
+                CatchUpEntries = 20,
+                CompactLogEvery = 5,
+            }
+        );
         cluster.Network.Faults = NetworkFaults.None with
         {
-            DroppedPerMille = 30, DuplicatedPerMille = 30, CorruptedPerMille = 10, ReorderedPerMille = 50, LatePerMille = 10,
+            DroppedPerMille = 30,
+            DuplicatedPerMille = 30,
+            CorruptedPerMille = 10,
+            ReorderedPerMille = 50,
+            LatePerMille = 10,
         };
         var chance = cluster.World.Chance;
         var asked = new List<(Answers Answers, RequestId Request)>();
@@ -288,7 +321,11 @@ public sealed class ThreeMemberTests
 
     private static string Contents(TestCluster cluster, TestMember member)
     {
-        var hash = cluster.AwaitOk(member, member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero))));
-        return Convert.ToHexString(hash.Body.Span) + string.Join(',', Enumerable.Range(0, 10).Select(i => member.Get("k" + i)));
+        var hash = cluster.AwaitOk(
+            member,
+            member.Call(static (node, id) => node.TryAsk(id, new NodeRequest.HashKv(Revision.Zero)))
+        );
+        return Convert.ToHexString(hash.Body.Span)
+            + string.Join(',', Enumerable.Range(0, 10).Select(i => member.Get("k" + i)));
     }
 }

@@ -24,7 +24,10 @@ public sealed class VisibleWriteTests
             foreach (var member in cluster.Members.Where(member => member != leader || seed % 2 == 0))
                 member.Process.LaneDelay = static lane => TimeSpan.FromMilliseconds(lane == "log" ? 50 : 0.05);
             leader.Put("a", "1");
-            cluster.Until(() => cluster.Members.Any(member => member.Get("a") is not null), "a member that serves the value");
+            cluster.Until(
+                () => cluster.Members.Any(member => member.Get("a") is not null),
+                "a member that serves the value"
+            );
 
             foreach (var member in cluster.Members)
                 member.LosePower();
@@ -41,17 +44,27 @@ public sealed class VisibleWriteTests
     public void Txn_WhoseCallerHasGone_IsAppliedWholeOnEveryMember()
     {
         var gone = new HashSet<RequestId>();
-        var cluster = TestCluster.Found(3, seed: 7, options => options with
-        {
-            Applier = options.Applier with { IsAwaitedHere = request => !gone.Contains(request) },
-        });
+        var cluster = TestCluster.Found(3, seed: 7, options =>
+            options with
+            {
+                Applier = options.Applier with { IsAwaitedHere = request => !gone.Contains(request) },
+            }
+        );
         var leader = cluster.Leader();
         cluster.AwaitOk(leader, leader.Put("old", "1"));
         var range = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("first") } };
-        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("old"), PrevKv = true } };
+        var delete = new RequestOp
+        {
+            RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("old"), PrevKv = true },
+        };
         var nested = new RequestOp { RequestTxn = new TxnRequest { Success = { Put("nested") } } };
 
-        gone.Add(leader.Propose(CommandKind.Txn, new TxnRequest { Success = { Put("first"), range, delete, nested, Put("last") } }.ToByteArray()));
+        gone.Add(
+            leader.Propose(
+                CommandKind.Txn,
+                new TxnRequest { Success = { Put("first"), range, delete, nested, Put("last") } }.ToByteArray()
+            )
+        );
         cluster.AwaitOk(leader, leader.Put("after", "1"));
         cluster.UntilConverged();
 
@@ -62,7 +75,16 @@ public sealed class VisibleWriteTests
         }
     }
 
-    private static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = Bytes(key), Value = Bytes("1"), PrevKv = true } };
+    private static RequestOp Put(string key) =>
+        new()
+        {
+            RequestPut = new PutRequest
+            {
+                Key = Bytes(key),
+                Value = Bytes("1"),
+                PrevKv = true,
+            },
+        };
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 }

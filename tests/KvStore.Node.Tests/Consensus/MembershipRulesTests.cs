@@ -38,8 +38,9 @@ public sealed class MembershipRulesTests
     [InlineData(1, 1, 1, 1, "started")]
     [InlineData(3, 2, 2, 1, "started")]
     public void Remove(int voters, int started, int active, int member, string? refusal) =>
-        Judge(MembershipRequestKind.Remove, new MemberId((ulong)member), voters, started, active).Should().Be(
-            Expected(refusal == "unhealthy-not" ? null : refusal));
+        Judge(MembershipRequestKind.Remove, new MemberId((ulong)member), voters, started, active)
+            .Should()
+            .Be(Expected(refusal == "unhealthy-not" ? null : refusal));
 
     /// <summary>C7 of a follower: it makes the leader's checks with the leader's data, and none if it did not ask.</summary>
     [Theory]
@@ -51,17 +52,32 @@ public sealed class MembershipRulesTests
     public void OfAFollower(MembershipRequestKind kind, int member, int active, string? refusal)
     {
         var members = Members(3, 3);
-        var request = Request(kind, new MemberId((ulong)member)) with { Active = Enumerable.Range(1, active).Select(i => new MemberId((ulong)i)).ToHashSet() };
-        MembershipRules.Check(request, members, ClusterHealth.OfAnswers(request.Active, members), _strict).Should().Be(Expected(refusal));
-        MembershipRules.Check(request, members, ClusterHealth.OfAnswers(null, members), _strict).Should().Be(EtcdErrors.NotLeader);
+        var request = Request(kind, new MemberId((ulong)member)) with
+        {
+            Active = Enumerable.Range(1, active).Select(i => new MemberId((ulong)i)).ToHashSet(),
+        };
+        MembershipRules
+            .Check(request, members, ClusterHealth.OfAnswers(request.Active, members), _strict)
+            .Should()
+            .Be(Expected(refusal));
+        MembershipRules
+            .Check(request, members, ClusterHealth.OfAnswers(null, members), _strict)
+            .Should()
+            .Be(EtcdErrors.NotLeader);
     }
 
     [Fact]
     public void WithoutTheStrictCheck_OnlyTheLogDecides()
     {
         var lenient = _strict with { StrictReconfigCheck = false };
-        MembershipRules.Check(Request(MembershipRequestKind.AddVoter, _new), Members(3, 1), Health(3, 1), lenient).Should().BeNull();
-        MembershipRules.Check(Request(MembershipRequestKind.Remove, new MemberId(1)), Members(1, 1), Health(1, 1), lenient).Should().BeNull();
+        MembershipRules
+            .Check(Request(MembershipRequestKind.AddVoter, _new), Members(3, 1), Health(3, 1), lenient)
+            .Should()
+            .BeNull();
+        MembershipRules
+            .Check(Request(MembershipRequestKind.Remove, new MemberId(1)), Members(1, 1), Health(1, 1), lenient)
+            .Should()
+            .BeNull();
     }
 
     /// <summary>C5: a learner is promoted only when it has come nine tenths of the way, answers, and the leader is asked.</summary>
@@ -71,14 +87,39 @@ public sealed class MembershipRulesTests
     [InlineData(100, false, "etcdserver: can only promote a learner member which is in sync with leader")]
     public void Promote(int match, bool answers, string? refusal)
     {
-        var learner = new Member { Id = _new, PeerUrls = ["http://new"], IsLearner = true };
+        var learner = new Member
+        {
+            Id = _new,
+            PeerUrls = ["http://new"],
+            IsLearner = true,
+        };
         var members = new MemberTable([.. Members(2, 2).Members, learner], []);
-        var peers = new List<PeerStatus> { Peer(1, true), Peer(2, true), Peer(9, answers) with { IsLearner = true, Match = new LogIndex((ulong)match) } };
+        var peers = new List<PeerStatus>
+        {
+            Peer(1, true),
+            Peer(2, true),
+            Peer(9, answers) with
+            {
+                IsLearner = true,
+                Match = new LogIndex((ulong)match),
+            },
+        };
         var health = new ClusterHealth(new MemberId(1), new LogIndex(100), peers);
-        (MembershipRules.Check(Request(MembershipRequestKind.Promote, _new), members, health, _strict)?.Text).Should().Be(refusal);
-        MembershipRules.Check(Request(MembershipRequestKind.Promote, _new), members, null, _strict).Should().Be(EtcdErrors.NotLeader);
-        MembershipRules.Check(Request(MembershipRequestKind.Promote, new MemberId(2)), members, health, _strict).Should().Be(EtcdErrors.MemberNotLearner);
-        MembershipRules.Check(Request(MembershipRequestKind.Promote, new MemberId(8)), members, health, _strict).Should().Be(EtcdErrors.MemberNotFound);
+        (MembershipRules.Check(Request(MembershipRequestKind.Promote, _new), members, health, _strict)?.Text)
+            .Should()
+            .Be(refusal);
+        MembershipRules
+            .Check(Request(MembershipRequestKind.Promote, _new), members, null, _strict)
+            .Should()
+            .Be(EtcdErrors.NotLeader);
+        MembershipRules
+            .Check(Request(MembershipRequestKind.Promote, new MemberId(2)), members, health, _strict)
+            .Should()
+            .Be(EtcdErrors.MemberNotLearner);
+        MembershipRules
+            .Check(Request(MembershipRequestKind.Promote, new MemberId(8)), members, health, _strict)
+            .Should()
+            .Be(EtcdErrors.MemberNotFound);
     }
 
     /// <summary>C7: both majorities of the joint membership have to be there, without the one that goes and with the learner that comes.</summary>
@@ -94,32 +135,51 @@ public sealed class MembershipRulesTests
     [InlineData(3, 1, 3, 1, "started")]
     public void Replace(int voters, int started, int active, int replaced, string? refusal)
     {
-        var learner = new Member { Id = _new, Name = "new", PeerUrls = ["http://new"], IsLearner = true };
+        var learner = new Member
+        {
+            Id = _new,
+            Name = "new",
+            PeerUrls = ["http://new"],
+            IsLearner = true,
+        };
         var members = new MemberTable([.. Members(voters, started).Members, learner], []);
-        var peers = Enumerable.Range(1, voters).Select(i => Peer(i, i <= active)).Append(Peer(9, answers: true) with { IsLearner = true }).ToList();
+        var peers = Enumerable
+            .Range(1, voters)
+            .Select(i => Peer(i, i <= active))
+            .Append(Peer(9, answers: true) with { IsLearner = true })
+            .ToList();
         var health = new ClusterHealth(new MemberId(1), new LogIndex(100), peers);
         var request = Request(MembershipRequestKind.Promote, _new) with { Replaces = new MemberId((ulong)replaced) };
         MembershipRules.Check(request, members, health, _strict).Should().Be(Expected(refusal));
     }
 
-    private static EtcdError? Expected(string? refusal) => refusal switch
-    {
-        "started" => EtcdErrors.MemberNotEnoughStarted,
-        "unhealthy" => EtcdErrors.Unhealthy,
-        _ => null,
-    };
+    private static EtcdError? Expected(string? refusal) =>
+        refusal switch
+        {
+            "started" => EtcdErrors.MemberNotEnoughStarted,
+            "unhealthy" => EtcdErrors.Unhealthy,
+            _ => null,
+        };
 
     private static EtcdError? Judge(MembershipRequestKind kind, MemberId member, int voters, int started, int active) =>
         MembershipRules.Check(Request(kind, member), Members(voters, started), Health(voters, active), _strict);
 
-    private static MembershipRequest Request(MembershipRequestKind kind, MemberId member) => new() { Kind = kind, Member = member };
+    private static MembershipRequest Request(MembershipRequestKind kind, MemberId member) =>
+        new() { Kind = kind, Member = member };
 
     /// <summary>Voters 1..n; the first ones are started.</summary>
     private static MemberTable Members(int voters, int started)
     {
         var members = new List<Member>();
         for (var i = 1; i <= voters; i++)
-            members.Add(new Member { Id = new MemberId((ulong)i), Name = i <= started ? "m" + i : "", PeerUrls = ["http://" + i] });
+            members.Add(
+                new Member
+                {
+                    Id = new MemberId((ulong)i),
+                    Name = i <= started ? "m" + i : "",
+                    PeerUrls = ["http://" + i],
+                }
+            );
         return new MemberTable(members, []);
     }
 
@@ -133,5 +193,14 @@ public sealed class MembershipRulesTests
     }
 
     private static PeerStatus Peer(int member, bool answers) =>
-        new(new MemberId((ulong)member), IsLearner: false, ReplicationState.Replicate, new LogIndex(100), new LogIndex(101), answers, 0, 0);
+        new(
+            new MemberId((ulong)member),
+            IsLearner: false,
+            ReplicationState.Replicate,
+            new LogIndex(100),
+            new LogIndex(101),
+            answers,
+            0,
+            0
+        );
 }

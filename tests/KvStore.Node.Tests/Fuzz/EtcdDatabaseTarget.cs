@@ -14,17 +14,37 @@ namespace KvStore.Node.Tests;
 public sealed class EtcdDatabaseTarget : FuzzTarget
 {
     public override IEnumerable<string> Words =>
-        [EtcdFile.Limits, EtcdFile.RemovedMembers, "clusterVersion", "downgrade", "storageVersion", "\"isLearner\":true", "\"enabled\":true"];
+        [
+            EtcdFile.Limits,
+            EtcdFile.RemovedMembers,
+            "clusterVersion",
+            "downgrade",
+            "storageVersion",
+            "\"isLearner\":true",
+            "\"enabled\":true",
+        ];
 
     public override IEnumerable<byte[]> StartingInputs()
     {
         var cluster = TestCluster.Found(1, seed: 1);
         var etcd = new EtcdMember(1, 1, 2).PutUpTo(4);
         etcd.Applied = 4;
-        foreach (var file in new[] { SnapshotFixture.Save(cluster, SnapshotFixture.Member(cluster, keys: 10))[..^SnapshotImage.SumBytes], etcd.Database() })
+        foreach (
+            var file in new[]
+            {
+                SnapshotFixture.Save(cluster, SnapshotFixture.Member(cluster, keys: 10))[..^SnapshotImage.SumBytes],
+                etcd.Database(),
+            }
+        )
         {
-            yield return Parts.Join([[(byte)'p'], .. file.Chunk(BoltFormat.PageBytes).Select(static page => page.AsSpan().TrimEnd((byte)0).ToArray())]);
-            yield return Parts.Join([[(byte)'r'], .. RecordsOf(SnapshotFixture.Open(file))]);
+            yield return Parts.Join([
+                [(byte)'p'],
+                .. file.Chunk(BoltFormat.PageBytes).Select(static page => page.AsSpan().TrimEnd((byte)0).ToArray()),
+            ]);
+            yield return Parts.Join([
+                [(byte)'r'],
+                .. RecordsOf(SnapshotFixture.Open(file)),
+            ]);
         }
     }
 
@@ -40,7 +60,8 @@ public sealed class EtcdDatabaseTarget : FuzzTarget
         disk.WriteAll("db", file);
         using var store = SnapshotFixture.NewStore();
         List<string>? shown = null;
-        var isSound = Accepts(() => EtcdDatabase.Read(disk, "db", isInUse: false))
+        var isSound =
+            Accepts(() => EtcdDatabase.Read(disk, "db", isInUse: false))
             & Accepts(() => SnapshotStatus.Of(SnapshotFixture.Open(file)))
             & Accepts(() => shown = KeysOf(new SnapshotKeys(SnapshotFixture.Open(file))));
         if (!Accepts(() => SnapshotRestore.Fill(store, SnapshotFixture.Open(file), bump: 0)))
@@ -79,7 +100,10 @@ public sealed class EtcdDatabaseTarget : FuzzTarget
             page.Clear();
             content.CopyTo(page);
             if (number < 2 && page.Slice(BoltFormat.PageHeaderBytes, BoltFormat.MetaBytes) is var meta)
-                BinaryPrimitives.WriteUInt64LittleEndian(meta[^sizeof(ulong)..], BoltFormat.Sum(meta[..^sizeof(ulong)]));
+                BinaryPrimitives.WriteUInt64LittleEndian(
+                    meta[^sizeof(ulong)..],
+                    BoltFormat.Sum(meta[..^sizeof(ulong)])
+                );
         }
 
         return file.ToArray();
@@ -87,15 +111,26 @@ public sealed class EtcdDatabaseTarget : FuzzTarget
 
     private static byte[] OfRecords(List<byte[]> parts)
     {
-        var records = parts.Chunk(3).Where(static record => record is [{ Length: > 0 and < 20 }, { Length: > 0 and < 1000 }, _])
-            .Select(static record => (Bucket: Convert.ToHexString(record[0]), Key: Convert.ToHexString(record[1]), Value: record[2]))
+        var records = parts
+            .Chunk(3)
+            .Where(static record => record is [{ Length: > 0 and < 20 }, { Length: > 0 and < 1000 }, _])
+            .Select(static record =>
+                (Bucket: Convert.ToHexString(record[0]), Key: Convert.ToHexString(record[1]), Value: record[2])
+            )
             .DistinctBy(static record => (record.Bucket, record.Key))
-            .OrderBy(static record => record.Bucket, StringComparer.Ordinal).ThenBy(static record => record.Key, StringComparer.Ordinal).ToList();
+            .OrderBy(static record => record.Bucket, StringComparer.Ordinal)
+            .ThenBy(static record => record.Key, StringComparer.Ordinal)
+            .ToList();
         var file = new ByteWriter();
         Write(new BoltWriter(file, Write(new BoltWriter(new ByteWriter(), default))));
         Assert.Equal(
-            Parts.Join(records.SelectMany(static record => new[] { Convert.FromHexString(record.Bucket), Convert.FromHexString(record.Key), record.Value })),
-            Parts.Join(RecordsOf(SnapshotFixture.Open(file.ToArray()))));
+            Parts.Join(
+                records.SelectMany(static record =>
+                    new[] { Convert.FromHexString(record.Bucket), Convert.FromHexString(record.Key), record.Value }
+                )
+            ),
+            Parts.Join(RecordsOf(SnapshotFixture.Open(file.ToArray())))
+        );
         return file.ToArray();
 
         BoltLayout Write(BoltWriter writer)
@@ -117,7 +152,7 @@ public sealed class EtcdDatabaseTarget : FuzzTarget
         var records = new List<byte[]>();
         foreach (var bucket in source.Buckets)
         {
-            for (var cursor = source.Pages.Scan(bucket); cursor.MoveNext();)
+            for (var cursor = source.Pages.Scan(bucket); cursor.MoveNext(); )
                 records.AddRange(bucket.NameBytes.ToArray(), cursor.Key.ToArray(), cursor.Value.ToArray());
         }
 

@@ -19,7 +19,10 @@ public sealed class AcquaintancesTests
         Run(First, members);
         var (restarted, emptied) = (members[0].Restart(), Found(3, _prng)[2]);
         Both(restarted, emptied).Should().Be((DirectoryIsNew, OwnDirectoryIsNew));
-        restarted.Known.Judge(emptied.Id, emptied.Known.IntroduceBriefly(), restarted.Status).Should().Be(DirectoryIsNew);
+        restarted
+            .Known.Judge(emptied.Id, emptied.Known.IntroduceBriefly(), restarted.Status)
+            .Should()
+            .Be(DirectoryIsNew);
         // Its disk was only not mounted.
         Both(restarted, members[2].Restart()).Should().Be((Admitted, Admitted));
     }
@@ -32,7 +35,10 @@ public sealed class AcquaintancesTests
         Run(First, empty[1..4]);
         var (restarted, founder) = (converted[0].Restart(logEnd: 50), empty[1].Restart());
         Both(restarted, founder).Should().Be((DirectoryIsNew, OtherHistory));
-        restarted.Known.Judge(founder.Id, founder.Known.IntroduceBriefly(), restarted.Status).Should().Be(DirectoryIsNew);
+        restarted
+            .Known.Judge(founder.Id, founder.Known.IntroduceBriefly(), restarted.Status)
+            .Should()
+            .Be(DirectoryIsNew);
         Run(Second, restarted, converted[1], converted[2], empty[4]);
     }
 
@@ -196,7 +202,9 @@ public sealed class AcquaintancesTests
 
     [Fact]
     public void MembersRestoredAtOtherRevisions_StayApart() =>
-        Both(Restore(3, revision: 9, _prng)[0], Restore(3, revision: 10, _prng)[1]).Should().Be((OtherHistory, OtherHistory));
+        Both(Restore(3, revision: 9, _prng)[0], Restore(3, revision: 10, _prng)[1])
+            .Should()
+            .Be((OtherHistory, OtherHistory));
 
     [Fact]
     public void SecondRestoreOfOneFile_AndAMemberOfTheFirst_StayApartAndRun()
@@ -248,7 +256,9 @@ public sealed class AcquaintancesTests
     public void HistoryId_IsProposedByTheFirstLeader_UnlessAnOlderReleaseRuns()
     {
         var members = Found(3, _prng);
-        (members[0].Known.MayProposeHistory(members[0].Status), members[0].MayProposeAsLeader()).Should().Be((false, true));
+        (members[0].Known.MayProposeHistory(members[0].Status), members[0].MayProposeAsLeader())
+            .Should()
+            .Be((false, true));
         members[0].MeetOlderRelease(members[1]);
         members[0].MayProposeAsLeader().Should().BeFalse();
     }
@@ -277,7 +287,23 @@ public sealed class AcquaintancesTests
         var stored = Found(3, _prng)[0].Known.ToStore();
         var opened = new OpenedData { Self = new MemberId(stored.Member) };
         new Acquaintances(stored, opened, _prng).ToStore().Directory.Should().Be(stored.Directory);
-        foreach (var other in new[] { opened with { IsNew = true }, opened with { Self = new MemberId(2) }, opened with { RestoredAt = new Revision(9) } })
+        foreach (
+            var other in new[]
+            {
+                opened with
+                {
+                    IsNew = true,
+                },
+                opened with
+                {
+                    Self = new MemberId(2),
+                },
+                opened with
+                {
+                    RestoredAt = new Revision(9),
+                },
+            }
+        )
             new Acquaintances(stored, other, _prng).ToStore().Directory.Should().NotBe(stored.Directory);
     }
 
@@ -293,5 +319,6 @@ public sealed class AcquaintancesTests
     }
 
     /// <summary>What the left one says of the right one, and the reverse.</summary>
-    private static (PeerVerdict, PeerVerdict) Both(KnowingMember left, KnowingMember right) => (left.Meet(right), right.Meet(left));
+    private static (PeerVerdict, PeerVerdict) Both(KnowingMember left, KnowingMember right) =>
+        (left.Meet(right), right.Meet(left));
 }

@@ -8,7 +8,14 @@ namespace KvStore.Node.Tests;
 public sealed class IdentityFileTests
 {
     private static readonly Introduction Before = new() { Member = 1, Directory = 2 };
-    private static readonly Introduction After = new(Before) { History = 3, Others = { new Acquaintance { Member = 4, Directory = 5 } } };
+    private static readonly Introduction After = new(Before)
+    {
+        History = 3,
+        Others =
+        {
+            new Acquaintance { Member = 4, Directory = 5 },
+        },
+    };
 
     [Fact]
     public void Write_LossOfPowerAtAnyCall_LeavesTheOldOrTheNewFile()
@@ -32,7 +39,10 @@ public sealed class IdentityFileTests
         for (var offset = 0; offset < disk.ReadAll(file.Path).Length; offset++)
         {
             disk.Rot(file.Path, offset, 0);
-            Invoking(file.Read).Should().ThrowExactly<StorageException>().WithMessage("data/member/identity: the file is damaged*");
+            Invoking(file.Read)
+                .Should()
+                .ThrowExactly<StorageException>()
+                .WithMessage("data/member/identity: the file is damaged*");
             disk.MendRot();
         }
     }

@@ -22,21 +22,41 @@ internal sealed class KnowingMember
 
     public MemberId Id => Status.Self;
 
-    public static KnowingMember[] Found(int count, Prng prng) =>
-        Begin(count, prng, self => new OpenedData { Self = self, IsNew = true, HasFounded = true, LogEnd = new LogIndex((ulong)count), BeginsAlone = count == 1 });
+    public static KnowingMember[] Found(int count, Prng prng) => Begin(count, prng, self => new OpenedData
+        {
+            Self = self,
+            IsNew = true,
+            HasFounded = true,
+            LogEnd = new LogIndex((ulong)count),
+            BeginsAlone = count == 1,
+        });
 
-    public static KnowingMember[] Restore(int count, long revision, Prng prng) => Begin(count, prng, self => new OpenedData
-    {
-        Self = self, LogEnd = new LogIndex((ulong)count), RestoredAt = new Revision(revision), RestoredMembers = [.. Ids(count)],
-    });
+    public static KnowingMember[] Restore(int count, long revision, Prng prng) =>
+        Begin(count, prng, self => new OpenedData
+        {
+            Self = self,
+            LogEnd = new LogIndex((ulong)count),
+            RestoredAt = new Revision(revision),
+            RestoredMembers = [.. Ids(count)],
+        });
 
     /// <summary>Members with the data of a release without the file.</summary>
-    public static KnowingMember[] Upgrade(int count, Prng prng) =>
-        Begin(count, prng, self => new OpenedData { Self = self, LogEnd = new LogIndex(50), HasHadLeader = true });
+    public static KnowingMember[] Upgrade(int count, Prng prng) => Begin(count, prng, self => new OpenedData
+        {
+            Self = self,
+            LogEnd = new LogIndex(50),
+            HasHadLeader = true,
+        });
 
     /// <summary>Members with etcd's directories. etcd had started the first ones.</summary>
     public static KnowingMember[] Convert(int count, int started, Prng prng) =>
-        Begin(count, prng, self => new OpenedData { Self = self, LogEnd = new LogIndex(50), HasHadLeader = true, MembersOfEtcd = [.. Ids(started)] });
+        Begin(count, prng, self => new OpenedData
+        {
+            Self = self,
+            LogEnd = new LogIndex(50),
+            HasHadLeader = true,
+            MembersOfEtcd = [.. Ids(started)],
+        });
 
     /// <summary>A new member, which the given ones list from now on.</summary>
     public static KnowingMember Join(ulong id, Prng prng, params KnowingMember[] listing)
@@ -44,7 +64,12 @@ internal sealed class KnowingMember
         var self = new MemberId(id);
         foreach (var member in listing)
             member.Status = member.Status with { Members = [.. member.Status.Members, new Member { Id = self }] };
-        return new KnowingMember(null, new OpenedData { Self = self, IsNew = true }, new NodeStatus { Cluster = default, Self = self }, prng);
+        return new KnowingMember(
+            null,
+            new OpenedData { Self = self, IsNew = true },
+            new NodeStatus { Cluster = default, Self = self },
+            prng
+        );
     }
 
     /// <summary>The members apply the ID of their history, and all meet.</summary>
@@ -61,20 +86,34 @@ internal sealed class KnowingMember
 
     public void Apply(ulong index) => Status = Status with { AppliedIndex = new LogIndex(index) };
 
-    public void Remove(params KnowingMember[] others) => Status = Status with
-    {
-        Members = [.. Status.Members.Where(member => others.All(other => other.Id != member.Id))],
-        RemovedMembers = [.. others.Select(other => other.Id)],
-    };
+    public void Remove(params KnowingMember[] others) =>
+        Status = Status with
+        {
+            Members = [.. Status.Members.Where(member => others.All(other => other.Id != member.Id))],
+            RemovedMembers = [.. others.Select(other => other.Id)],
+        };
 
     /// <summary>Another process on this directory, or on a copy whose log ends earlier. It has applied nothing yet.</summary>
     public KnowingMember Restart(ulong? logEnd = null, bool isForced = false)
     {
         var opened = new OpenedData
         {
-            Self = Id, LogEnd = new LogIndex(logEnd ?? Status.AppliedIndex.Value), HasHadLeader = true, WasForced = isForced, BeginsAlone = isForced,
+            Self = Id,
+            LogEnd = new LogIndex(logEnd ?? Status.AppliedIndex.Value),
+            HasHadLeader = true,
+            WasForced = isForced,
+            BeginsAlone = isForced,
         };
-        return new KnowingMember(Known.ToStore(), opened, Status with { AppliedIndex = LogIndex.Zero, History = 0 }, _prng);
+        return new KnowingMember(
+            Known.ToStore(),
+            opened,
+            Status with
+            {
+                AppliedIndex = LogIndex.Zero,
+                History = 0,
+            },
+            _prng
+        );
     }
 
     /// <summary>The other member connects to this one.</summary>
@@ -84,14 +123,23 @@ internal sealed class KnowingMember
 
     public bool MayProposeAsLeader() => Known.MayProposeHistory(Status with { Role = NodeRole.Leader });
 
-    private static IEnumerable<MemberId> Ids(int count) => Enumerable.Range(1, count).Select(static id => new MemberId((ulong)id));
+    private static IEnumerable<MemberId> Ids(int count) =>
+        Enumerable.Range(1, count).Select(static id => new MemberId((ulong)id));
 
     private static KnowingMember[] Begin(int count, Prng prng, Func<MemberId, OpenedData> open) =>
-    [
-        .. Ids(count).Select(self => new KnowingMember(
-            null,
-            open(self),
-            new NodeStatus { Cluster = default, Self = self, AppliedIndex = open(self).LogEnd, Members = [.. Ids(count).Select(id => new Member { Id = id })] },
-            prng)),
-    ];
+        [
+            .. Ids(count)
+                .Select(self => new KnowingMember(
+                    null,
+                    open(self),
+                    new NodeStatus
+                    {
+                        Cluster = default,
+                        Self = self,
+                        AppliedIndex = open(self).LogEnd,
+                        Members = [.. Ids(count).Select(id => new Member { Id = id })],
+                    },
+                    prng
+                )),
+        ];
 }

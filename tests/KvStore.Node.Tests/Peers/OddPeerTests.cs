@@ -33,14 +33,29 @@ public sealed class OddPeerTests
             var data = prng.Chance(1, 3) ? odd.MakeBytes<MembershipCommand>() : odd.MakeBytes<Command>();
             var isChange = prng.Chance(1, 3);
             // A command of a later version ends the member: it cannot know what the others make of it.
-            if (!isChange && CommandFields.TryRead(data, out var command) && command.Kind != CommandKind.None && !command.IsKnown)
+            if (
+                !isChange
+                && CommandFields.TryRead(data, out var command)
+                && command.Kind != CommandKind.None
+                && !command.IsKnown
+            )
                 continue;
             var entry = new LogEntry(term, last.Next, isChange ? LogEntryKind.Membership : LogEntryKind.Command, data);
-            Tell(member, leader, new RaftMessage
-            {
-                Kind = RaftMessageKind.Append, From = leader.Id, To = member.Id, Term = term, Index = last, LogTerm = lastTerm, Commit = last.Next,
-                Entries = new[] { entry },
-            });
+            Tell(
+                member,
+                leader,
+                new RaftMessage
+                {
+                    Kind = RaftMessageKind.Append,
+                    From = leader.Id,
+                    To = member.Id,
+                    Term = term,
+                    Index = last,
+                    LogTerm = lastTerm,
+                    Commit = last.Next,
+                    Entries = new[] { entry },
+                }
+            );
             (last, lastTerm) = (last.Next, term);
             cluster.Until(() => member.Status.AppliedIndex == last || member.Status.IsRemoved, "the entry applied");
             if (prng.Chance(1, 30))
@@ -98,14 +113,21 @@ public sealed class OddPeerTests
         (isAdopted || seed % 5 != 0).Should().BeTrue("a sound snapshot is adopted");
         Restart(cluster, member);
         using var view = member.Node!.OpenView();
-        for (var cursor = view.Seek([0], [0], Revision.Zero); cursor.MoveNext();)
+        for (var cursor = view.Seek([0], [0], Revision.Zero); cursor.MoveNext(); )
             view.CopyKeyValue(cursor.Version, new ByteWriter());
     }
 
     /// <summary>One member of three that runs; the test speaks for the others.</summary>
     private static (TestCluster Cluster, TestMember Member, TestMember Other) Alone(ulong seed, bool leftBehind = false)
     {
-        var cluster = TestCluster.Found(3, seed, static options => options with { FlushAfterEntries = 5, CatchUpEntries = 5, CompactLogEvery = 5 });
+        var cluster = TestCluster.Found(3, seed, static options =>
+            options with
+            {
+                FlushAfterEntries = 5,
+                CatchUpEntries = 5,
+                CompactLogEvery = 5,
+            }
+        );
         var leader = cluster.Leader();
         var member = cluster.Members.First(one => one != leader);
         cluster.UntilConverged();
@@ -114,7 +136,13 @@ public sealed class OddPeerTests
         cluster.AwaitOk(leader, leader.Propose(CommandKind.LeaseGrant, [0x08, 60, 0x10, 7]));
         for (var i = 0; i < 10; i++)
             cluster.AwaitOk(leader, leader.Put("k" + i, "value " + i, lease: i % 3 == 0 ? 7 : 0));
-        cluster.AwaitOk(leader, leader.Propose(CommandKind.RoleAdd, Google.Protobuf.MessageExtensions.ToByteArray(new Protocol.Etcd.AuthRoleAddRequest { Name = "r" })));
+        cluster.AwaitOk(
+            leader,
+            leader.Propose(
+                CommandKind.RoleAdd,
+                Google.Protobuf.MessageExtensions.ToByteArray(new Protocol.Etcd.AuthRoleAddRequest { Name = "r" })
+            )
+        );
         cluster.Run(TimeSpan.FromSeconds(1));
         foreach (var other in cluster.Members)
         {
@@ -151,7 +179,14 @@ public sealed class OddPeerTests
     private static RaftMessage OddMessage(Prng prng, OddMessages odd, TestMember member, MemberId from)
     {
         var kind = (RaftMessageKind)prng.Below((int)RaftMessageKind.Commit + 2);
-        var hasTerm = kind is not (RaftMessageKind.Propose or RaftMessageKind.ReadIndex or RaftMessageKind.ReadIndexResponse or RaftMessageKind.TransferLeadership);
+        var hasTerm =
+            kind
+            is not (
+                RaftMessageKind.Propose
+                or RaftMessageKind.ReadIndex
+                or RaftMessageKind.ReadIndexResponse
+                or RaftMessageKind.TransferLeadership
+            );
         var term = Near(prng, member.Status.Term.Value);
         var index = Near(prng, member.Status.CommitIndex.Value);
         var logTerm = index == 0 ? 0 : Math.Min(term, prng.Chance(2, 3) ? 2 : Near(prng, 2));
@@ -159,20 +194,34 @@ public sealed class OddPeerTests
         for (var i = 0; i < entries.Length; i++)
         {
             entries[i] = new LogEntry(
-                new Term(term), new LogIndex(index + 1 + (ulong)i), (LogEntryKind)prng.Below(3),
-                prng.Chance(1, 2) ? odd.MakeBytes<MembershipCommand>() : Known(odd.MakeBytes<Command>()));
+                new Term(term),
+                new LogIndex(index + 1 + (ulong)i),
+                (LogEntryKind)prng.Below(3),
+                prng.Chance(1, 2) ? odd.MakeBytes<MembershipCommand>() : Known(odd.MakeBytes<Command>())
+            );
         }
 
         return new RaftMessage
         {
-            Kind = kind, From = from, To = member.Id, Term = new Term(hasTerm ? term : 0), Index = new LogIndex(index), LogTerm = new Term(logTerm),
-            Commit = new LogIndex(Near(prng, member.Status.CommitIndex.Value)), CommitTerm = new Term(prng.Below(3UL)), Entries = entries,
-            Reject = prng.Chance(1, 2), Force = prng.Chance(1, 5), HintIndex = new LogIndex(Near(prng, index)),
-            Token = new ReadToken(Near(prng, term), Near(prng, 3)), Target = prng.Chance(1, 2) ? from : member.Id,
+            Kind = kind,
+            From = from,
+            To = member.Id,
+            Term = new Term(hasTerm ? term : 0),
+            Index = new LogIndex(index),
+            LogTerm = new Term(logTerm),
+            Commit = new LogIndex(Near(prng, member.Status.CommitIndex.Value)),
+            CommitTerm = new Term(prng.Below(3UL)),
+            Entries = entries,
+            Reject = prng.Chance(1, 2),
+            Force = prng.Chance(1, 5),
+            HintIndex = new LogIndex(Near(prng, index)),
+            Token = new ReadToken(Near(prng, term), Near(prng, 3)),
+            Target = prng.Chance(1, 2) ? from : member.Id,
         };
     }
 
-    private static byte[] Known(byte[] command) => CommandFields.TryRead(command, out var fields) && fields.IsKnown ? command : [0xFF];
+    private static byte[] Known(byte[] command) =>
+        CommandFields.TryRead(command, out var fields) && fields.IsKnown ? command : [0xFF];
 
     private static SnapshotPart OddPart(Prng prng, OddMessages odd, TestCluster cluster)
     {
@@ -182,11 +231,25 @@ public sealed class OddPeerTests
             one = (byte)prng.Below(9);
         return prng.Below(5) switch
         {
-            0 => new SnapshotPart.Manifest(id, new SnapshotMetadata(new LogIndex(Near(prng, 60) | 1), new Term(1), Membership.OfVoters(cluster.Members.Take(1 + prng.Below(3)).Select(static one => one.Id))), new Term(1 + Near(prng, 3) % 9)),
+            0 => new SnapshotPart.Manifest(
+                id,
+                new SnapshotMetadata(
+                    new LogIndex(Near(prng, 60) | 1),
+                    new Term(1),
+                    Membership.OfVoters(cluster.Members.Take(1 + prng.Below(3)).Select(static one => one.Id))
+                ),
+                new Term(1 + Near(prng, 3) % 9)
+            ),
             1 => new SnapshotPart.Received(id, Near(prng, 2)),
             2 => new SnapshotPart.Complete(id),
             3 => new SnapshotPart.Refused(id),
-            _ => new SnapshotPart.Chunk(id, Near(prng, 1) % 2, prng.Chance(1, 3), Crc32C.Of(records), prng.Chance(3, 4) ? records : odd.Damage(records)),
+            _ => new SnapshotPart.Chunk(
+                id,
+                Near(prng, 1) % 2,
+                prng.Chance(1, 3),
+                Crc32C.Of(records),
+                prng.Chance(3, 4) ? records : odd.Damage(records)
+            ),
         };
     }
 
@@ -202,19 +265,24 @@ public sealed class OddPeerTests
             if (isOdd && prng.Chance(1, 30))
                 continue;
             var isChanged = isOdd && prng.Chance(1, 30);
-            SnapshotContents.Append(records, isChanged && prng.Chance(1, 2) ? odd.Damage(scan.Key.ToArray()) : scan.Key, isChanged ? odd.Damage(scan.Value.ToArray()) : scan.Value);
+            SnapshotContents.Append(
+                records,
+                isChanged && prng.Chance(1, 2) ? odd.Damage(scan.Key.ToArray()) : scan.Key,
+                isChanged ? odd.Damage(scan.Value.ToArray()) : scan.Value
+            );
         }
 
         return records.ToArray();
     }
 
-    private static ulong Near(Prng prng, ulong value) => prng.Below(30) switch
-    {
-        0 => 0,
-        1 => ulong.MaxValue,
-        2 => 1UL << 62,
-        < 8 => value + 1,
-        < 12 => value == 0 ? 0 : value - 1,
-        _ => value,
-    };
+    private static ulong Near(Prng prng, ulong value) =>
+        prng.Below(30) switch
+        {
+            0 => 0,
+            1 => ulong.MaxValue,
+            2 => 1UL << 62,
+            < 8 => value + 1,
+            < 12 => value == 0 ? 0 : value - 1,
+            _ => value,
+        };
 }

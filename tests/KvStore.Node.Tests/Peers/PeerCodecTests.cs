@@ -29,7 +29,12 @@ public sealed class PeerCodecTests
     public void Proposal_ForOneTerm_HasAFlagThatOlderReleasesRefuse()
     {
         const int FlagsAt = 26;
-        var proposal = new RaftMessage { Kind = RaftMessageKind.Propose, From = _one, To = _two };
+        var proposal = new RaftMessage
+        {
+            Kind = RaftMessageKind.Propose,
+            From = _one,
+            To = _two,
+        };
         _sender.Encode(proposal).Span[FlagsAt].Should().Be(0);
         _sender.Encode(proposal with { LogTerm = new Term(2) }).Span[FlagsAt].Should().Be(8);
     }
@@ -37,11 +42,31 @@ public sealed class PeerCodecTests
     [Fact]
     public void SnapshotParts_ComeOutAsTheyWentIn()
     {
-        var snapshot = new SnapshotMetadata(new LogIndex(9), new Term(2), new Membership { Voters = [_one, _two], Learners = [new MemberId(3)] });
-        RoundTrip(new SnapshotPart.Manifest(5, snapshot, new Term(3))).Should().Be(new SnapshotPart.Manifest(5, snapshot, new Term(3)));
-        var joint = snapshot with { Membership = new Membership { Voters = [_one], OutgoingVoters = [_two], Learners = [new MemberId(3)], AutoLeave = true } };
-        RoundTrip(new SnapshotPart.Manifest(5, joint, new Term(3))).Should().Be(new SnapshotPart.Manifest(5, joint, new Term(3)));
-        var chunk = RoundTrip(new SnapshotPart.Chunk(5, 8, true, 0xFFFFFFFF, new byte[] { 1, 2, 3 })).Should().BeOfType<SnapshotPart.Chunk>().Which;
+        var snapshot = new SnapshotMetadata(
+            new LogIndex(9),
+            new Term(2),
+            new Membership { Voters = [_one, _two], Learners = [new MemberId(3)] }
+        );
+        RoundTrip(new SnapshotPart.Manifest(5, snapshot, new Term(3)))
+            .Should()
+            .Be(new SnapshotPart.Manifest(5, snapshot, new Term(3)));
+        var joint = snapshot with
+        {
+            Membership = new Membership
+            {
+                Voters = [_one],
+                OutgoingVoters = [_two],
+                Learners = [new MemberId(3)],
+                AutoLeave = true,
+            },
+        };
+        RoundTrip(new SnapshotPart.Manifest(5, joint, new Term(3)))
+            .Should()
+            .Be(new SnapshotPart.Manifest(5, joint, new Term(3)));
+        var chunk = RoundTrip(new SnapshotPart.Chunk(5, 8, true, 0xFFFFFFFF, new byte[] { 1, 2, 3 }))
+            .Should()
+            .BeOfType<SnapshotPart.Chunk>()
+            .Which;
         (chunk.Id, chunk.Sequence, chunk.IsLast, chunk.Sum).Should().Be((5UL, 8UL, true, 0xFFFFFFFFU));
         chunk.Records.ToArray().Should().Equal(1, 2, 3);
         RoundTrip(new SnapshotPart.Received(5, 4)).Should().Be(new SnapshotPart.Received(5, 4));
@@ -54,11 +79,25 @@ public sealed class PeerCodecTests
     {
         var chunk = new SnapshotPart.Chunk(5, 8, true, 0xFF, new byte[] { 1, 2, 3 }) { PlainBytes = 300 };
         var refused = new SnapshotPart.Refused(5, CatchUpProblem.MemberDiskFull);
-        new SnapshotPart[] { chunk, refused }.Select(part => Convert.ToHexStringLower(_sender.Encode(_two, part).Span[25..^4]))
-            .Should().Equal("06050801ff0103010203ac02", "070503");
+        new SnapshotPart[] { chunk, refused }
+            .Select(part => Convert.ToHexStringLower(_sender.Encode(_two, part).Span[25..^4]))
+            .Should()
+            .Equal("06050801ff0103010203ac02", "070503");
         RoundTrip(chunk).Should().BeOfType<SnapshotPart.Chunk>().Which.PlainBytes.Should().Be(300);
         RoundTrip(refused).Should().Be(refused);
-        foreach (var wrong in new SnapshotPart[] { chunk with { PlainBytes = ChunkCompression.PlainBytesMax + 1 }, refused with { Why = CatchUpProblem.None } })
+        foreach (
+            var wrong in new SnapshotPart[]
+            {
+                chunk with
+                {
+                    PlainBytes = ChunkCompression.PlainBytesMax + 1,
+                },
+                refused with
+                {
+                    Why = CatchUpProblem.None,
+                },
+            }
+        )
             _receiver.TryDecode(_one, _sender.Encode(_two, wrong), out _).Should().Be("the snapshot part is invalid");
     }
 
@@ -67,7 +106,13 @@ public sealed class PeerCodecTests
     {
         var report = new CatchUp(_two, CatchUpStage.Log)
         {
-            Problem = CatchUpProblem.TooSlow, BytesDone = 1, BytesLeft = 300, EntriesLeft = 3, BytesPerSecond = 4, TimeLeft = TimeSpan.Zero, Elapsed = TimeSpan.FromSeconds(6),
+            Problem = CatchUpProblem.TooSlow,
+            BytesDone = 1,
+            BytesLeft = 300,
+            EntriesLeft = 3,
+            BytesPerSecond = 4,
+            TimeLeft = TimeSpan.Zero,
+            Elapsed = TimeSpan.FromSeconds(6),
         };
         Convert.ToHexStringLower(_sender.Encode(report).Span[25..^4]).Should().Be("030801ac0203040106");
         foreach (var sent in new[] { report, report with { TimeLeft = null } })
@@ -85,11 +130,31 @@ public sealed class PeerCodecTests
     {
         var message = new RaftMessage
         {
-            Kind = RaftMessageKind.Append, From = _one, To = _two, Reject = true, Force = true, Term = new Term(1), Index = new LogIndex(2), LogTerm = new Term(3),
-            Commit = new LogIndex(4), CommitTerm = new Term(5), HintIndex = new LogIndex(6), Token = new ReadToken(7, 300), Target = new MemberId(9),
-            Entries = new[] { new LogEntry(new Term(1), new LogIndex(3), LogEntryKind.Membership, new byte[] { 0xAA, 0xBB }) },
+            Kind = RaftMessageKind.Append,
+            From = _one,
+            To = _two,
+            Reject = true,
+            Force = true,
+            Term = new Term(1),
+            Index = new LogIndex(2),
+            LogTerm = new Term(3),
+            Commit = new LogIndex(4),
+            CommitTerm = new Term(5),
+            HintIndex = new LogIndex(6),
+            Token = new ReadToken(7, 300),
+            Target = new MemberId(9),
+            Entries = new[]
+            {
+                new LogEntry(new Term(1), new LogIndex(3), LogEntryKind.Membership, new byte[] { 0xAA, 0xBB }),
+            },
         };
-        var membership = new Membership { Voters = [_one], OutgoingVoters = [_two], Learners = [new MemberId(3)], AutoLeave = true };
+        var membership = new Membership
+        {
+            Voters = [_one],
+            OutgoingVoters = [_two],
+            Learners = [new MemberId(3)],
+            AutoLeave = true,
+        };
         var snapshot = new SnapshotMetadata(new LogIndex(9), new Term(2), membership);
         byte[][] frames =
         [
@@ -97,18 +162,25 @@ public sealed class PeerCodecTests
             _sender.EncodeRemoved(_two).ToArray(),
             .. new SnapshotPart[]
             {
-                new SnapshotPart.Manifest(5, snapshot, new Term(3)), new SnapshotPart.Chunk(5, 8, true, 0xFF, new byte[] { 1, 2, 3 }), new SnapshotPart.Received(5, 4),
-                new SnapshotPart.Complete(5), new SnapshotPart.Refused(5),
+                new SnapshotPart.Manifest(5, snapshot, new Term(3)),
+                new SnapshotPart.Chunk(5, 8, true, 0xFF, new byte[] { 1, 2, 3 }),
+                new SnapshotPart.Received(5, 4),
+                new SnapshotPart.Complete(5),
+                new SnapshotPart.Refused(5),
             }.Select(part => _sender.Encode(_two, part).ToArray()),
         ];
-        frames.Select(Convert.ToHexStringLower).Should().Equal(
-            "01070000000000000001000000000000000200000000000000050301020304050607ac02090101030202aabbb3a65813",
-            "030700000000000000010000000000000002000000000000002ec24326",
-            "020700000000000000010000000000000002000000000000000105090203010101030102081ae35a",
-            "0207000000000000000100000000000000020000000000000002050801ff01030102030c32fcd0",
-            "020700000000000000010000000000000002000000000000000305043257f3cb",
-            "0207000000000000000100000000000000020000000000000004054a91c27d",
-            "0207000000000000000100000000000000020000000000000005053d09606e");
+        frames
+            .Select(Convert.ToHexStringLower)
+            .Should()
+            .Equal(
+                "01070000000000000001000000000000000200000000000000050301020304050607ac02090101030202aabbb3a65813",
+                "030700000000000000010000000000000002000000000000002ec24326",
+                "020700000000000000010000000000000002000000000000000105090203010101030102081ae35a",
+                "0207000000000000000100000000000000020000000000000002050801ff01030102030c32fcd0",
+                "020700000000000000010000000000000002000000000000000305043257f3cb",
+                "0207000000000000000100000000000000020000000000000004054a91c27d",
+                "0207000000000000000100000000000000020000000000000005053d09606e"
+            );
     }
 
     /// <summary>R9: wrong cluster, wrong addressee, another sender than the connection's.</summary>
@@ -116,10 +188,19 @@ public sealed class PeerCodecTests
     public void Frame_ForSomebodyElse_IsRefused()
     {
         var frame = _sender.Encode(Heartbeat());
-        new PeerCodec(new ClusterId(8), _two).TryDecode(_one, frame, out _).Should().Be("the frame is from another cluster");
-        new PeerCodec(_cluster, new MemberId(3)).TryDecode(_one, frame, out _).Should().Be("the frame is for another member");
+        new PeerCodec(new ClusterId(8), _two)
+            .TryDecode(_one, frame, out _)
+            .Should()
+            .Be("the frame is from another cluster");
+        new PeerCodec(_cluster, new MemberId(3))
+            .TryDecode(_one, frame, out _)
+            .Should()
+            .Be("the frame is for another member");
         _receiver.TryDecode(new MemberId(3), frame, out _).Should().Be("the frame has the wrong sender");
-        _sender.TryDecode(_one, _sender.Encode(Heartbeat() with { To = _one }), out _).Should().Be("the frame has the wrong sender");
+        _sender
+            .TryDecode(_one, _sender.Encode(Heartbeat() with { To = _one }), out _)
+            .Should()
+            .Be("the frame has the wrong sender");
     }
 
     /// <summary>Fuzz: any byte changed, any length cut, any bytes at all: refused, or a well-formed message; never an exception.</summary>
@@ -148,7 +229,10 @@ public sealed class PeerCodecTests
             var frame = prng.Chance(1, 2) ? _sender.Encode(RandomMessage(prng)).ToArray() : RandomPart(prng).ToArray();
             for (var n = prng.Below(4); n >= 0; n--)
                 frame[25 + prng.Below(frame.Length - 29)] = (byte)prng.NextUInt64();
-            System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(frame.AsSpan(^4), Crc32C.Of(frame.AsSpan(..^4)));
+            System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(
+                frame.AsSpan(^4),
+                Crc32C.Of(frame.AsSpan(..^4))
+            );
             if (_receiver.TryDecode(_one, frame, out var decoded) is null && decoded.Kind == PeerFrameKind.Raft)
             {
                 accepted++;
@@ -190,11 +274,22 @@ public sealed class PeerCodecTests
         }
     }
 
-    private static RaftMessage Heartbeat() => new() { Kind = RaftMessageKind.Heartbeat, From = _one, To = _two, Term = new Term(1) };
+    private static RaftMessage Heartbeat() =>
+        new()
+        {
+            Kind = RaftMessageKind.Heartbeat,
+            From = _one,
+            To = _two,
+            Term = new Term(1),
+        };
 
     private ReadOnlyMemory<byte> RandomPart(Prng prng)
     {
-        var snapshot = new SnapshotMetadata(new LogIndex(1 + prng.Below(99UL)), new Term(1), Membership.OfVoters(_one, _two));
+        var snapshot = new SnapshotMetadata(
+            new LogIndex(1 + prng.Below(99UL)),
+            new Term(1),
+            Membership.OfVoters(_one, _two)
+        );
         return prng.Below(3) switch
         {
             0 => _sender.Encode(_two, new SnapshotPart.Manifest(prng.NextUInt64(), snapshot, new Term(5))),
@@ -212,7 +307,12 @@ public sealed class PeerCodecTests
         {
             var data = new byte[prng.Below(40)];
             prng.Fill(data);
-            entries[i] = new LogEntry(new Term(3), new LogIndex(index + 1 + (ulong)i), (LogEntryKind)prng.Below(3), data);
+            entries[i] = new LogEntry(
+                new Term(3),
+                new LogIndex(index + 1 + (ulong)i),
+                (LogEntryKind)prng.Below(3),
+                data
+            );
         }
 
         return new RaftMessage

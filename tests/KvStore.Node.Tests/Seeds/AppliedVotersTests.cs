@@ -54,11 +54,16 @@ public sealed class AppliedVotersTests
 
     private void Learn(ulong applied, params MemberId[] voters) => _voters.Learn(Status(applied, voters));
 
-    private static NodeStatus Status(ulong applied, params MemberId[] voters) => new()
-    {
-        Cluster = new ClusterId(1),
-        Self = voters[0],
-        AppliedIndex = new LogIndex(applied),
-        Members = [.. voters.Select(static id => new Member { Id = id }), new Member { Id = new MemberId(9), IsLearner = true }],
-    };
+    private static NodeStatus Status(ulong applied, params MemberId[] voters) =>
+        new()
+        {
+            Cluster = new ClusterId(1),
+            Self = voters[0],
+            AppliedIndex = new LogIndex(applied),
+            Members =
+            [
+                .. voters.Select(static id => new Member { Id = id }),
+                new Member { Id = new MemberId(9), IsLearner = true },
+            ],
+        };
 }

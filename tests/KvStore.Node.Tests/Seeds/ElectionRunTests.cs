@@ -18,13 +18,24 @@ public sealed class ElectionRunTests
         figures.WithoutLeader.Should().HaveCount(12);
         figures.SplitVotes.Should().Be(0);
         // An election timeout, less what had passed of it, and two round trips.
-        Assert.All(figures.WithoutLeader, static time => time.Should().BeGreaterThanOrEqualTo(TimeSpan.FromSeconds(0.9)).And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.3)));
+        Assert.All(figures.WithoutLeader, static time =>
+            time.Should()
+                .BeGreaterThanOrEqualTo(TimeSpan.FromSeconds(0.9))
+                .And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.3))
+        );
     }
 
     [Fact]
     public void LeaderCutOff_RoundTripsOf50Milliseconds_APutWaitsAtMost1200()
     {
-        var figures = ElectionRun.LoseLeaders(seed: 1, members: 3, Far / 2, jitter: Far / 10, times: 11, LeaderLoss.CutOff);
+        var figures = ElectionRun.LoseLeaders(
+            seed: 1,
+            members: 3,
+            Far / 2,
+            jitter: Far / 10,
+            times: 11,
+            LeaderLoss.CutOff
+        );
         figures.UntilPut.Order().ElementAt(5).Should().BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.2));
     }
 
@@ -51,7 +62,10 @@ public sealed class ElectionRunTests
         cluster.UntilConverged();
         cluster.Alive.Select(static member => member.Status.Counters.LeaderChanges).Should().Equal(1, 1, 1);
         leader.Kill();
-        cluster.Until(() => cluster.Alive.All(member => member.Status.HasLeader && member.Status.Leader != leader.Id), "the next leader");
+        cluster.Until(
+            () => cluster.Alive.All(member => member.Status.HasLeader && member.Status.Leader != leader.Id),
+            "the next leader"
+        );
         cluster.Alive.Select(static member => member.Status.Counters.LeaderChanges).Should().Equal(2, 2);
     }
 
@@ -61,11 +75,16 @@ public sealed class ElectionRunTests
         var figures = ElectionRun.LoseLeaders(seed: 2, members: 3, Far, jitter: Far / 10, times: 12, LeaderLoss.Ended);
         figures.Failure.Should().BeNull();
         figures.SplitVotes.Should().Be(0);
-        Assert.All(figures.WithoutLeader, static time => time.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.3)));
+        Assert.All(figures.WithoutLeader, static time =>
+            time.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.3))
+        );
     }
 
     /// <summary>Heartbeats that come up to three of their intervals late are no reason.</summary>
     [Fact]
     public void LeaderAlive_UnderJitter_IsNotReplaced() =>
-        ElectionRun.Idle(seed: 3, members: 3, Far, jitter: TimeSpan.FromMilliseconds(300), TimeSpan.FromSeconds(60)).Should().Be(0);
+        ElectionRun
+            .Idle(seed: 3, members: 3, Far, jitter: TimeSpan.FromMilliseconds(300), TimeSpan.FromSeconds(60))
+            .Should()
+            .Be(0);
 }

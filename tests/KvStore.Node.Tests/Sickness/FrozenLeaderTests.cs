@@ -21,7 +21,9 @@ public sealed class FrozenLeaderTests
             cluster.Run(TimeSpan.FromMilliseconds(1));
         }
 
-        puts.Select(put => cluster.AwaitOk(member, put).Revision.Value).Should().Equal(puts.Select((_, i) => before.Value + i + 1));
+        puts.Select(put => cluster.AwaitOk(member, put).Revision.Value)
+            .Should()
+            .Equal(puts.Select((_, i) => before.Value + i + 1));
         (cluster.World.Now - frozen).Should().BeLessThan(TimeSpan.FromSeconds(2));
 
         // The old leader finds the commands in its connection when it goes on.

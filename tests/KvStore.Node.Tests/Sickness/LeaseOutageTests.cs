@@ -63,7 +63,10 @@ public sealed class LeaseOutageTests
 
     private static void Grant(TestCluster cluster, TestMember leader)
     {
-        cluster.AwaitOk(leader, leader.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease, TTL = 2 }.ToByteArray()));
+        cluster.AwaitOk(
+            leader,
+            leader.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = Lease, TTL = 2 }.ToByteArray())
+        );
         cluster.AwaitOk(leader, leader.Put("lock", "held", Lease));
     }
 }

@@ -136,14 +136,21 @@ public sealed class SickMemberTests
         for (var tick = 0; tick < 100; tick++)
         {
             cluster.Run(TimeSpan.FromMilliseconds(100));
-            cluster.Members.Select(static member => member.Node!.Stall).Should().OnlyContain(static stall => stall!.Value.IsHang && !stall.Value.SendsClientsAway);
+            cluster
+                .Members.Select(static member => member.Node!.Stall)
+                .Should()
+                .OnlyContain(static stall => stall!.Value.IsHang && !stall.Value.SendsClientsAway);
         }
 
         // The followers hear of each other only from the leader, which still hangs.
         var sound = cluster.Members.FirstOrDefault(member => member != leader) ?? leader;
         sound.Process.Resume();
         cluster.Run(_noticed);
-        cluster.Members.Where(member => member != sound).All(static member => member.Node!.Stall is { SendsClientsAway: true }).Should().BeTrue();
+        cluster
+            .Members.Where(member => member != sound)
+            .All(static member => member.Node!.Stall is { SendsClientsAway: true })
+            .Should()
+            .BeTrue();
     }
 
     [Theory]
@@ -202,7 +209,9 @@ public sealed class SickMemberTests
         leader.Status.Peers.Should().HaveCount(3).And.OnlyContain(static peer => peer.RecentlyActive);
     }
 
-    internal static (TestCluster Cluster, TestMember Leader, TestMember[] Followers) Three(Func<NodeOptions, NodeOptions>? configure = null)
+    internal static (TestCluster Cluster, TestMember Leader, TestMember[] Followers) Three(
+        Func<NodeOptions, NodeOptions>? configure = null
+    )
     {
         var cluster = TestCluster.Found(3, seed: 1, configure);
         var leader = cluster.Leader();

@@ -39,7 +39,13 @@ public sealed class StallTests
     [Fact]
     public void Snapshot_ThatCannotBeStored_IsAStall()
     {
-        var (cluster, leader, followers) = SickMemberTests.Three(static options => options with { CatchUpEntries = 5, CompactLogEvery = 5 });
+        var (cluster, leader, followers) = SickMemberTests.Three(static options =>
+            options with
+            {
+                CatchUpEntries = 5,
+                CompactLogEvery = 5,
+            }
+        );
         var member = followers[0];
         cluster.Isolate(member);
         for (var i = 0; i < 30; i++)
@@ -80,7 +86,13 @@ public sealed class StallTests
     [Fact]
     public void Member_ThatIsTooFarBehindToAcceptWrites_SaysSo()
     {
-        var (cluster, leader, followers) = SickMemberTests.Three(static options => options with { CommitApplyGapMax = 20, ApplyBatchBytesMax = 1 });
+        var (cluster, leader, followers) = SickMemberTests.Three(static options =>
+            options with
+            {
+                CommitApplyGapMax = 20,
+                ApplyBatchBytesMax = 1,
+            }
+        );
         followers[0].Process.LaneDelay = static lane => TimeSpan.FromSeconds(lane == "apply" ? 0.2 : 0);
         for (var i = 0; i < 50; i++)
             cluster.AwaitOk(leader, leader.Put("a", "1"));
@@ -107,7 +119,12 @@ public sealed class StallTests
     [InlineData(300, true, true)]
     public void StoreWrite_ThatTakesLong_IsAStallUnlessItChangesManyKeys(int keys, bool onlyLooks, bool isStall)
     {
-        var cluster = TestCluster.Found(1, seed: 1, static options => options with { StepAllowance = TimeSpan.FromMilliseconds(10) });
+        var cluster = TestCluster.Found(1, seed: 1, static options =>
+            options with
+            {
+                StepAllowance = TimeSpan.FromMilliseconds(10),
+            }
+        );
         var member = cluster.Leader();
         for (var i = 0; i < keys; i++)
             cluster.AwaitOk(member, member.Put($"k{i}", "1"));
@@ -122,10 +139,24 @@ public sealed class StallTests
                 found.Add(member.Node.Stall);
             }
         };
-        var all = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") };
-        var first = new RangeRequest { Key = all.Key, RangeEnd = all.RangeEnd, Limit = 1 };
-        var txn = new TxnRequest { Success = { new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("a") } } } };
-        txn.Success.Add(onlyLooks ? new RequestOp { RequestRange = first } : new RequestOp { RequestDeleteRange = all });
+        var all = new DeleteRangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("k"),
+            RangeEnd = ByteString.CopyFromUtf8("l"),
+        };
+        var first = new RangeRequest
+        {
+            Key = all.Key,
+            RangeEnd = all.RangeEnd,
+            Limit = 1,
+        };
+        var txn = new TxnRequest
+        {
+            Success = { new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("a") } } },
+        };
+        txn.Success.Add(
+            onlyLooks ? new RequestOp { RequestRange = first } : new RequestOp { RequestDeleteRange = all }
+        );
         cluster.AwaitOk(member, member.Propose(CommandKind.Txn, txn.ToByteArray()));
         found.Should().HaveCount(30);
         (found[^1]?.Kind).Should().Be(isStall ? StallKind.Apply : null);

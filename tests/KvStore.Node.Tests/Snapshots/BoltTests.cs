@@ -28,7 +28,7 @@ public sealed class BoltTests
         foreach (var bucket in file.Buckets())
         {
             var left = expected[bucket.Name].GetEnumerator();
-            for (var cursor = file.Scan(bucket); cursor.MoveNext();)
+            for (var cursor = file.Scan(bucket); cursor.MoveNext(); )
             {
                 left.MoveNext().Should().BeTrue();
                 System.Text.Encoding.Latin1.GetString(cursor.Key).Should().Be(left.Current.Key);
@@ -47,11 +47,16 @@ public sealed class BoltTests
     {
         var prng = new Prng(1);
         var records = Records(prng, 600, keyBytesMax: 900, valueBytesMax: 500);
-        var versions = Enumerable.Range(0, 3).Select(i => Write(new(StringComparer.Ordinal) { ["before"] = Records(prng, 20 * i, 10, 3000), ["keys"] = records })).ToList();
+        var versions = Enumerable
+            .Range(0, 3)
+            .Select(i =>
+                Write(new(StringComparer.Ordinal) { ["before"] = Records(prng, 20 * i, 10, 3000), ["keys"] = records })
+            )
+            .ToList();
         using var file = new ChangingFile(versions, readsOfATransaction);
         var bolt = BoltFile.Open(file, "test", isInUse: true);
         var read = new List<string>();
-        for (var cursor = bolt.Scan(bolt.Buckets()[1]); cursor.MoveNext();)
+        for (var cursor = bolt.Scan(bolt.Buckets()[1]); cursor.MoveNext(); )
             read.Add(System.Text.Encoding.Latin1.GetString(cursor.Key));
         read.Should().Equal(records.Keys);
         file.Transaction.Should().BeGreaterThan(5);
@@ -88,7 +93,9 @@ public sealed class BoltTests
         {
             var value = new byte[prng.Below(valueBytesMax)];
             Array.Fill(value, (byte)records.Count);
-            records[string.Concat(Enumerable.Range(0, 1 + prng.Below(keyBytesMax)).Select(_ => (char)prng.Below(256)))] = value;
+            records[
+                string.Concat(Enumerable.Range(0, 1 + prng.Below(keyBytesMax)).Select(_ => (char)prng.Below(256)))
+            ] = value;
         }
 
         return records;
@@ -121,8 +128,6 @@ public sealed class BoltTests
 
         public void Sync() => throw new NotSupportedException();
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

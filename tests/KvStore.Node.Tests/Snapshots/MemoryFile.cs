@@ -22,7 +22,5 @@ internal sealed class MemoryFile(byte[] bytes) : IFile
 
     public void Sync() => throw new NotSupportedException();
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 }

@@ -16,12 +16,18 @@ public sealed class OddRecordTests
     [Fact]
     public void Records_SurviveTheImport_AndASnapshotOfIt()
     {
-        byte[][] odd = [Message((1, 7), (2, "z"), (3, "a")), Message((3, new byte[] { 0 })), Message((3, new byte[] { 0 }))];
+        byte[][] odd =
+        [
+            Message((1, 7), (2, "z"), (3, "a")),
+            Message((3, new byte[] { 0 })),
+            Message((3, new byte[] { 0 })),
+        ];
         var file = FileOf(
             ("alarm", [(Message((1, 5)), []), (Message((1, 5), (2, 9)), []), (Message((2, 2)), [])]),
             ("authRoles", [(Latin, Message((1, Latin), (2, odd[0]), (2, odd[1]), (2, odd[2])))]),
             ("authUsers", [(Latin, Message((1, Latin), (2, "hash"), (3, Latin))), (Other, Message((1, Other)))]),
-            ("key", []));
+            ("key", [])
+        );
         for (var round = 0; round < 2; round++)
         {
             using var store = Imported(file);
@@ -29,8 +35,14 @@ public sealed class OddRecordTests
             state.Auth.UserNames.Should().Equal(@"j\xfc", @"j\xfd");
             state.Auth.FindUser(@"j\xfc")!.Roles.Should().Equal(@"j\xfc");
             state.Auth.PermissionsOf(@"j\xfc").Should().HaveCount(3);
-            state.Alarms.Alarms.Select(static alarm => ((int)alarm.Kind, alarm.Member.Value)).Should().Equal((0, 5), (2, 0), (9, 5));
-            AlarmTable.Suspects(state.Alarms.Alarms, new MemberId(1)).Should().BeTrue("the alarm CORRUPT names no member");
+            state
+                .Alarms.Alarms.Select(static alarm => ((int)alarm.Kind, alarm.Member.Value))
+                .Should()
+                .Equal((0, 5), (2, 0), (9, 5));
+            AlarmTable
+                .Suspects(state.Alarms.Alarms, new MemberId(1))
+                .Should()
+                .BeTrue("the alarm CORRUPT names no member");
             file = Saved(store);
         }
     }
@@ -40,7 +52,11 @@ public sealed class OddRecordTests
     {
         var spelled = @"j\xfc"u8.ToArray();
         var file = FileOf(("authUsers", [(spelled, Message((1, spelled))), (Latin, Message((1, Latin)))]), ("key", []));
-        Invoking(() => Imported(file)).Should().ThrowExactly<StorageException>().Which.Message.Should().Contain(@"both spelled j\xfc");
+        Invoking(() => Imported(file))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Message.Should()
+            .Contain(@"both spelled j\xfc");
     }
 
     [Fact]
@@ -50,14 +66,22 @@ public sealed class OddRecordTests
         var state = SnapshotFixture.Start(store);
         byte[][] entries =
         [
-            EtcdMember.Request(1100, (1, Latin), (4, "YQ==")), EtcdMember.Request(1200, (1, Other)), EtcdMember.Request(1104, (1, Latin), (2, Other)),
-            EtcdMember.Request(1203, (1, Other), (2, Message((1, 2), (2, Latin)))), EtcdMember.Request(1103, (1, Latin), (2, Other), (3, "Yg==")),
-            EtcdMember.Request(1100, (1, "root")), EtcdMember.Request(1104, (1, "root"), (2, "root")), EtcdMember.Request(1000),
+            EtcdMember.Request(1100, (1, Latin), (4, "YQ==")),
+            EtcdMember.Request(1200, (1, Other)),
+            EtcdMember.Request(1104, (1, Latin), (2, Other)),
+            EtcdMember.Request(1203, (1, Other), (2, Message((1, 2), (2, Latin)))),
+            EtcdMember.Request(1103, (1, Latin), (2, Other), (3, "Yg==")),
+            EtcdMember.Request(1100, (1, "root")),
+            EtcdMember.Request(1104, (1, "root"), (2, "root")),
+            EtcdMember.Request(1000),
             Message((4, Message((1, Latin))), (100, Message((1, 1), (2, Latin), (3, 8)))),
         ];
         foreach (var data in entries)
         {
-            var entry = EtcdRequests.Translate(new EtcdEntry(new Term(2), state.State.Index.Next, IsMembership: false, data), EtcdMember.Places);
+            var entry = EtcdRequests.Translate(
+                new EtcdEntry(new Term(2), state.State.Index.Next, IsMembership: false, data),
+                EtcdMember.Places
+            );
             state.Apply(entry, default).Error.Should().BeNull($"entry {entry.Index} is valid");
         }
 
@@ -83,12 +107,16 @@ public sealed class OddRecordTests
 
         using var restored = SnapshotFixture.NewStore();
         var raised = SnapshotImport.Run(SnapshotFixture.Open(file), restored, bump: 50);
-        HashOf(restored, isForMembers: false).Should().Be(Sum([.. pairs, (Place(raised.Value), [])]), "only the last bump counts");
+        HashOf(restored, isForMembers: false)
+            .Should()
+            .Be(Sum([.. pairs, (Place(raised.Value), [])]), "only the last bump counts");
 
-        static uint Sum(List<(byte[] Key, byte[] Value)> records) => Crc32C.Of([.. "key"u8, .. records.SelectMany(static record => record.Key.Concat(record.Value))]);
+        static uint Sum(List<(byte[] Key, byte[] Value)> records) =>
+            Crc32C.Of([.. "key"u8, .. records.SelectMany(static record => record.Key.Concat(record.Value))]);
     }
 
-    private static (byte[], byte[]) Pair(long revision) => (Place(revision), Message((1, $"k{revision}"), (2, revision), (3, revision), (4, 1)));
+    private static (byte[], byte[]) Pair(long revision) =>
+        (Place(revision), Message((1, $"k{revision}"), (2, revision), (3, revision), (4, 1)));
 
     private static byte[] Place(long revision)
     {
@@ -101,9 +129,7 @@ public sealed class OddRecordTests
     {
         using var view = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance).OpenView();
         var hash = view.BeginHash(Revision.Zero, isForMembers);
-        while (!hash.Next(1))
-        {
-        }
+        while (!hash.Next(1)) { }
 
         return hash.Value;
     }
@@ -115,7 +141,8 @@ public sealed class OddRecordTests
         return store;
     }
 
-    private static byte[] Saved(IOrderedStore store) => [.. SnapshotImage.Of(store, static () => true)!.Pieces(4096).SelectMany(static piece => piece.ToArray())];
+    private static byte[] Saved(IOrderedStore store) =>
+        [.. SnapshotImage.Of(store, static () => true)!.Pieces(4096).SelectMany(static piece => piece.ToArray())];
 
     /// <summary>Buckets and records must be in order.</summary>
     private static byte[] FileOf(params (string Name, List<(byte[] Key, byte[] Value)> Records)[] buckets)

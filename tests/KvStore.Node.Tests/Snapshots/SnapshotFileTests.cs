@@ -22,7 +22,9 @@ public sealed class SnapshotFileTests
         var member = SnapshotFixture.Member(cluster, 2000);
         var copy = new StoreCopy();
         cluster.AwaitOk(member, member.Call((node, request) => node.TryAsk(request, new NodeRequest.CopyStore(copy))));
-        var source = SnapshotFixture.Open([.. SnapshotImage.Of(copy.Store!, static () => true)!.Pieces(1000).SelectMany(piece => piece.ToArray())]);
+        var source = SnapshotFixture.Open([
+            .. SnapshotImage.Of(copy.Store!, static () => true)!.Pieces(1000).SelectMany(piece => piece.ToArray()),
+        ]);
         source.CheckSum();
         using var store = SnapshotFixture.NewStore();
         var revision = SnapshotImport.Run(source, store, bump: 0);
@@ -38,7 +40,8 @@ public sealed class SnapshotFileTests
 
     /// <summary>Of 30 keys, each was written twice, and one was deleted.</summary>
     [Fact]
-    public void Status_CountsTheKeysThatExist() => SnapshotStatus.Of(SnapshotFixture.Open(Small.Value)).TotalKeys.Should().Be(29);
+    public void Status_CountsTheKeysThatExist() =>
+        SnapshotStatus.Of(SnapshotFixture.Open(Small.Value)).TotalKeys.Should().Be(29);
 
     /// <summary>etcd 3.6 does not start with a file of a later version.</summary>
     [Fact]
@@ -67,7 +70,11 @@ public sealed class SnapshotFileTests
         foreach (var (alarm, _) in SnapshotFixture.Table(copy.Store!, 'x'))
             without.Delete(Convert.FromHexString(alarm));
         copy.Store!.Write(without);
-        var file = SnapshotImage.Of(copy.Store, static () => true)!.Pieces(1000).SelectMany(piece => piece.ToArray()).ToArray();
+        var file = SnapshotImage
+            .Of(copy.Store, static () => true)!
+            .Pieces(1000)
+            .SelectMany(piece => piece.ToArray())
+            .ToArray();
 
         var ends = new List<string>();
         foreach (var restartedAfter in new[] { -1, 0, 1, 2 })
@@ -76,17 +83,30 @@ public sealed class SnapshotFileTests
             SnapshotImport.Run(SnapshotFixture.Open(file), store, bump: 0);
             var applier = SnapshotFixture.Start(store);
             applier.Leases.Count.Should().Be(0);
-            var (done, requests) = (0, new (CommandKind Kind, IMessage Request)[]
-            {
-                (CommandKind.Put, new PutRequest { Key = ByteString.CopyFromUtf8("key5"), Value = ByteString.CopyFromUtf8("of no lease") }),
-                (CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 60 }),
-                (CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 7 }),
-            });
+            var (done, requests) = (
+                0,
+                new (CommandKind Kind, IMessage Request)[]
+                {
+                    (
+                        CommandKind.Put,
+                        new PutRequest
+                        {
+                            Key = ByteString.CopyFromUtf8("key5"),
+                            Value = ByteString.CopyFromUtf8("of no lease"),
+                        }
+                    ),
+                    (CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 60 }),
+                    (CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 7 }),
+                }
+            );
             foreach (var (command, request) in requests)
             {
                 var bytes = new ByteWriter();
                 CommandWriter.Write(bytes, new RequestId((ulong)done + 1), default, command, request.ToByteArray());
-                var reply = applier.Apply(new LogEntry(new Term(1), applier.State.Index.Next, LogEntryKind.Command, bytes.ToArray()), default);
+                var reply = applier.Apply(
+                    new LogEntry(new Term(1), applier.State.Index.Next, LogEntryKind.Command, bytes.ToArray()),
+                    default
+                );
                 reply.Error.Should().BeNull();
                 applier.Commit();
                 if (done++ == restartedAfter)
@@ -163,7 +183,10 @@ public sealed class SnapshotFileTests
     [Fact]
     public void Sum_Missing_IsRefused()
     {
-        var refusal = Invoking(() => SnapshotFixture.Open(Small.Value[..^SnapshotImage.SumBytes]).CheckSum()).Should().ThrowExactly<StorageException>().Which;
+        var refusal = Invoking(() => SnapshotFixture.Open(Small.Value[..^SnapshotImage.SumBytes]).CheckSum())
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which;
         refusal.Message.Should().Be("snapshot missing hash but --skip-hash-check=false");
     }
 
@@ -174,7 +197,9 @@ public sealed class SnapshotFileTests
         for (var length = 0; length < Small.Value.Length - SnapshotImage.SumBytes; length += 512)
         {
             using var store = SnapshotFixture.NewStore();
-            Invoking(() => SnapshotImport.Run(SnapshotFixture.Open(Small.Value[..length]), store, bump: 0)).Should().ThrowExactly<StorageException>();
+            Invoking(() => SnapshotImport.Run(SnapshotFixture.Open(Small.Value[..length]), store, bump: 0))
+                .Should()
+                .ThrowExactly<StorageException>();
         }
     }
 

@@ -14,22 +14,73 @@ internal static class SnapshotFixture
     public static TestMember Member(TestCluster cluster, int keys)
     {
         var member = cluster.Leader();
-        cluster.AwaitOk(member, member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 600 }.ToByteArray()));
+        cluster.AwaitOk(
+            member,
+            member.Propose(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 7, TTL = 600 }.ToByteArray())
+        );
         var last = default(RequestId);
         for (var i = 0; i < keys; i++)
             last = member.Put("key" + (i % (keys / 2)), new string((char)('a' + (i % 26)), i), i % 5 == 0 ? 7 : 0);
         cluster.AwaitOk(member, last);
-        cluster.AwaitOk(member, member.Propose(CommandKind.DeleteRange, new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("key3") }.ToByteArray()));
-        cluster.AwaitOk(member, member.Propose(CommandKind.Compaction, new CompactionRequest { Revision = keys / 2, Physical = true }.ToByteArray()));
-        cluster.AwaitOk(member, member.Propose(CommandKind.UserAdd, new AuthUserAddRequest { Name = "root", HashedPassword = "aGFzaA==" }.ToByteArray()));
-        cluster.AwaitOk(member, member.Propose(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" }.ToByteArray()));
-        cluster.AwaitOk(member, member.Propose(CommandKind.RoleGrantPermission, new AuthRoleGrantPermissionRequest
-        {
-            Name = "reader", Perm = new Protocol.Auth.Permission { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("m") },
-        }.ToByteArray()));
-        cluster.AwaitOk(member, member.Propose(CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "reader" }.ToByteArray()));
-        cluster.AwaitOk(member, member.Propose(
-            CommandKind.Alarm, new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = 9, Alarm = AlarmType.Nospace }.ToByteArray()));
+        cluster.AwaitOk(
+            member,
+            member.Propose(
+                CommandKind.DeleteRange,
+                new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("key3") }.ToByteArray()
+            )
+        );
+        cluster.AwaitOk(
+            member,
+            member.Propose(
+                CommandKind.Compaction,
+                new CompactionRequest { Revision = keys / 2, Physical = true }.ToByteArray()
+            )
+        );
+        cluster.AwaitOk(
+            member,
+            member.Propose(
+                CommandKind.UserAdd,
+                new AuthUserAddRequest { Name = "root", HashedPassword = "aGFzaA==" }.ToByteArray()
+            )
+        );
+        cluster.AwaitOk(
+            member,
+            member.Propose(CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "reader" }.ToByteArray())
+        );
+        cluster.AwaitOk(
+            member,
+            member.Propose(
+                CommandKind.RoleGrantPermission,
+                new AuthRoleGrantPermissionRequest
+                {
+                    Name = "reader",
+                    Perm = new Protocol.Auth.Permission
+                    {
+                        Key = ByteString.CopyFromUtf8("a"),
+                        RangeEnd = ByteString.CopyFromUtf8("m"),
+                    },
+                }.ToByteArray()
+            )
+        );
+        cluster.AwaitOk(
+            member,
+            member.Propose(
+                CommandKind.UserGrantRole,
+                new AuthUserGrantRoleRequest { User = "root", Role = "reader" }.ToByteArray()
+            )
+        );
+        cluster.AwaitOk(
+            member,
+            member.Propose(
+                CommandKind.Alarm,
+                new AlarmRequest
+                {
+                    Action = AlarmRequest.Types.AlarmAction.Activate,
+                    MemberID = 9,
+                    Alarm = AlarmType.Nospace,
+                }.ToByteArray()
+            )
+        );
         return member;
     }
 
@@ -41,16 +92,20 @@ internal static class SnapshotFixture
         var image = SnapshotImage.Of(copy.Store!, static () => true)!;
         var bytes = image.Pieces(32 * 1024).SelectMany(piece => piece.ToArray()).ToArray();
         Assert.Equal(image.TotalBytes, bytes.Length);
-        member.Process.Run(() => member.Node!.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)).Should().BeTrue());
+        member.Process.Run(() =>
+            member.Node!.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)).Should().BeTrue()
+        );
         return bytes;
     }
 
-    public static IOrderedStore NewStore() => new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db");
+    public static IOrderedStore NewStore() =>
+        new SimulatedStoreProvider(new Prng(1), new SimulatedStoreOptions()).Open("db");
 
     public static SnapshotSource Open(byte[] file) => SnapshotSource.Open(new MemoryFile(file), "test");
 
     /// <summary>Opens a store as a starting member does.</summary>
-    public static Applier Start(IOrderedStore store) => new(MvccStore.Open(store, new MvccOptions(), NoTrace.Instance), store, new ApplierOptions(), NoTrace.Instance);
+    public static Applier Start(IOrderedStore store) =>
+        new(MvccStore.Open(store, new MvccOptions(), NoTrace.Instance), store, new ApplierOptions(), NoTrace.Instance);
 
     /// <summary>The keys that are there, with their leases.</summary>
     public static List<(string Key, long Lease)> Live(IOrderedStore store)

@@ -25,13 +25,25 @@ public sealed class SnapshotRestoreTests
         var leader = cluster.Leader();
         var revision = leader.CurrentRevision;
         foreach (var opened in cluster.Members.Select(member => member.Node!.Opened))
-            (opened.RestoredAt, opened.RestoredMembers.Count, opened.BeginsAlone, opened.HasHadLeader).Should().Be((revision, count, count == 1, false));
+            (opened.RestoredAt, opened.RestoredMembers.Count, opened.BeginsAlone, opened.HasHadLeader)
+                .Should()
+                .Be((revision, count, count == 1, false));
         // The alarm came along, as in etcd.
         cluster.Await(leader, leader.Put("after", "restore")).Error.Should().Be(Protocol.EtcdErrors.NoSpace);
-        cluster.AwaitOk(leader, leader.Propose(StateMachine.CommandKind.Alarm, Google.Protobuf.MessageExtensions.ToByteArray(new Protocol.Etcd.AlarmRequest
-        {
-            Action = Protocol.Etcd.AlarmRequest.Types.AlarmAction.Deactivate, MemberID = 9, Alarm = Protocol.Etcd.AlarmType.Nospace,
-        })));
+        cluster.AwaitOk(
+            leader,
+            leader.Propose(
+                StateMachine.CommandKind.Alarm,
+                Google.Protobuf.MessageExtensions.ToByteArray(
+                    new Protocol.Etcd.AlarmRequest
+                    {
+                        Action = Protocol.Etcd.AlarmRequest.Types.AlarmAction.Deactivate,
+                        MemberID = 9,
+                        Alarm = Protocol.Etcd.AlarmType.Nospace,
+                    }
+                )
+            )
+        );
         cluster.AwaitOk(leader, leader.Put("after", "restore"));
         cluster.UntilConverged();
         foreach (var member in cluster.Members)
@@ -58,7 +70,11 @@ public sealed class SnapshotRestoreTests
             var ended = TryRestore(member, file);
             member.LosePower(PowerLoss.KeepSome);
             // Before the log's directory is begun there is nothing to be mistaken for a restored member.
-            if (member.Disk.Exists("data/member/wal.part") || Wal.WriteAheadLog.Exists(member.Disk, "data/member/wal") || ended)
+            if (
+                member.Disk.Exists("data/member/wal.part")
+                || Wal.WriteAheadLog.Exists(member.Disk, "data/member/wal")
+                || ended
+            )
             {
                 member.Plan = BootstrapPlan.Restart;
                 member.Start();
@@ -104,7 +120,17 @@ public sealed class SnapshotRestoreTests
         member.Disk.CreateDirectory("data");
         member.Disk.SyncDirectory("/");
         SnapshotRestore.Run(
-            member.Disk, member.Stores, NoTrace.Instance, SnapshotFixture.Open(file), member.Plan,
-            new NodeOptions { DataDirectory = "data", Wal = new Wal.WalOptions { SegmentBytes = 16 << 10 } }, bump: 0);
+            member.Disk,
+            member.Stores,
+            NoTrace.Instance,
+            SnapshotFixture.Open(file),
+            member.Plan,
+            new NodeOptions
+            {
+                DataDirectory = "data",
+                Wal = new Wal.WalOptions { SegmentBytes = 16 << 10 },
+            },
+            bump: 0
+        );
     }
 }

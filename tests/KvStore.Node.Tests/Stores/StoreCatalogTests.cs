@@ -19,9 +19,7 @@ public sealed class StoreCatalogTests
             var (disk, stores) = NewDisk(nth);
             var catalog = StoreCatalog.Open(disk, stores, Folder);
             var incoming = catalog.Begin();
-            using (stores.Open(incoming))
-            {
-            }
+            using (stores.Open(incoming)) { }
 
             disk.FaultOnce(nth, DiskFault.CrashBefore);
             var ended = false;
@@ -30,9 +28,7 @@ public sealed class StoreCatalogTests
                 catalog.Adopt(incoming, (new LogIndex(7), new Term(3)));
                 ended = true;
             }
-            catch (SimulatedCrashException)
-            {
-            }
+            catch (SimulatedCrashException) { }
 
             disk.LosePower(PowerLoss.KeepSome);
             disk.Faults = static (_, _) => DiskFault.None;
@@ -74,7 +70,10 @@ public sealed class StoreCatalogTests
         var (disk, stores) = NewDisk(1);
         _ = StoreCatalog.Open(disk, stores, Folder);
         disk.FlipBit(Folder + "/stores", 9, 1);
-        var refusal = Invoking(() => StoreCatalog.Open(disk, stores, Folder)).Should().ThrowExactly<StorageException>().Which;
+        var refusal = Invoking(() => StoreCatalog.Open(disk, stores, Folder))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which;
         refusal.Failure.Should().Be(StorageFailure.Corrupt);
     }
 

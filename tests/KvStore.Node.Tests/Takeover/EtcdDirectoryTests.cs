@@ -19,12 +19,19 @@ public sealed class EtcdDirectoryTests
     [InlineData(6, 8, 8, 4)]
     [InlineData(9, 8, 9, 1)]
     [InlineData(12, 8, 12, 0)]
-    public void Database_BehindOrAheadOfTheLog_GivesTheCommitIndexAndTheTail(ulong applied, ulong commit, ulong expectedCommit, int tail)
+    public void Database_BehindOrAheadOfTheLog_GivesTheCommitIndexAndTheTail(
+        ulong applied,
+        ulong commit,
+        ulong expectedCommit,
+        int tail
+    )
     {
         _etcd.PutUpTo(10).Log.Save(2, 3, commit);
         _etcd.Applied = applied;
         var read = Read();
-        (read.HardState, read.Tail.Count).Should().Be((new HardState(new Term(2), new MemberId(3), new LogIndex(expectedCommit)), tail));
+        (read.HardState, read.Tail.Count)
+            .Should()
+            .Be((new HardState(new Term(2), new MemberId(3), new LogIndex(expectedCommit)), tail));
     }
 
     [Fact]
@@ -40,8 +47,15 @@ public sealed class EtcdDirectoryTests
     {
         _etcd.Snapshot(_disk, 20, [1, 2, 3], [1, 2, 3], []);
         _etcd.Log.Save(2, 0, 20);
-        Refusal().Should().Contain("neither its database nor data/member/snap/0000000000000014.snap.db has that entry; remove this member");
-        _disk.WriteAll("data/member/snap/0000000000000014.snap.db", new EtcdMember(2, 1, 2, 3) { Applied = 20 }.Database());
+        Refusal()
+            .Should()
+            .Contain(
+                "neither its database nor data/member/snap/0000000000000014.snap.db has that entry; remove this member"
+            );
+        _disk.WriteAll(
+            "data/member/snap/0000000000000014.snap.db",
+            new EtcdMember(2, 1, 2, 3) { Applied = 20 }.Database()
+        );
         Read().Applied.Should().Be(new LogIndex(20));
     }
 
@@ -50,12 +64,26 @@ public sealed class EtcdDirectoryTests
     public void Members_OfEtcd35_ComeFromTheLog()
     {
         const string Learner = ",\"isLearner\":true";
-        _etcd.Add(Change(3, 4, Learner), 1).Add(Change(3, 5, Learner), 1).Add(Change(0, 4, ",\"isPromote\":true"), 1).Add(Change(1, 3), 1)
-            .Add(Message((1, 9), (2, "PUT"), (3, "/0/members/4/attributes"), (4, """{"name":"four","clientURLs":["http://m4:2379"]}""")));
+        _etcd
+            .Add(Change(3, 4, Learner), 1)
+            .Add(Change(3, 5, Learner), 1)
+            .Add(Change(0, 4, ",\"isPromote\":true"), 1)
+            .Add(Change(1, 3), 1)
+            .Add(
+                Message(
+                    (1, 9),
+                    (2, "PUT"),
+                    (3, "/0/members/4/attributes"),
+                    (4, """{"name":"four","clientURLs":["http://m4:2379"]}""")
+                )
+            );
         (_etcd.Applied, _etcd.Listed[4]) = (_etcd.Last, Json(4, Learner));
         _etcd.Add(Change(1, 2), 1);
         var members = Read().Members;
-        members.Members.Select(member => (member.Id.Value, member.Name, member.IsLearner)).Should().Equal((1, "", false), (2, "", false), (4, "four", false));
+        members
+            .Members.Select(member => (member.Id.Value, member.Name, member.IsLearner))
+            .Should()
+            .Equal((1, "", false), (2, "", false), (4, "four", false));
         members.Removed.Should().Equal(new MemberId(3));
     }
 
@@ -80,14 +108,43 @@ public sealed class EtcdDirectoryTests
     [Fact]
     public void Requests_BecomeCommandsOfTheSameUser()
     {
-        _etcd.Add(Message((9, Message((1, 5))), (100, Message((2, "alice"), (3, 4))))).Add(Request(8, (1, 1), (2, 5)))
+        _etcd
+            .Add(Message((9, Message((1, 5))), (100, Message((2, "alice"), (3, 4)))))
+            .Add(Request(8, (1, 1), (2, 5)))
             .Add(Request(1301, (1, 2), (2, Message((1, "two"), (2, "http://a"), (2, "http://b")))))
-            .Add(Request(1012, (1, "alice"))).Add(Request(1300, (1, "3.5.0"))).Add(Message((1, 9), (2, "SYNC"))).Add([]);
-        Read().Tail.Select(entry => entry.Kind == LogEntryKind.Empty ? null : Command.Parser.ParseFrom(entry.Data.Span)).Should().Equal(
-            new Command { RequestId = 1, Caller = new Caller { User = "alice", AuthRevision = 4 }, LeaseRevoke = new() { ID = 5 } },
-            new Command { RequestId = 77, LeaseGrant = new() { ID = 5, TTL = 2 } },
-            new Command { MemberAttributes = new() { MemberId = 2, Name = "two", ClientUrls = { "http://a", "http://b" } } },
-            null, null, null, null);
+            .Add(Request(1012, (1, "alice")))
+            .Add(Request(1300, (1, "3.5.0")))
+            .Add(Message((1, 9), (2, "SYNC")))
+            .Add([]);
+        Read()
+            .Tail.Select(entry => entry.Kind == LogEntryKind.Empty ? null : Command.Parser.ParseFrom(entry.Data.Span))
+            .Should()
+            .Equal(
+                new Command
+                {
+                    RequestId = 1,
+                    Caller = new Caller { User = "alice", AuthRevision = 4 },
+                    LeaseRevoke = new() { ID = 5 },
+                },
+                new Command
+                {
+                    RequestId = 77,
+                    LeaseGrant = new() { ID = 5, TTL = 2 },
+                },
+                new Command
+                {
+                    MemberAttributes = new()
+                    {
+                        MemberId = 2,
+                        Name = "two",
+                        ClientUrls = { "http://a", "http://b" },
+                    },
+                },
+                null,
+                null,
+                null,
+                null
+            );
     }
 
     [Theory]
@@ -125,15 +182,25 @@ public sealed class EtcdDirectoryTests
             ["missing snapshot"] = () => _etcd.Log.Snapshot(5, 2),
             ["invalid member"] = () => _etcd.Listed[2] = "[]",
             ["nothing applied"] = () => _etcd.Applied = 0,
-        }[fault]();
-        Refusal().Should().StartWith("cannot take over etcd's data directory data, and its files are unchanged: ").And.Contain(expected);
+        }[fault]
+            ();
+        Refusal()
+            .Should()
+            .StartWith("cannot take over etcd's data directory data, and its files are unchanged: ")
+            .And.Contain(expected);
     }
 
     /// <summary>The checksums are valid, so the bytes reach the translation. Every exception but a refusal fails the test.</summary>
     [Fact]
     public void DamagedRequests_AreRefusedOrTranslated()
     {
-        byte[][] valid = [Change(0, 4), Request(8, (1, 1)), Request(1301, (2, Message((1, "n")))), Message((2, "PUT"), (3, "/0/members/4/attributes"), (4, Json(4)))];
+        byte[][] valid =
+        [
+            Change(0, 4),
+            Request(8, (1, 1)),
+            Request(1301, (2, Message((1, "n")))),
+            Message((2, "PUT"), (3, "/0/members/4/attributes"), (4, Json(4))),
+        ];
         var (prng, refused) = (new Prng(1), 0);
         for (var i = 0; i < 5000; i++)
         {
@@ -170,8 +237,12 @@ public sealed class EtcdDirectoryTests
             _etcd.PutUpTo(_etcd.Last + 1).WriteTo(_disk);
             _disk.FlipBit(PathOf(Places.WalDirectory, 0), _etcd.Log.Offset - 10, 0);
         });
-        Invoking(() => EtcdDirectory.Verify(_disk, Places)).Should().ThrowExactly<StorageException>().Which.Message
-            .Should().Contain("try again").And.NotContain("remove this member");
+        Invoking(() => EtcdDirectory.Verify(_disk, Places))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Message.Should()
+            .Contain("try again")
+            .And.NotContain("remove this member");
     }
 
     [Fact]
@@ -180,15 +251,19 @@ public sealed class EtcdDirectoryTests
         _etcd.PutUpTo(5).Applied = 5;
         using var running = _etcd.WriteTo(_disk).Lock(Database);
         _disk.FlipBit(Database, _disk.ReadAll(Database).AsSpan().IndexOf("k5"u8) - 1, 6);
-        Invoking(() => EtcdDirectory.Verify(_disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*bucket key: revision*remove this member*");
+        Invoking(() => EtcdDirectory.Verify(_disk, Places))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .WithMessage("*bucket key: revision*remove this member*");
     }
 
-    private void WheneverTheLogIsOpened(Action write) => _disk.Faults = (call, path) =>
-    {
-        if (call == DiskCall.Open && path.EndsWith(".wal", StringComparison.Ordinal))
-            write();
-        return DiskFault.None;
-    };
+    private void WheneverTheLogIsOpened(Action write) =>
+        _disk.Faults = (call, path) =>
+        {
+            if (call == DiskCall.Open && path.EndsWith(".wal", StringComparison.Ordinal))
+                write();
+            return DiskFault.None;
+        };
 
     private EtcdDirectory Read() => EtcdDirectory.Read(_etcd.WriteTo(_disk), Places);
 

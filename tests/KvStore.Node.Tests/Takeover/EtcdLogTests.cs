@@ -10,84 +10,117 @@ public sealed class EtcdLogTests
 {
     private const string Directory = "wal";
 
-    private static readonly int Seeds = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_ETCD_LOGS") ?? "300", CultureInfo.InvariantCulture);
-    private static readonly int First = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture);
+    private static readonly int Seeds = int.Parse(
+        Environment.GetEnvironmentVariable("KVSTORE_ETCD_LOGS") ?? "300",
+        CultureInfo.InvariantCulture
+    );
+    private static readonly int First = int.Parse(
+        Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1",
+        CultureInfo.InvariantCulture
+    );
 
     [Fact]
-    public void AnyHistory_IsReadAsTheModelHasIt() => ForSeeds((history, disk, _) => Read(disk).Should().Be(history.Described()));
+    public void AnyHistory_IsReadAsTheModelHasIt() =>
+        ForSeeds((history, disk, _) => Read(disk).Should().Be(history.Described()));
 
     /// <summary>A crash leaves any sectors of the last write unwritten, or the end of the file.</summary>
     [Fact]
-    public void TornWrite_LosesNothingThatWasSynced() => ForSeeds((history, disk, prng) =>
-    {
-        var synced = history.Writer.Offset;
-        var possible = new List<string> { history.Described() };
-        for (var i = 0; i < 4; i++)
-        {
-            history.Append();
-            possible.Add(history.Described());
-        }
+    public void TornWrite_LosesNothingThatWasSynced() =>
+        ForSeeds(
+            (history, disk, prng) =>
+            {
+                var synced = history.Writer.Offset;
+                var possible = new List<string> { history.Described() };
+                for (var i = 0; i < 4; i++)
+                {
+                    history.Append();
+                    possible.Add(history.Described());
+                }
 
-        history.Writer.WriteTo(disk, Directory);
-        var last = EtcdLogWriter.PathOf(Directory, history.Writer.Segments - 1);
-        var bytes = disk.ReadAll(last);
-        for (var at = synced; at < bytes.Length; at += 512 - (at % 512))
-        {
-            if (prng.Chance(1, 3))
-                bytes.AsSpan(at, Math.Min(512 - (at % 512), bytes.Length - at)).Clear();
-        }
+                history.Writer.WriteTo(disk, Directory);
+                var last = EtcdLogWriter.PathOf(Directory, history.Writer.Segments - 1);
+                var bytes = disk.ReadAll(last);
+                for (var at = synced; at < bytes.Length; at += 512 - (at % 512))
+                {
+                    if (prng.Chance(1, 3))
+                        bytes.AsSpan(at, Math.Min(512 - (at % 512), bytes.Length - at)).Clear();
+                }
 
-        disk.WriteAll(last, bytes.AsSpan(0, prng.Chance(1, 3) ? (int)prng.Between(synced, history.Writer.Offset) : bytes.Length));
-        possible.Should().Contain(Read(disk));
-    });
+                disk.WriteAll(
+                    last,
+                    bytes.AsSpan(0, prng.Chance(1, 3) ? (int)prng.Between(synced, history.Writer.Offset) : bytes.Length)
+                );
+                possible.Should().Contain(Read(disk));
+            }
+        );
 
     /// <summary>This includes the lengths and types of records, which no checksum covers.</summary>
     [Fact]
     public void FlippedBit_IsRefusedOrChangesNothing()
     {
         var refused = 0;
-        ForSeeds((history, disk, prng) =>
-        {
-            // The type of the very last record cannot be checked against later ones.
-            var end = history.Writer.Offset;
-            history.Commit();
-            history.Writer.WriteTo(disk, Directory);
-            for (var i = 0; i < 10; i++)
+        ForSeeds(
+            (history, disk, prng) =>
             {
-                var segment = prng.Below(history.Writer.Segments);
-                var path = EtcdLogWriter.PathOf(Directory, segment);
-                var (offset, bit) = (prng.Below(segment == history.Writer.Segments - 1 ? end : disk.ReadAll(path).Length), prng.Below(8));
-                disk.FlipBit(path, offset, bit);
-                var read = TryRead(disk);
-                refused += read is null ? 1 : 0;
-                (read is null || read == history.Described() || LooksTorn(disk.ReadAll(path), end))
-                    .Should().BeTrue($"bit {bit} at {offset} of {path} was flipped");
-                disk.FlipBit(path, offset, bit);
+                // The type of the very last record cannot be checked against later ones.
+                var end = history.Writer.Offset;
+                history.Commit();
+                history.Writer.WriteTo(disk, Directory);
+                for (var i = 0; i < 10; i++)
+                {
+                    var segment = prng.Below(history.Writer.Segments);
+                    var path = EtcdLogWriter.PathOf(Directory, segment);
+                    var (offset, bit) = (
+                        prng.Below(segment == history.Writer.Segments - 1 ? end : disk.ReadAll(path).Length),
+                        prng.Below(8)
+                    );
+                    disk.FlipBit(path, offset, bit);
+                    var read = TryRead(disk);
+                    refused += read is null ? 1 : 0;
+                    (read is null || read == history.Described() || LooksTorn(disk.ReadAll(path), end))
+                        .Should()
+                        .BeTrue($"bit {bit} at {offset} of {path} was flipped");
+                    disk.FlipBit(path, offset, bit);
+                }
             }
-        });
+        );
         refused.Should().BeGreaterThan(Seeds * 9);
     }
 
     /// <summary>Records with valid checksums and any content, and any bytes at all. Every exception but a refusal fails the test.</summary>
     [Fact]
-    public void Garbage_IsRefusedOrGivesALogWithoutGaps() => ForSeeds((history, disk, prng) =>
-    {
-        ulong Number() => prng.Below(4) switch { 0 => prng.NextUInt64(), 1 => ulong.MaxValue - prng.Below(2UL), _ => prng.Below(40UL) };
-        for (var i = prng.Below(4); i > 0; i--)
-            history.Writer.Record(prng.Below(7), EtcdLogWriter.Message((1, prng.Chance(1, 2) ? 0 : Number()), (2, Number()), (3, Number())));
-        history.Writer.WriteTo(disk, Directory);
-        var path = EtcdLogWriter.PathOf(Directory, prng.Below(history.Writer.Segments));
-        var bytes = disk.ReadAll(path);
-        for (var i = prng.Below(3); i > 0; i--)
-            prng.Fill(bytes.AsSpan(prng.Below(bytes.Length - 16), 1 + prng.Below(16)));
-        disk.WriteAll(path, bytes.AsSpan(0, prng.Chance(1, 8) ? prng.Below(bytes.Length) : bytes.Length));
-        if (TryRead(disk) is not null)
-        {
-            var log = EtcdLog.Read(disk, Directory, LogIndex.Zero, static (_, _) => true);
-            log.Entries.Select(entry => entry.Index).Should().Equal(log.Entries.Select((_, i) => log.Snapshot.Index + (ulong)i + 1));
-            (log.HardState.Commit <= log.LastIndex).Should().BeTrue();
-        }
-    });
+    public void Garbage_IsRefusedOrGivesALogWithoutGaps() =>
+        ForSeeds(
+            (history, disk, prng) =>
+            {
+                ulong Number() =>
+                    prng.Below(4) switch
+                    {
+                        0 => prng.NextUInt64(),
+                        1 => ulong.MaxValue - prng.Below(2UL),
+                        _ => prng.Below(40UL),
+                    };
+                for (var i = prng.Below(4); i > 0; i--)
+                    history.Writer.Record(
+                        prng.Below(7),
+                        EtcdLogWriter.Message((1, prng.Chance(1, 2) ? 0 : Number()), (2, Number()), (3, Number()))
+                    );
+                history.Writer.WriteTo(disk, Directory);
+                var path = EtcdLogWriter.PathOf(Directory, prng.Below(history.Writer.Segments));
+                var bytes = disk.ReadAll(path);
+                for (var i = prng.Below(3); i > 0; i--)
+                    prng.Fill(bytes.AsSpan(prng.Below(bytes.Length - 16), 1 + prng.Below(16)));
+                disk.WriteAll(path, bytes.AsSpan(0, prng.Chance(1, 8) ? prng.Below(bytes.Length) : bytes.Length));
+                if (TryRead(disk) is not null)
+                {
+                    var log = EtcdLog.Read(disk, Directory, LogIndex.Zero, static (_, _) => true);
+                    log.Entries.Select(entry => entry.Index)
+                        .Should()
+                        .Equal(log.Entries.Select((_, i) => log.Snapshot.Index + (ulong)i + 1));
+                    (log.HardState.Commit <= log.LastIndex).Should().BeTrue();
+                }
+            }
+        );
 
     [Fact]
     public void MissingSegment_IsRefused_UnlessASnapshotReplacesIt()
@@ -110,8 +143,10 @@ public sealed class EtcdLogTests
     }
 
     /// <summary>Where a sector's part of a record has only zeros, no reader can tell damage from a torn write.</summary>
-    private static bool LooksTorn(byte[] segment, int end) => Enumerable.Range(0, Math.Min(segment.Length, end) / 8)
-        .Any(word => word % 64 is 0 or 63 && BitConverter.ToUInt64(segment, 8 * word) == 0);
+    private static bool LooksTorn(byte[] segment, int end) =>
+        Enumerable
+            .Range(0, Math.Min(segment.Length, end) / 8)
+            .Any(word => word % 64 is 0 or 63 && BitConverter.ToUInt64(segment, 8 * word) == 0);
 
     private static void ForSeeds(Action<History, SimulatedDisk, Prng> test)
     {
@@ -127,7 +162,11 @@ public sealed class EtcdLogTests
     private static string Read(SimulatedDisk disk)
     {
         var log = EtcdLog.Read(disk, Directory, LogIndex.Zero, static (_, _) => true);
-        return Describe(log.HardState, log.Snapshot.Index.Value, log.Entries.Select(entry => (entry.Term.Value, entry.Index.Value, entry.Data)));
+        return Describe(
+            log.HardState,
+            log.Snapshot.Index.Value,
+            log.Entries.Select(entry => (entry.Term.Value, entry.Index.Value, entry.Data))
+        );
     }
 
     private static string? TryRead(SimulatedDisk disk)
@@ -142,7 +181,11 @@ public sealed class EtcdLogTests
         }
     }
 
-    private static string Describe(HardState state, ulong snapshot, IEnumerable<(ulong Term, ulong Index, byte[] Data)> entries) =>
+    private static string Describe(
+        HardState state,
+        ulong snapshot,
+        IEnumerable<(ulong Term, ulong Index, byte[] Data)> entries
+    ) =>
         $"{state} after {snapshot}: {string.Join(' ', entries.Select(entry => $"{entry.Index}/{entry.Term}/{Crc32C.Of(entry.Data):x}"))}";
 
     /// <summary>A follower that appends, has entries replaced, takes and receives snapshots, and crashes while it receives one.</summary>
@@ -157,7 +200,19 @@ public sealed class EtcdLogTests
         public History(Prng prng)
         {
             _prng = prng;
-            Action[] steps = [Append, Append, Append, Append, Commit, Replace, TakeSnapshot, ReceiveSnapshot, LoseSnapshot, Writer.Cut];
+            Action[] steps =
+            [
+                Append,
+                Append,
+                Append,
+                Append,
+                Commit,
+                Replace,
+                TakeSnapshot,
+                ReceiveSnapshot,
+                LoseSnapshot,
+                Writer.Cut,
+            ];
             for (var i = prng.Below(50); i > 0; i--)
                 steps[prng.Below(steps.Length)]();
         }

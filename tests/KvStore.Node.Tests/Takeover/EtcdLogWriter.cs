@@ -57,7 +57,8 @@ internal sealed class EtcdLogWriter
             Save(State.Term.Value, State.Vote.Value, State.Commit.Value);
     }
 
-    public void Entry(ulong term, ulong index, byte[] data, int type = 0) => Record(2, Message((1, type), (2, term), (3, index), (4, data)));
+    public void Entry(ulong term, ulong index, byte[] data, int type = 0) =>
+        Record(2, Message((1, type), (2, term), (3, index), (4, data)));
 
     public void Save(ulong term, ulong vote, ulong commit)
     {
@@ -65,8 +66,21 @@ internal sealed class EtcdLogWriter
         Record(3, Message((1, term), (2, vote), (3, commit)));
     }
 
-    public void Snapshot(ulong index, ulong term, ulong[]? voters = null, ulong[]? learners = null) => Record(5, Message(
-        (1, index), (2, term), (3, Message([.. (voters ?? []).Select(id => (1, (object)id)), .. (learners ?? []).Select(id => (2, (object)id))]))));
+    public void Snapshot(ulong index, ulong term, ulong[]? voters = null, ulong[]? learners = null) =>
+        Record(
+            5,
+            Message(
+                (1, index),
+                (2, term),
+                (
+                    3,
+                    Message([
+                        .. (voters ?? []).Select(id => (1, (object)id)),
+                        .. (learners ?? []).Select(id => (2, (object)id)),
+                    ])
+                )
+            )
+        );
 
     public void Record(int type, byte[] data)
     {
@@ -79,14 +93,20 @@ internal sealed class EtcdLogWriter
     {
         disk.CreateDirectory(directory);
         for (var i = 0; i < _segments.Count; i++)
-            disk.WriteAll(PathOf(directory, i), [.. _segments[i].WrittenSpan, .. new byte[i == _segments.Count - 1 ? 2048 : 0]]);
+            disk.WriteAll(
+                PathOf(directory, i),
+                [.. _segments[i].WrittenSpan, .. new byte[i == _segments.Count - 1 ? 2048 : 0]]
+            );
     }
 
     private void Frame(byte[] record)
     {
         var padding = -record.Length & 7;
         Span<byte> frame = stackalloc byte[8];
-        BinaryPrimitives.WriteUInt64LittleEndian(frame, (uint)record.Length | (padding == 0 ? 0 : (0x80UL | (uint)padding) << 56));
+        BinaryPrimitives.WriteUInt64LittleEndian(
+            frame,
+            (uint)record.Length | (padding == 0 ? 0 : (0x80UL | (uint)padding) << 56)
+        );
         _segments[^1].Write([.. frame, .. record, .. new byte[padding]]);
     }
 }

@@ -13,7 +13,11 @@ namespace KvStore.Node.Tests;
 /// </summary>
 internal sealed class EtcdMember
 {
-    public static readonly NodeOptions Places = new() { DataDirectory = "data", Wal = new Wal.WalOptions { SegmentBytes = 16 << 10 } };
+    public static readonly NodeOptions Places = new()
+    {
+        DataDirectory = "data",
+        Wal = new Wal.WalOptions { SegmentBytes = 16 << 10 },
+    };
 
     private readonly List<ulong> _puts = [];
 
@@ -44,11 +48,14 @@ internal sealed class EtcdMember
     /// <summary>The bucket "members".</summary>
     public Dictionary<ulong, string> Listed { get; } = [];
 
-    public static string Json(ulong id, string more = "") => $$"""{"id":{{id}},"peerURLs":["http://m{{id}}:2380"]{{more}}}""";
+    public static string Json(ulong id, string more = "") =>
+        $$"""{"id":{{id}},"peerURLs":["http://m{{id}}:2380"]{{more}}}""";
 
-    public static byte[] Change(int type, ulong id, string more = "") => Message((2, type), (3, id), (4, type == 1 ? "" : Json(id, more)));
+    public static byte[] Change(int type, ulong id, string more = "") =>
+        Message((2, type), (3, id), (4, type == 1 ? "" : Json(id, more)));
 
-    public static byte[] Request(int field, params (int, object)[] fields) => Message((field, Message(fields)), (100, Message((1, 77))));
+    public static byte[] Request(int field, params (int, object)[] fields) =>
+        Message((field, Message(fields)), (100, Message((1, 77))));
 
     public EtcdMember Add(byte[] data, int type = 0)
     {
@@ -64,13 +71,30 @@ internal sealed class EtcdMember
     }
 
     /// <summary>The last snapshot of the v2 store.</summary>
-    public void Snapshot(SimulatedDisk disk, ulong index, ulong[] listed, ulong[] voters, ulong[] learners, string userKeys = "")
+    public void Snapshot(
+        SimulatedDisk disk,
+        ulong index,
+        ulong[] listed,
+        ulong[] voters,
+        ulong[] learners,
+        string userKeys = ""
+    )
     {
-        var members = listed.Select(id => $"'{id:x}':{{'Children':{{'raftAttributes':{{'Value':'{Json(id).Replace("\"", "\\\"", StringComparison.Ordinal)}'}}}}}}");
-        var store = "{'Root':{'Children':{'0':{'Children':{'members':{'Children':{" + string.Join(',', members) + "}}}},'1':{'Children':{" + userKeys + "}}}}}";
+        var members = listed.Select(id =>
+            $"'{id:x}':{{'Children':{{'raftAttributes':{{'Value':'{Json(id).Replace("\"", "\\\"", StringComparison.Ordinal)}'}}}}}}"
+        );
+        var store =
+            "{'Root':{'Children':{'0':{'Children':{'members':{'Children':{"
+            + string.Join(',', members)
+            + "}}}},'1':{'Children':{"
+            + userKeys
+            + "}}}}}";
         var snapshot = Message((1, store.Replace('\'', '"')));
         disk.CreateDirectory(Places.StoreDirectory);
-        disk.WriteAll($"{Places.StoreDirectory}/{2:x16}-{index:x16}.snap", Message((1, Crc32C.Of(snapshot)), (2, snapshot)));
+        disk.WriteAll(
+            $"{Places.StoreDirectory}/{2:x16}-{index:x16}.snap",
+            Message((1, Crc32C.Of(snapshot)), (2, snapshot))
+        );
         Log.Snapshot(index, 2, voters, learners);
     }
 
@@ -97,7 +121,9 @@ internal sealed class EtcdMember
         void Bucket(string name, IEnumerable<(byte[] Key, byte[] Value)> records)
         {
             file.BeginBucket(Text(name));
-            foreach (var (key, value) in records.OrderBy(record => Convert.ToHexString(record.Key), StringComparer.Ordinal))
+            foreach (
+                var (key, value) in records.OrderBy(record => Convert.ToHexString(record.Key), StringComparer.Ordinal)
+            )
                 file.Add(key, value);
             file.EndBucket();
         }
@@ -106,16 +132,25 @@ internal sealed class EtcdMember
         Bucket("cluster", ClusterBucket.Select(record => (Text(record.Key), Text(record.Value))));
         Bucket("key", _puts.Where(index => index <= Applied).Select((index, i) => Pair(index, i + 2)));
         Bucket("members", Listed.Select(member => (Text($"{member.Key:x}"), Text(member.Value))));
-        Bucket("meta", new[] { (Text("consistent_index"), Number(Applied)), (Text("term"), Number(term)) }.Take(term == 0 ? 1 : 2));
+        Bucket(
+            "meta",
+            new[] { (Text("consistent_index"), Number(Applied)), (Text("term"), Number(term)) }.Take(term == 0 ? 1 : 2)
+        );
         return file.Finish();
     }
 
-    private static (byte[], byte[]) Pair(ulong index, long revision) => (
-        [.. Number((ulong)revision), (byte)'_', .. Number(0)],
-        new KeyValue
-        {
-            Key = ByteString.CopyFromUtf8($"k{index}"), Value = ByteString.CopyFromUtf8("v"), CreateRevision = revision, ModRevision = revision, Version = 1,
-        }.ToByteArray());
+    private static (byte[], byte[]) Pair(ulong index, long revision) =>
+        (
+            [.. Number((ulong)revision), (byte)'_', .. Number(0)],
+            new KeyValue
+            {
+                Key = ByteString.CopyFromUtf8($"k{index}"),
+                Value = ByteString.CopyFromUtf8("v"),
+                CreateRevision = revision,
+                ModRevision = revision,
+                Version = 1,
+            }.ToByteArray()
+        );
 
     private static byte[] Text(string text) => Encoding.UTF8.GetBytes(text);
 

@@ -20,7 +20,10 @@ public sealed class TakeoverTests
         var first = cluster.Members.Take(2).ToList();
         first.ForEach(member => member.Start());
         cluster.Run(TimeSpan.FromSeconds(30));
-        first.Select(member => (member.Status.Term.Value, TakeoverFiles.Find(member.Disk, Places))).Should().AllBeEquivalentTo((3UL, DirectoryOwner.Etcd));
+        first
+            .Select(member => (member.Status.Term.Value, TakeoverFiles.Find(member.Disk, Places)))
+            .Should()
+            .AllBeEquivalentTo((3UL, DirectoryOwner.Etcd));
 
         foreach (var member in cluster.Members.Skip(2))
             member.Start();
@@ -29,7 +32,9 @@ public sealed class TakeoverTests
         cluster.UntilConverged();
         foreach (var member in cluster.Members)
         {
-            (member.Get("k6"), member.Get("k30"), member.Get("after"), member.CurrentRevision).Should().Be(("v", "v", "v", leader.CurrentRevision));
+            (member.Get("k6"), member.Get("k30"), member.Get("after"), member.CurrentRevision)
+                .Should()
+                .Be(("v", "v", "v", leader.CurrentRevision));
             TakeoverFiles.Find(member.Disk.CopyOfDurable(), Places).Should().Be(DirectoryOwner.TakenOver);
         }
     }
@@ -59,7 +64,10 @@ public sealed class TakeoverTests
         late.Start();
         cluster.Until(() => late.Get("k30") is not null, "the snapshot");
         late.Disk.Exists(Marker).Should().BeTrue();
-        cluster.Members.Select(member => TakeoverFiles.IsCopy(member.Disk.CopyOfDurable(), Places)).Should().Equal(true, false, false);
+        cluster
+            .Members.Select(member => TakeoverFiles.IsCopy(member.Disk.CopyOfDurable(), Places))
+            .Should()
+            .Equal(true, false, false);
     }
 
     [Fact]
@@ -100,12 +108,20 @@ public sealed class TakeoverTests
 
             EtcdFiles(member).Should().Equal(before);
             owners.Add(TakeoverFiles.Find(member.Disk, Places));
-            (member.Disk.Exists(Marker) || !member.Disk.Exists(OldDatabase)).Should().BeTrue($"call {nth}: etcd must find its database");
-            (EtcdRemains.HasNote(member.Disk, Places) || !isAcknowledged).Should().BeTrue($"call {nth}: the database lacks an acknowledged write");
-            (member.Disk.Exists(Marker) || !isAcknowledged).Should().BeTrue($"call {nth}: etcd must not start without an acknowledged write");
+            (member.Disk.Exists(Marker) || !member.Disk.Exists(OldDatabase))
+                .Should()
+                .BeTrue($"call {nth}: etcd must find its database");
+            (EtcdRemains.HasNote(member.Disk, Places) || !isAcknowledged)
+                .Should()
+                .BeTrue($"call {nth}: the database lacks an acknowledged write");
+            (member.Disk.Exists(Marker) || !isAcknowledged)
+                .Should()
+                .BeTrue($"call {nth}: etcd must not start without an acknowledged write");
             member.Start();
             cluster.AwaitOk(cluster.Leader(), member.Read());
-            (member.Get("k2"), member.Get("k10"), member.Get("new") is not null || !isAcknowledged).Should().Be(("v", "v", true), $"call {nth}");
+            (member.Get("k2"), member.Get("k10"), member.Get("new") is not null || !isAcknowledged)
+                .Should()
+                .Be(("v", "v", true), $"call {nth}");
             EtcdRemains.HasNote(member.Disk, Places).Should().BeTrue($"call {nth}");
             EtcdFiles(member).Should().Equal(before);
         }
@@ -162,7 +178,11 @@ public sealed class TakeoverTests
         var (cluster, member) = TakenOver();
         member.Disk.Delete(Marker);
         member.Start();
-        member.EndedBecause.Should().Contain($"delete data/member/snap/kvstore and data/member/wal/kvstore, and rename {OldDatabase} to {Database}");
+        member
+            .EndedBecause.Should()
+            .Contain(
+                $"delete data/member/snap/kvstore and data/member/wal/kvstore, and rename {OldDatabase} to {Database}"
+            );
         member.Disk.DeleteDirectory("data/member/snap/kvstore");
         member.Disk.DeleteDirectory("data/member/wal/kvstore");
         member.Disk.Rename(OldDatabase, Database);
@@ -223,7 +243,10 @@ public sealed class TakeoverTests
     {
         var member = Stopped(seed: 6, (8, 6, 2), (8, 6, 2), (8, 6, 2)).Members[0];
         member.Start();
-        Invoking(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*still the member's data");
+        Invoking(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .WithMessage("*still the member's data");
     }
 
     [Fact]
@@ -231,7 +254,10 @@ public sealed class TakeoverTests
     {
         var (_, member) = TakenOver();
         var before = EtcdFiles(member);
-        Invoking(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*may still be needed*");
+        Invoking(() => TakeoverFiles.RemoveEtcdFiles(member.Disk, Places))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .WithMessage("*may still be needed*");
         EtcdFiles(member).Should().Equal(before);
     }
 
@@ -239,7 +265,10 @@ public sealed class TakeoverTests
     public void Marker_ForAConversionThatWasDeleted_IsNotWritten()
     {
         var member = Stopped(seed: 6, (8, 6, 2), (8, 6, 2), (8, 6, 2)).Members[0];
-        Invoking(() => TakeoverFiles.Take(member.Disk, Places)).Should().ThrowExactly<StorageException>().WithMessage("*start again to convert them");
+        Invoking(() => TakeoverFiles.Take(member.Disk, Places))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .WithMessage("*start again to convert them");
         member.Disk.Exists(Marker).Should().BeFalse();
     }
 
@@ -251,7 +280,10 @@ public sealed class TakeoverTests
         disk.WriteAll(Database, "bolt"u8);
         TakeoverFiles.Find(disk, Places).Should().Be(DirectoryOwner.KvStore);
         new EtcdLogWriter(member: 1).WriteTo(disk, "other");
-        Invoking(() => TakeoverFiles.Find(disk, Places with { WalDirectory = "other" })).Should().ThrowExactly<StorageException>().WithMessage("other has a log of etcd*");
+        Invoking(() => TakeoverFiles.Find(disk, Places with { WalDirectory = "other" }))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .WithMessage("other has a log of etcd*");
     }
 
     private static (TestCluster Cluster, TestMember Member) TakenOver()
@@ -278,9 +310,15 @@ public sealed class TakeoverTests
         return cluster;
     }
 
-    private static EtcdMember Files(TestCluster cluster, TestMember member, (ulong Last, ulong Applied, ulong Term) state)
+    private static EtcdMember Files(
+        TestCluster cluster,
+        TestMember member,
+        (ulong Last, ulong Applied, ulong Term) state
+    )
     {
-        var etcd = new EtcdMember(member.Id.Value, [.. cluster.Members.Select(founder => founder.Id.Value)]).PutUpTo(state.Last);
+        var etcd = new EtcdMember(member.Id.Value, [.. cluster.Members.Select(founder => founder.Id.Value)]).PutUpTo(
+            state.Last
+        );
         etcd.Log.Save(state.Term, cluster.Members[^1].Id.Value, Math.Min(state.Last, 30));
         etcd.Applied = state.Applied;
         return etcd;
@@ -300,9 +338,21 @@ public sealed class TakeoverTests
         // A simulated store is not on the simulated disk, so it does not go with its directory.
         platform.Stores.Destroy(TakeoverFiles.Converted(options).StoreDirectory + "/db-1");
         EtcdDirectory.Read(platform.Files, options).Convert(platform.Stores, static _ => { });
-        return (platform with { BeforePromise = Take }, TakeoverFiles.InUse(platform.Files, options) with { ElectsEarly = true });
+        return (
+            platform with
+            {
+                BeforePromise = Take,
+            },
+            TakeoverFiles.InUse(platform.Files, options) with
+            {
+                ElectsEarly = true,
+            }
+        );
     }
 
     private static byte[] EtcdFiles(TestMember member) =>
-        [.. member.Disk.ReadAll(member.Disk.Exists(OldDatabase) ? OldDatabase : Database), .. member.Disk.ReadAll(EtcdLogWriter.PathOf(Places.WalDirectory, 0))];
+        [
+            .. member.Disk.ReadAll(member.Disk.Exists(OldDatabase) ? OldDatabase : Database),
+            .. member.Disk.ReadAll(EtcdLogWriter.PathOf(Places.WalDirectory, 0)),
+        ];
 }

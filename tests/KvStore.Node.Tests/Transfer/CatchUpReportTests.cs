@@ -26,7 +26,10 @@ public sealed class CatchUpReportTests
         scene.UntilCaughtUp();
         var took = scene.Cluster.World.Now - at;
         report.TimeLeft.Should().BeCloseTo(took, (took / 4) + TimeSpan.FromSeconds(1));
-        var bytes = stage == CatchUpStage.Log ? keys * valueBytes : (long)scene.Late.Traced.Single(traced => traced.Kind == TraceKind.SnapshotReceiveFinished).B;
+        var bytes =
+            stage == CatchUpStage.Log
+                ? keys * valueBytes
+                : (long)scene.Late.Traced.Single(traced => traced.Kind == TraceKind.SnapshotReceiveFinished).B;
         (report.BytesDone + report.BytesLeft).Should().BeCloseTo(bytes, (ulong)bytes / 5);
         foreach (var member in new[] { scene.Leader, scene.Late })
             scene.Cluster.Until(() => member.Status.CatchUpReports is [{ Stage: CatchUpStage.Done }], "the end");
@@ -81,11 +84,22 @@ public sealed class CatchUpReportTests
         var (writes, isFull) = (0, true);
         scene.Late.StoreOptions.BeforeCall = call =>
         {
-            if (isFull && call == StoreCall.Write && scene.Count(TraceKind.SnapshotSendStarted) > 0 && ++writes % 20 == 0)
+            if (
+                isFull
+                && call == StoreCall.Write
+                && scene.Count(TraceKind.SnapshotSendStarted) > 0
+                && ++writes % 20 == 0
+            )
                 throw new StorageException(StorageFailure.NoSpace, "full");
         };
         UntilProblem(scene, CatchUpProblem.MemberDiskFull);
-        scene.Cluster.World.RunUntil(() => Report(scene.Leader).Problem != CatchUpProblem.MemberDiskFull, TimeSpan.FromSeconds(15)).Should().BeFalse();
+        scene
+            .Cluster.World.RunUntil(
+                () => Report(scene.Leader).Problem != CatchUpProblem.MemberDiskFull,
+                TimeSpan.FromSeconds(15)
+            )
+            .Should()
+            .BeFalse();
         isFull = false;
         UntilProblem(scene, CatchUpProblem.None);
         scene.UntilCaughtUp();
@@ -136,13 +150,31 @@ public sealed class CatchUpReportTests
     {
         var facts = new CatchUp(new MemberId(0xAB), CatchUpStage.Snapshot)
         {
-            BytesDone = 120_000_000, BytesLeft = 1_900_000_000, EntriesLeft = 1234, BytesPerSecond = 20_000_000, TimeLeft = TimeSpan.FromSeconds(95),
+            BytesDone = 120_000_000,
+            BytesLeft = 1_900_000_000,
+            EntriesLeft = 1234,
+            BytesPerSecond = 20_000_000,
+            TimeLeft = TimeSpan.FromSeconds(95),
         };
         var (sound, blocked) = (CatchUpLine.Of(facts), CatchUpLine.Of(facts with { Problem = CatchUpProblem.TooSlow }));
-        sound.ToString().Should().Be("member ab is catching up: snapshot 120.0 MB of about 2.02 GB at 20.0 MB/s; 1234 entries behind; 95 s left");
-        blocked.Text.Should().StartWith("cannot catch up (snapshot 120.0 MB of about 2.02 GB at 20.0 MB/s; 1234 entries behind): clients write as fast");
-        (sound.HasProblem, blocked.HasProblem, CatchUpLine.Parse(blocked.ToString()), CatchUpLine.Parse("member x y")).Should().Be((false, true, blocked, null));
-        Enum.GetValues<CatchUpProblem>().Select(static problem => problem.Name() + problem.Text()).Should().OnlyHaveUniqueItems();
+        sound
+            .ToString()
+            .Should()
+            .Be(
+                "member ab is catching up: snapshot 120.0 MB of about 2.02 GB at 20.0 MB/s; 1234 entries behind; 95 s left"
+            );
+        blocked
+            .Text.Should()
+            .StartWith(
+                "cannot catch up (snapshot 120.0 MB of about 2.02 GB at 20.0 MB/s; 1234 entries behind): clients write as fast"
+            );
+        (sound.HasProblem, blocked.HasProblem, CatchUpLine.Parse(blocked.ToString()), CatchUpLine.Parse("member x y"))
+            .Should()
+            .Be((false, true, blocked, null));
+        Enum.GetValues<CatchUpProblem>()
+            .Select(static problem => problem.Name() + problem.Text())
+            .Should()
+            .OnlyHaveUniqueItems();
     }
 
     [Fact]
@@ -150,15 +182,39 @@ public sealed class CatchUpReportTests
     {
         var (sizes, data) = (new LogSizes(), new byte[100_000]);
         for (var index = 1001UL; index <= 41_000; index++)
-            sizes.OnCommitted([new LogEntry(new Term(1), new LogIndex(index), LogEntryKind.Command, data.AsMemory(0, index <= 21_000 ? 100_000 : 1000))], new LogIndex(1));
-        foreach (var (index, bytes) in new[] { (41_000UL, 0L), (31_000UL, 10_000_000L), (11_000UL, 1_020_000_000L), (0UL, 2_070_500_000L) })
+            sizes.OnCommitted(
+                [
+                    new LogEntry(
+                        new Term(1),
+                        new LogIndex(index),
+                        LogEntryKind.Command,
+                        data.AsMemory(0, index <= 21_000 ? 100_000 : 1000)
+                    ),
+                ],
+                new LogIndex(1)
+            );
+        foreach (
+            var (index, bytes) in new[]
+            {
+                (41_000UL, 0L),
+                (31_000UL, 10_000_000L),
+                (11_000UL, 1_020_000_000L),
+                (0UL, 2_070_500_000L),
+            }
+        )
             sizes.BytesAfter(new LogIndex(index)).Should().BeCloseTo(bytes, (ulong)bytes / 100);
     }
 
     private static LateMember Behind(CatchUpStage stage, int keys, int valueBytes, int linkRate)
     {
         // Small appends, so that heartbeats do not wait long behind them.
-        var scene = new LateMember(options => (stage == CatchUpStage.Log ? options : LateMember.ShortLog(options)) with { InflightBytesMax = 20_000, LogChunkEntriesMax = 1 });
+        var scene = new LateMember(options =>
+            (stage == CatchUpStage.Log ? options : LateMember.ShortLog(options)) with
+            {
+                InflightBytesMax = 20_000,
+                LogChunkEntriesMax = 1,
+            }
+        );
         scene.Write(keys, () => scene.Noise(valueBytes));
         scene.Link.BytesPerSecond = linkRate;
         scene.Late.Start();
@@ -179,8 +235,14 @@ public sealed class CatchUpReportTests
         return () => isOn = false;
     }
 
-    private static void UntilProblem(LateMember scene, CatchUpProblem problem) => scene.Cluster.Until(
-        () => new[] { scene.Leader, scene.Late }.All(member => member.Status.CatchUpReports is [var report] && report.Problem == problem), $"{problem} on both");
+    private static void UntilProblem(LateMember scene, CatchUpProblem problem) =>
+        scene.Cluster.Until(
+            () =>
+                new[] { scene.Leader, scene.Late }.All(member =>
+                    member.Status.CatchUpReports is [var report] && report.Problem == problem
+                ),
+            $"{problem} on both"
+        );
 
     private static CatchUp Report(TestMember member) => member.Status.CatchingUp.Single();
 }

@@ -7,17 +7,21 @@ namespace KvStore.Node.Tests;
 internal sealed class LateMember
 {
     /// <summary>What the release before compressed snapshots announces.</summary>
-    public const PeerFeatures FormerFeatures = PeerFeatures.Fitness | PeerFeatures.ProposalsInTerm | PeerFeatures.RenewalGroups;
+    public const PeerFeatures FormerFeatures =
+        PeerFeatures.Fitness | PeerFeatures.ProposalsInTerm | PeerFeatures.RenewalGroups;
 
     private readonly Dictionary<TestMember, Uplink> _uplinks = [];
     private readonly Prng _random = new(1);
 
     public LateMember(Func<NodeOptions, NodeOptions> configure, int members = 3)
     {
-        Cluster = TestCluster.Founded(members, seed: 5, options => configure(options with { Wal = options.Wal with { SegmentBytes = 1 << 20 } }));
+        Cluster = TestCluster.Founded(members, seed: 5, options =>
+            configure(options with { Wal = options.Wal with { SegmentBytes = 1 << 20 } })
+        );
         foreach (var member in Cluster.Members)
         {
-            member.BeforeStart = (platform, options) => (platform with { Network = _uplinks[member] = new Uplink(member, platform.Network) }, options);
+            member.BeforeStart = (platform, options) =>
+                (platform with { Network = _uplinks[member] = new Uplink(member, platform.Network) }, options);
             member.Start();
         }
 
@@ -42,10 +46,10 @@ internal sealed class LateMember
 
     /// <summary>Random letters, which shrink by only a fifth.</summary>
     public string Noise(int bytes) => string.Create(bytes, _random, static (letters, random) =>
-    {
-        foreach (ref var letter in letters)
-            letter = (char)('0' + random.Below(75));
-    });
+        {
+            foreach (ref var letter in letters)
+                letter = (char)('0' + random.Below(75));
+        });
 
     public void Write(int keys, Func<string> value)
     {

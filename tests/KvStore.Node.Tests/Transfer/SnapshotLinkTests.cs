@@ -38,8 +38,12 @@ public sealed class SnapshotLinkTests
         isFull = false;
         scene.UntilCaughtUp();
         scene.Link.SnapshotBytes.Should().BeGreaterThan(100 * _text.Length);
-        scene.Link.Sent.Concat(scene.LinkOf(scene.Late).Sent).Where(static sent => sent.Channel == PeerChannel.Snapshot)
-            .Max(static sent => sent.Frame.Span[PartKindAt]).Should().Be(LastFormerPartKind);
+        scene
+            .Link.Sent.Concat(scene.LinkOf(scene.Late).Sent)
+            .Where(static sent => sent.Channel == PeerChannel.Snapshot)
+            .Max(static sent => sent.Frame.Span[PartKindAt])
+            .Should()
+            .Be(LastFormerPartKind);
     }
 
     [Fact]
@@ -75,8 +79,16 @@ public sealed class SnapshotLinkTests
         var scene = Midway();
         scene.Cluster.Isolate(scene.Late);
         scene.Cluster.Run(TimeSpan.FromMinutes(5.5));
-        scene.Leader.Traced.Should().ContainSingle(traced => traced.Kind == TraceKind.SnapshotSendFinished).Which.Detail.Should().Contain("does not answer");
-        scene.Late.Traced.Should().ContainSingle(traced => traced.Kind == TraceKind.SnapshotReceiveFinished).Which.Detail.Should().Be("stalled");
+        scene
+            .Leader.Traced.Should()
+            .ContainSingle(traced => traced.Kind == TraceKind.SnapshotSendFinished)
+            .Which.Detail.Should()
+            .Contain("does not answer");
+        scene
+            .Late.Traced.Should()
+            .ContainSingle(traced => traced.Kind == TraceKind.SnapshotReceiveFinished)
+            .Which.Detail.Should()
+            .Be("stalled");
     }
 
     [Fact]
@@ -115,7 +127,10 @@ public sealed class SnapshotLinkTests
         scene.Link.SlowOnlyTo = null;
         scene.Late.Start();
         scene.Cluster.Run(TimeSpan.FromSeconds(30));
-        scene.Leader.Status.CatchingUp.Single(report => report.Member == far.Id).Should().Match<CatchUp>(static report => report.BytesDone == 0 && report.Problem == CatchUpProblem.None);
+        scene
+            .Leader.Status.CatchingUp.Single(report => report.Member == far.Id)
+            .Should()
+            .Match<CatchUp>(static report => report.BytesDone == 0 && report.Problem == CatchUpProblem.None);
     }
 
     [Fact]
@@ -142,7 +157,10 @@ public sealed class SnapshotLinkTests
         scene.Cluster.Network.Cut(other.Id, scene.Late.Id);
         foreach (var (from, to) in new[] { (scene.Leader, other), (other, scene.Leader) })
         {
-            scene.Cluster.AwaitOk(from, from.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(to.Id))));
+            scene.Cluster.AwaitOk(
+                from,
+                from.Call((node, id) => node.TryAsk(id, new NodeRequest.TransferLeadership(to.Id)))
+            );
             scene.Cluster.Run(TimeSpan.FromMilliseconds(500));
         }
 
@@ -233,9 +251,21 @@ public sealed class SnapshotLinkTests
     /// <summary>It has the only place, and takes about 40 s.</summary>
     private static (LateMember Scene, TestMember Far) WhileASlowSnapshotIsSent(bool isReadReplica)
     {
-        var scene = new LateMember(options => LateMember.ShortLog(options) with { SnapshotSendsMax = 1, StrictReconfigCheck = false });
+        var scene = new LateMember(options =>
+            LateMember.ShortLog(options) with
+            {
+                SnapshotSendsMax = 1,
+                StrictReconfigCheck = false,
+            }
+        );
         scene.Write(100, () => scene.Noise(10_000));
-        var added = new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = new MemberId(9), PeerUrls = ["http://m9:2380"], IsReadReplica = isReadReplica };
+        var added = new MembershipRequest
+        {
+            Kind = MembershipRequestKind.AddLearner,
+            Member = new MemberId(9),
+            PeerUrls = ["http://m9:2380"],
+            IsReadReplica = isReadReplica,
+        };
         scene.Cluster.AwaitOk(scene.Leader, scene.Leader.Call((node, id) => node.TryAsk(id, added)));
         (scene.Link.SlowOnlyTo, scene.Link.BytesPerSecond) = (added.Member, 20_000);
         var far = scene.Cluster.Join(added.Member, "m9");

@@ -23,7 +23,11 @@ public sealed class IntervalTreeTests
                 model.Remove(removed);
                 tree.Remove(removed);
             }
-            else if (KeyInterval.TryNormalize(Key(prng), prng.Chance(1, 8) ? [0] : Key(prng), out var range) && !range.IsSingleKey && tree.Find(range) is null)
+            else if (
+                KeyInterval.TryNormalize(Key(prng), prng.Chance(1, 8) ? [0] : Key(prng), out var range)
+                && !range.IsSingleKey
+                && tree.Find(range) is null
+            )
             {
                 model.Add(new WatchedRange(range));
                 tree.Add(model[^1]);
@@ -34,8 +38,11 @@ public sealed class IntervalTreeTests
             var hits = new List<WatchedRange>();
             tree.Stab(key, hits);
             Assert.Equal(
-                model.Where(item => item.Range.From.AsSpan().SequenceCompareTo(key) <= 0 && item.Range.EndsAfter(key)).ToHashSet(),
-                hits.ToHashSet());
+                model
+                    .Where(item => item.Range.From.AsSpan().SequenceCompareTo(key) <= 0 && item.Range.EndsAfter(key))
+                    .ToHashSet(),
+                hits.ToHashSet()
+            );
             hits.Distinct().Should().HaveCount(hits.Count);
         }
     }

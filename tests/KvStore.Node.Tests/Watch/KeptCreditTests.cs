@@ -55,14 +55,16 @@ public sealed class KeptCreditTests
         for (var seed = 1UL; seed <= 200; seed++)
         {
             var random = new Prng(seed);
-            var fixture = new WatchFixture(new WatchLaneOptions
-            {
-                Prng = random.Fork(),
-                StreamFramesMax = 1 + random.Below(8),
-                StreamBytesMax = 1 + random.Below(400),
-                PastBytesMax = 1 + random.Below(200),
-                FrameBytesMax = 1 + random.Below(100),
-            });
+            var fixture = new WatchFixture(
+                new WatchLaneOptions
+                {
+                    Prng = random.Fork(),
+                    StreamFramesMax = 1 + random.Below(8),
+                    StreamBytesMax = 1 + random.Below(400),
+                    PastBytesMax = 1 + random.Below(200),
+                    FrameBytesMax = 1 + random.Below(100),
+                }
+            );
             var streams = Enumerable.Range(0, 3).Select(_ => fixture.OpenStream()).ToList();
             var watchers = new Dictionary<(StreamProbe Stream, long Id), List<long>>();
             bool Read(StreamProbe stream)
@@ -97,8 +99,7 @@ public sealed class KeptCreditTests
                     fixture.Step();
             }
 
-            do
-                fixture.Run();
+            do fixture.Run();
             while (streams.Any(Read));
 
             watchers.Should().HaveCount(created, $"seed {seed}");

@@ -41,10 +41,12 @@ internal sealed class ModelItem
 
     public byte[] KeyValue { get; }
 
-    public KeyEvent ToEvent(bool withPrevious) => new(
-        IsDelete ? KeyEventType.Delete : KeyEventType.Put,
-        Revision,
-        System.Text.Encoding.UTF8.GetBytes(Key),
-        KeyValue,
-        withPrevious ? Previous?.Revision : null);
+    public KeyEvent ToEvent(bool withPrevious) =>
+        new(
+            IsDelete ? KeyEventType.Delete : KeyEventType.Put,
+            Revision,
+            System.Text.Encoding.UTF8.GetBytes(Key),
+            KeyValue,
+            withPrevious ? Previous?.Revision : null
+        );
 }

@@ -61,7 +61,10 @@ internal sealed class ModelStore : IWatchHistory
             _live.TryGetValue(change.Key, out var replaced);
             if (change.Value is null && replaced is null)
                 continue;
-            var before = Items.LastOrDefault(item => item.Key == change.Key && item.Revision.Main < main) is { IsDelete: false } live ? live : null;
+            var before = Items.LastOrDefault(item => item.Key == change.Key && item.Revision.Main < main)
+                is { IsDelete: false } live
+                ? live
+                : null;
             var item = new ModelItem(new ItemRevision(main, sub++), change.Key, change.Value, replaced, before);
             Items.Add(item);
             if (change.Value is null)
@@ -80,7 +83,15 @@ internal sealed class ModelStore : IWatchHistory
 
         public Revision Compacted => store.Compacted;
 
-        public Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events)
+        public Revision ReadEvents(
+            WantedKeys keys,
+            Revision from,
+            Revision to,
+            int revisionsMax,
+            long bytesMax,
+            bool withPrevious,
+            List<KeyEvent> events
+        )
         {
             (from >= store.Compacted && from <= to && to <= store.Current).Should().BeTrue();
             var next = from;
@@ -90,7 +101,9 @@ internal sealed class ModelStore : IWatchHistory
                 foreach (var item in store.Items.Where(item => item.Revision.Main == next))
                 {
                     store._removed.Should().NotContain(item.Revision);
-                    var change = item.ToEvent(withPrevious && item.Previous is { } previous && !store._removed.Contains(previous.Revision));
+                    var change = item.ToEvent(
+                        withPrevious && item.Previous is { } previous && !store._removed.Contains(previous.Revision)
+                    );
                     if (keys.Contains(change.Key.Span))
                         events.Add(change);
                     bytes += change.KeyValue.Length;

@@ -7,12 +7,14 @@ public sealed class ProgressTests
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
-    private readonly WatchFixture _fixture = new(new WatchLaneOptions
-    {
-        Prng = new Prng(7),
-        ProgressInterval = Interval,
-        StreamFramesMax = 2,
-    });
+    private readonly WatchFixture _fixture = new(
+        new WatchLaneOptions
+        {
+            Prng = new Prng(7),
+            ProgressInterval = Interval,
+            StreamFramesMax = 2,
+        }
+    );
 
     // W3: with no events at all.
     [Fact]
@@ -44,7 +46,12 @@ public sealed class ProgressTests
         for (var i = 0; i < 50; i++)
             _fixture.Put("other");
         var stream = _fixture.OpenStream();
-        _fixture.Post(WatchMessage.CreateWatcher(stream.Id, new("a"u8.ToArray(), default, new(1), 0, WatchFilters.None, false, false, false)));
+        _fixture.Post(
+            WatchMessage.CreateWatcher(
+                stream.Id,
+                new("a"u8.ToArray(), default, new(1), 0, WatchFilters.None, false, false, false)
+            )
+        );
         stream.RequestProgress();
         stream.ReadAll().Where(static response => !response.Created).Show().Should().Equal("-1@51:");
     }

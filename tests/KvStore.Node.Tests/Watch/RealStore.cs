@@ -49,7 +49,5 @@ internal sealed class RealStore : ITraceSink
 
     public void Sweep() => _keys.Sweep.Next(3);
 
-    public void Emit(in TraceEvent traceEvent)
-    {
-    }
+    public void Emit(in TraceEvent traceEvent) { }
 }

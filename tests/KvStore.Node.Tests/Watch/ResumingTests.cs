@@ -7,7 +7,10 @@ public sealed class ResumingTests
 {
     private const int Revisions = 600;
 
-    private readonly WatchFixture _fixture = new(new WatchLaneOptions { Prng = new Prng(1), SliceRevisionsMax = 10 }) { BatchMax = 1000 };
+    private readonly WatchFixture _fixture = new(new WatchLaneOptions { Prng = new Prng(1), SliceRevisionsMax = 10 })
+    {
+        BatchMax = 1000,
+    };
 
     public ResumingTests()
     {
@@ -29,7 +32,9 @@ public sealed class ResumingTests
         _fixture.Run();
 
         streams.Sum(static stream => stream.ReadAll().Sum(static response => response.Events.Count)).Should().Be(100);
-        _fixture.Store.RevisionsRead.Should().BeLessThan(Revisions * 12 / 10, "only one step in eight may read ahead of the others");
+        _fixture
+            .Store.RevisionsRead.Should()
+            .BeLessThan(Revisions * 12 / 10, "only one step in eight may read ahead of the others");
     }
 
     [Theory]

@@ -32,7 +32,10 @@ internal static class Shown
         text += shown.Type == Event.Types.EventType.Delete ? "-" : "=" + shown.Kv.Value.ToStringUtf8();
         text += string.Create(CultureInfo.InvariantCulture, $"@{shown.Kv.ModRevision}");
         if (shown.PrevKv is not null)
-            text += string.Create(CultureInfo.InvariantCulture, $"({shown.PrevKv.Value.ToStringUtf8()}@{shown.PrevKv.ModRevision})");
+            text += string.Create(
+                CultureInfo.InvariantCulture,
+                $"({shown.PrevKv.Value.ToStringUtf8()}@{shown.PrevKv.ModRevision})"
+            );
         return text;
     }
 }

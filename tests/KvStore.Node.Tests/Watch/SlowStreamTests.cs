@@ -5,12 +5,13 @@ namespace KvStore.Node.Tests;
 /// <summary>Clients that do not read, gaps, compaction and snapshots: a watcher without credit is a cursor (rows W5 to W8, W14).</summary>
 public sealed class SlowStreamTests
 {
-    private static WatchLaneOptions Options(int frames = 2, long bytes = 1 << 20) => new()
-    {
-        Prng = new Prng(1),
-        StreamFramesMax = frames,
-        StreamBytesMax = bytes,
-    };
+    private static WatchLaneOptions Options(int frames = 2, long bytes = 1 << 20) =>
+        new()
+        {
+            Prng = new Prng(1),
+            StreamFramesMax = frames,
+            StreamBytesMax = bytes,
+        };
 
     [Fact]
     public void SlowStream_GetsNoMoreThanItsCredit_AndNothingIsLost()
@@ -22,7 +23,11 @@ public sealed class SlowStreamTests
             fixture.Put("a", $"{i}");
         stream.Waiting.Should().Be(2);
         fixture.Statistics().LaggingWatchers.Should().Be(1);
-        stream.ReadAll().Show().Should().Equal("0@2: a=0@2", "0@3: a=1@3", "0@11: a=2@4 a=3@5 a=4@6 a=5@7 a=6@8 a=7@9 a=8@10 a=9@11");
+        stream
+            .ReadAll()
+            .Show()
+            .Should()
+            .Equal("0@2: a=0@2", "0@3: a=1@3", "0@11: a=2@4 a=3@5 a=4@6 a=5@7 a=6@8 a=7@9 a=8@10 a=9@11");
         fixture.Statistics().LaggingWatchers.Should().Be(0);
         fixture.Put("a", "live");
         stream.ReadAll().Show().Should().Equal("0@12: a=live@12");
@@ -79,7 +84,11 @@ public sealed class SlowStreamTests
         fixture.Run();
         new[] { stream.Read(), stream.Read() }.Show().Should().Equal("0@4: created", "1@4: created");
         fixture.Run();
-        stream.ReadAll().Show().Should().Equal("0@4: a=0@2", "1@4: a=0@2", "0@4: a=1@3", "1@4: a=1@3", "0@4: a=2@4", "1@4: a=2@4");
+        stream
+            .ReadAll()
+            .Show()
+            .Should()
+            .Equal("0@4: a=0@2", "1@4: a=0@2", "0@4: a=1@3", "1@4: a=1@3", "0@4: a=2@4", "1@4: a=2@4");
     }
 
     // W6: told, never skipped.
@@ -123,7 +132,12 @@ public sealed class SlowStreamTests
         fixture.CommitUnseen(Change.Put("a", "2"));
         fixture.Put("a", "3");
         fixture.Put("a", "4");
-        stream.ReadAll().OrderBy(r => r.WatchId).Show().Should().Equal("0@2: a=1@2", "0@4: a=2@3 a=3@4", "0@5: a=4@5", "1@5: a=4@5");
+        stream
+            .ReadAll()
+            .OrderBy(r => r.WatchId)
+            .Show()
+            .Should()
+            .Equal("0@2: a=1@2", "0@4: a=2@3 a=3@4", "0@5: a=4@5", "1@5: a=4@5");
     }
 
     // The last batch before silence found the lane full: nothing follows that would show the gap.

@@ -82,7 +82,8 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
         WatchFilters filters = WatchFilters.None,
         bool previous = false,
         bool progress = false,
-        bool fragment = false)
+        bool fragment = false
+    )
     {
         Request(key, rangeEnd, start, watchId, filters, previous, progress, fragment);
         fixture.Run();
@@ -101,16 +102,23 @@ internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWat
         WatchFilters filters = WatchFilters.None,
         bool previous = false,
         bool progress = false,
-        bool fragment = false) =>
-        fixture.Post(WatchMessage.CreateWatcher(id, new WatcherRequest(
-            System.Text.Encoding.UTF8.GetBytes(key),
-            System.Text.Encoding.UTF8.GetBytes(rangeEnd),
-            new(start),
-            watchId,
-            filters,
-            previous,
-            progress,
-            fragment)));
+        bool fragment = false
+    ) =>
+        fixture.Post(
+            WatchMessage.CreateWatcher(
+                id,
+                new WatcherRequest(
+                    System.Text.Encoding.UTF8.GetBytes(key),
+                    System.Text.Encoding.UTF8.GetBytes(rangeEnd),
+                    new(start),
+                    watchId,
+                    filters,
+                    previous,
+                    progress,
+                    fragment
+                )
+            )
+        );
 
     public void Cancel(long watchId) => fixture.Send(WatchMessage.CancelWatcher(id, watchId));
 

@@ -74,7 +74,11 @@ public sealed class WatchLaneTests
         stream.Request("a", start: 2);
         stream.Request("a", start: 3);
         _fixture.Run();
-        stream.ReadAll().Show().Should().Equal("0@4: created", "1@4: created", "1@4: a=2@3 a=3@4", "0@0: canceled compacted=3");
+        stream
+            .ReadAll()
+            .Show()
+            .Should()
+            .Equal("0@4: created", "1@4: created", "1@4: a=2@3 a=3@4", "0@0: canceled compacted=3");
         _fixture.Statistics().Watchers.Should().Be(1);
     }
 
@@ -84,7 +88,11 @@ public sealed class WatchLaneTests
         var stream = _fixture.OpenStream();
         stream.Request("a", start: -1);
         _fixture.Run();
-        stream.ReadAll().Show().Should().Equal("-1@1: created canceled \"etcdserver: mvcc: required revision has been compacted\"");
+        stream
+            .ReadAll()
+            .Show()
+            .Should()
+            .Equal("-1@1: created canceled \"etcdserver: mvcc: required revision has been compacted\"");
         _fixture.Statistics().Ranges.Should().Be(0);
     }
 
@@ -108,7 +116,11 @@ public sealed class WatchLaneTests
         stream.Create("a", watchId: 7).Should().Be(7);
         stream.Request("b", watchId: 7);
         _fixture.Run();
-        stream.ReadAll().Show().Should().Equal("-1@1: created canceled \"mvcc: duplicate watch ID provided on the WatchStream\"");
+        stream
+            .ReadAll()
+            .Show()
+            .Should()
+            .Equal("-1@1: created canceled \"mvcc: duplicate watch ID provided on the WatchStream\"");
         _fixture.Put("a");
         _fixture.Put("b");
         stream.ReadAll().Show().Should().Equal("7@2: a=v@2");
@@ -215,8 +227,13 @@ public sealed class WatchLaneTests
         stream.Create("");
         foreach (var key in new[] { "\0", "a", "b", "ba", "c", "\u00ff" })
             _fixture.Put(key, "");
-        var seen = stream.ReadAll().GroupBy(response => response.WatchId).OrderBy(group => group.Key)
-            .Select(group => string.Join(' ', group.SelectMany(response => response.Events).Select(e => e.Kv.Key.ToStringUtf8())));
+        var seen = stream
+            .ReadAll()
+            .GroupBy(response => response.WatchId)
+            .OrderBy(group => group.Key)
+            .Select(group =>
+                string.Join(' ', group.SelectMany(response => response.Events).Select(e => e.Kv.Key.ToStringUtf8()))
+            );
         seen.Should().Equal("b", "b ba", "b ba c \u00ff", "\0 a b ba c \u00ff", "\0");
     }
 
@@ -235,8 +252,15 @@ public sealed class WatchLaneTests
     {
         var stream = _fixture.OpenStream();
         stream.Create("a", "z");
-        _fixture.Send(WatchMessage.Committed(_fixture.Store.Commit(
-            [[Change.Put("a", "1")], [Change.Put("b", "1")], [Change.Put("a", "2"), Change.Put("b", "2")]])));
+        _fixture.Send(
+            WatchMessage.Committed(
+                _fixture.Store.Commit([
+                    [Change.Put("a", "1")],
+                    [Change.Put("b", "1")],
+                    [Change.Put("a", "2"), Change.Put("b", "2")],
+                ])
+            )
+        );
         stream.ReadAll().Show().Should().Equal("0@4: a=1@2 b=1@3 a=2@4 b=2@4");
     }
 
@@ -244,7 +268,9 @@ public sealed class WatchLaneTests
     [Fact]
     public void Create_WhileTheLaneIsBehindTheStore_StartsAfterWhatIsPublished()
     {
-        var unseen = _fixture.Store.Commit([[Change.Put("a", "1")]]);
+        var unseen = _fixture.Store.Commit([
+            [Change.Put("a", "1")],
+        ]);
         var stream = _fixture.OpenStream();
         stream.Request("a");
         _fixture.Run();
@@ -263,8 +289,21 @@ public sealed class WatchLaneTests
         foreach (var (_, i) in streams.Select((stream, i) => (stream, i)))
         {
             _fixture.Post(WatchMessage.OpenStream(new WatchStreamId(100 + i), sink));
-            _fixture.Post(WatchMessage.CreateWatcher(
-                new WatchStreamId(100 + i), new WatcherRequest("a"u8.ToArray(), "b"u8.ToArray(), Revision.Zero, 0, WatchFilters.None, i == 2, false, false)));
+            _fixture.Post(
+                WatchMessage.CreateWatcher(
+                    new WatchStreamId(100 + i),
+                    new WatcherRequest(
+                        "a"u8.ToArray(),
+                        "b"u8.ToArray(),
+                        Revision.Zero,
+                        0,
+                        WatchFilters.None,
+                        i == 2,
+                        false,
+                        false
+                    )
+                )
+            );
         }
 
         _fixture.Run();
@@ -314,14 +353,10 @@ public sealed class WatchLaneTests
             return true;
         }
 
-        public void Flush()
-        {
-        }
+        public void Flush() { }
 
         public WatchCredit AskForCredit() => default;
 
-        public void GiveUp()
-        {
-        }
+        public void GiveUp() { }
     }
 }

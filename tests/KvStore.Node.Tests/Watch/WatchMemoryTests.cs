@@ -39,8 +39,18 @@ public sealed class WatchMemoryTests
         streams[1].Request("a", "b", start: 3);
         fixture.Run();
 
-        streams[0].ReadAll().SelectMany(static response => response.Events).Select(static change => change.Kv.ModRevision).Should().Equal(2, 3, 4, 5, 6, 7, 8);
-        streams[1].ReadAll().SelectMany(static response => response.Events).Select(static change => change.Kv.ModRevision).Should().Equal(3, 4, 5, 6, 7, 8);
+        streams[0]
+            .ReadAll()
+            .SelectMany(static response => response.Events)
+            .Select(static change => change.Kv.ModRevision)
+            .Should()
+            .Equal(2, 3, 4, 5, 6, 7, 8);
+        streams[1]
+            .ReadAll()
+            .SelectMany(static response => response.Events)
+            .Select(static change => change.Kv.ModRevision)
+            .Should()
+            .Equal(3, 4, 5, 6, 7, 8);
     }
 
     [Fact]
@@ -55,8 +65,13 @@ public sealed class WatchMemoryTests
 
         fixture.Commit(Change.Delete("a"), Change.Delete("b"), Change.Delete("c"));
 
-        greedy.ReadAll().Show().Should().Equal(
-            "0@0: canceled \"kvstore: the events of one revision are too large for this member's memory: list the keys again\"");
+        greedy
+            .ReadAll()
+            .Show()
+            .Should()
+            .Equal(
+                "0@0: canceled \"kvstore: the events of one revision are too large for this member's memory: list the keys again\""
+            );
         modest.ReadAll().Show().Should().Equal("0@5: a-@5 b-@5 c-@5");
     }
 
@@ -122,7 +137,9 @@ public sealed class WatchMemoryTests
         var stream = fixture.OpenStream();
         bool TryCreate() => fixture.Lane.TryPost(WatchMessage.CreateWatcher(stream.Id, Past(Value)));
 
-        (TryCreate(), TryCreate(), TryCreate(), fixture.Lane.TryPost(WatchMessage.RequestProgress(stream.Id))).Should().Be((true, true, false, true));
+        (TryCreate(), TryCreate(), TryCreate(), fixture.Lane.TryPost(WatchMessage.RequestProgress(stream.Id)))
+            .Should()
+            .Be((true, true, false, true));
 
         fixture.Run();
         TryCreate().Should().BeTrue();
@@ -143,7 +160,15 @@ public sealed class WatchMemoryTests
         stream.Create(Value);
     }
 
-    private static WatcherRequest Past(string key) => new(
-        System.Text.Encoding.UTF8.GetBytes(key), RangeEnd: default, new Revision(2), WatchId: 0, WatchFilters.None,
-        WantsPrevious: false, WantsProgress: false, MayFragment: false);
+    private static WatcherRequest Past(string key) =>
+        new(
+            System.Text.Encoding.UTF8.GetBytes(key),
+            RangeEnd: default,
+            new Revision(2),
+            WatchId: 0,
+            WatchFilters.None,
+            WantsPrevious: false,
+            WantsProgress: false,
+            MayFragment: false
+        );
 }

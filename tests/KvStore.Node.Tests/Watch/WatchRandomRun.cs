@@ -16,18 +16,21 @@ internal sealed class WatchRandomRun
     {
         _prng = prng;
         _real = real;
-        _fixture = new WatchFixture(new WatchLaneOptions
-        {
-            Prng = prng.Fork(),
-            StreamFramesMax = 1 + prng.Below(6),
-            StreamBytesMax = prng.Between(20, 400),
-            FrameBytesMax = prng.Between(1, 200),
-            FragmentBytes = prng.Between(60, 300),
-            SliceRevisionsMax = 1 + prng.Below(8),
-            SliceBytesMax = prng.Between(1, 400),
-            SliceWatchersMax = 1 + prng.Below(5),
-            ProgressInterval = TimeSpan.FromSeconds(10),
-        }, real)
+        _fixture = new WatchFixture(
+            new WatchLaneOptions
+            {
+                Prng = prng.Fork(),
+                StreamFramesMax = 1 + prng.Below(6),
+                StreamBytesMax = prng.Between(20, 400),
+                FrameBytesMax = prng.Between(1, 200),
+                FragmentBytes = prng.Between(60, 300),
+                SliceRevisionsMax = 1 + prng.Below(8),
+                SliceBytesMax = prng.Between(1, 400),
+                SliceWatchersMax = 1 + prng.Below(5),
+                ProgressInterval = TimeSpan.FromSeconds(10),
+            },
+            real
+        )
         {
             BatchMax = 1 + prng.Below(6),
         };
@@ -108,12 +111,17 @@ internal sealed class WatchRandomRun
         {
             transactions[i] = new Change[1 + _prng.Below(4)];
             for (var j = 0; j < transactions[i].Length; j++)
-                transactions[i][j] = _prng.Chance(1, 4) ? Change.Delete(AnyKey()) : Change.Put(AnyKey(), new string('v', _prng.Below(40)));
+                transactions[i][j] = _prng.Chance(1, 4)
+                    ? Change.Delete(AnyKey())
+                    : Change.Put(AnyKey(), new string('v', _prng.Below(40)));
         }
 
         // Of a revision that is compacted up to itself, etcd and the real store keep only the last change of a key.
         if (_real is not null)
-            transactions = [.. transactions.Select(transaction => transaction.DistinctBy(change => change.Key).ToArray())];
+            transactions =
+            [
+                .. transactions.Select(transaction => transaction.DistinctBy(change => change.Key).ToArray()),
+            ];
         var batch = _fixture.Store.Commit(transactions);
         batch = _real?.Commit(transactions) ?? batch;
         if (!_prng.Chance(1, 15))
@@ -142,14 +150,39 @@ internal sealed class WatchRandomRun
             _ => _prng.Between(Math.Max(1, current - 25), current),
         };
         var key = AnyKey();
-        var end = _prng.Below(4) switch { 0 => "", 1 => "\0", 2 => "z", _ => key + "z" };
-        Create(stream, new WatcherChecker(
-            key, end, start, (WatchFilters)_prng.Below(4), previous: _prng.Chance(1, 2), progress: _prng.Chance(1, 2), fragment: _prng.Chance(1, 3)));
+        var end = _prng.Below(4) switch
+        {
+            0 => "",
+            1 => "\0",
+            2 => "z",
+            _ => key + "z",
+        };
+        Create(
+            stream,
+            new WatcherChecker(
+                key,
+                end,
+                start,
+                (WatchFilters)_prng.Below(4),
+                previous: _prng.Chance(1, 2),
+                progress: _prng.Chance(1, 2),
+                fragment: _prng.Chance(1, 3)
+            )
+        );
     }
 
     private void Create(StreamProbe stream, WatcherChecker judge)
     {
-        stream.Request(judge.Key, judge.End, judge.Start, 0, judge.Filters, judge.WantsPrevious, judge.WantsProgress, judge.MayFragment);
+        stream.Request(
+            judge.Key,
+            judge.End,
+            judge.Start,
+            0,
+            judge.Filters,
+            judge.WantsPrevious,
+            judge.WantsProgress,
+            judge.MayFragment
+        );
         _requested[stream].Enqueue(judge);
     }
 

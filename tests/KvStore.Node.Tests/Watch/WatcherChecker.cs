@@ -5,7 +5,14 @@ namespace KvStore.Node.Tests;
 
 /// <summary>Checks each response of one watcher against the full history of changes.</summary>
 internal sealed class WatcherChecker(
-    string key, string end, long start, WatchFilters filters, bool previous, bool progress, bool fragment)
+    string key,
+    string end,
+    long start,
+    WatchFilters filters,
+    bool previous,
+    bool progress,
+    bool fragment
+)
 {
     private readonly List<Event> _received = [];
     private long _first;
@@ -43,7 +50,15 @@ internal sealed class WatcherChecker(
     {
         // A client that has seen only a part of a revision's fragments asks for that revision again.
         var next = _received.Count == 0 ? _first : _received[^1].Kv.ModRevision + (_isWithinFragments ? 0 : 1);
-        return new WatcherChecker(key, end, Math.Max(next, _bookmark + (_isWithinFragments ? 0 : 1)), filters, previous, progress, fragment);
+        return new WatcherChecker(
+            key,
+            end,
+            Math.Max(next, _bookmark + (_isWithinFragments ? 0 : 1)),
+            filters,
+            previous,
+            progress,
+            fragment
+        );
     }
 
     public void On(WatchResponse response, ModelStore store)
@@ -63,7 +78,10 @@ internal sealed class WatcherChecker(
     public void OnProgress(WatchResponse response, ModelStore store)
     {
         var revision = response.Header.Revision;
-        Assert.True(revision >= start && revision >= _bookmark, "progress is never told below the start, and never goes back");
+        Assert.True(
+            revision >= start && revision >= _bookmark,
+            "progress is never told below the start, and never goes back"
+        );
         Assert.False(_isWithinFragments);
         Assert.Equal(Expected(store).Count(item => item.Revision.Main.Value <= revision), _received.Count);
         _bookmark = revision;
@@ -110,7 +128,10 @@ internal sealed class WatcherChecker(
         // Atomic: what comes next is of a later revision.
         if (!response.Fragment)
         {
-            Assert.True(_received.Count == expected.Count || expected[_received.Count].Revision.Main.Value > last, "a revision was split");
+            Assert.True(
+                _received.Count == expected.Count || expected[_received.Count].Revision.Main.Value > last,
+                "a revision was split"
+            );
             _bookmark = last;
         }
     }
@@ -125,15 +146,17 @@ internal sealed class WatcherChecker(
             Assert.Equal(item.Previous.Message, received.PrevKv);
     }
 
-    private List<ModelItem> Expected(ModelStore store) => store.Items
-        .Where(item => item.Revision.Main.Value >= _first && Contains(item.Key))
-        .Where(item => (filters & (item.IsDelete ? WatchFilters.NoDelete : WatchFilters.NoPut)) == 0)
-        .ToList();
+    private List<ModelItem> Expected(ModelStore store) =>
+        store
+            .Items.Where(item => item.Revision.Main.Value >= _first && Contains(item.Key))
+            .Where(item => (filters & (item.IsDelete ? WatchFilters.NoDelete : WatchFilters.NoPut)) == 0)
+            .ToList();
 
-    private bool Contains(string candidate) => end switch
-    {
-        "" => candidate == key,
-        "\0" => string.CompareOrdinal(candidate, key) >= 0,
-        _ => string.CompareOrdinal(candidate, key) >= 0 && string.CompareOrdinal(candidate, end) < 0,
-    };
+    private bool Contains(string candidate) =>
+        end switch
+        {
+            "" => candidate == key,
+            "\0" => string.CompareOrdinal(candidate, key) >= 0,
+            _ => string.CompareOrdinal(candidate, key) >= 0 && string.CompareOrdinal(candidate, end) < 0,
+        };
 }

@@ -8,10 +8,17 @@ public sealed class PeerFramesTarget : FuzzTarget
     private const int FrameBytesMax = 64 << 20;
 
     public override IEnumerable<byte[]> StartingInputs() =>
-    [
-        [.. CallFrames.Request(1, new Metadata { { "kv-method", "hash" } }, [1, 2, 3]), .. CallFrames.Request(2, [], [])],
-        [.. CallFrames.Answer(1, [0, 0, 0, 4, 5]), .. CallFrames.Refusal(2, new GrpcStatus(StatusCode.Unavailable, "no leader")), .. CallFrames.Cancel(3)],
-    ];
+        [
+            [
+                .. CallFrames.Request(1, new Metadata { { "kv-method", "hash" } }, [1, 2, 3]),
+                .. CallFrames.Request(2, [], []),
+            ],
+            [
+                .. CallFrames.Answer(1, [0, 0, 0, 4, 5]),
+                .. CallFrames.Refusal(2, new GrpcStatus(StatusCode.Unavailable, "no leader")),
+                .. CallFrames.Cancel(3),
+            ],
+        ];
 
     protected override bool Read(byte[] input)
     {
@@ -62,6 +69,9 @@ public sealed class PeerFramesTarget : FuzzTarget
         if (status.Code == StatusCode.OK)
             Assert.Equal(framed, CallFrames.Answer(number, body));
         else
-            Assert.Equal(status, CallFrames.ReadAnswer(CallFrames.Refusal(number, status).AsSpan(PeerFrames.HeadBytes)).Status);
+            Assert.Equal(
+                status,
+                CallFrames.ReadAnswer(CallFrames.Refusal(number, status).AsSpan(PeerFrames.HeadBytes)).Status
+            );
     }
 }

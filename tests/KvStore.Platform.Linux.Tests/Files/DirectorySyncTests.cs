@@ -5,5 +5,9 @@ public sealed class DirectorySyncTests
 {
     [Fact]
     public void SyncDirectory_OnAFileSystemWithoutIt_SaysSo() =>
-        Invoking(() => new OsFileSystem().SyncDirectory("/proc")).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NotSupported);
+        Invoking(() => new OsFileSystem().SyncDirectory("/proc"))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NotSupported);
 }

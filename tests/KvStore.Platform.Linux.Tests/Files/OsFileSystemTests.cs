@@ -15,9 +15,14 @@ public sealed partial class OsFileSystemTests : IDisposable
     public void PrepareDataDirectory_OpenToOthers_ClosedAndReported()
     {
         var path = _folder.Combine("data");
-        Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute | UnixFileMode.GroupRead);
+        Directory.CreateDirectory(
+            path,
+            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute | UnixFileMode.GroupRead
+        );
         OsFileSystem.PrepareDataDirectory(path).Should().Be(DirectoryAccess.Closed);
-        File.GetUnixFileMode(path).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        File.GetUnixFileMode(path)
+            .Should()
+            .Be(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
         OsFileSystem.PrepareDataDirectory(path).Should().Be(DirectoryAccess.Private);
     }
 
@@ -53,7 +58,9 @@ public sealed partial class OsFileSystemTests : IDisposable
         var path = _folder.Combine("data");
         OsFileSystem.PrepareDataDirectory(path);
         OsFileSystem.PrepareDataDirectory(path);
-        File.GetUnixFileMode(path).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+        File.GetUnixFileMode(path)
+            .Should()
+            .Be(UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
     }
 
     [Fact]
@@ -78,7 +85,11 @@ public sealed partial class OsFileSystemTests : IDisposable
     {
         // The kernel's own full disk.
         using var file = new OsFileSystem().Open("/dev/full");
-        Invoking(() => file.WriteAt(0, "abc"u8)).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NoSpace);
+        Invoking(() => file.WriteAt(0, "abc"u8))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NoSpace);
     }
 
     /// <summary>Sets the user as whom this thread alone uses files. Returns the previous one.</summary>

@@ -115,7 +115,12 @@ public sealed class SpaceReleaseTests : IDisposable
     [Fact]
     public void Discards_AsFindmntSays()
     {
-        using var findmnt = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo("findmnt", ["-n", "-o", "FS-OPTIONS", "-T", _folder.Path]) { RedirectStandardOutput = true })!;
+        using var findmnt = System.Diagnostics.Process.Start(
+            new System.Diagnostics.ProcessStartInfo("findmnt", ["-n", "-o", "FS-OPTIONS", "-T", _folder.Path])
+            {
+                RedirectStandardOutput = true,
+            }
+        )!;
         var options = findmnt.StandardOutput.ReadToEnd().Trim().Split(',');
 
         MountFacts.Discards(_folder.Path).Should().Be(options.Contains("discard"));
@@ -125,7 +130,12 @@ public sealed class SpaceReleaseTests : IDisposable
     {
         var path = _folder.Combine(name);
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        var file = File.OpenHandle(path, FileMode.CreateNew, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        var file = File.OpenHandle(
+            path,
+            FileMode.CreateNew,
+            FileAccess.ReadWrite,
+            FileShare.ReadWrite | FileShare.Delete
+        );
         RandomAccess.SetLength(file, length);
         return file;
     }

@@ -9,17 +9,21 @@ public sealed class DnsTarget : FuzzTarget
     private static readonly byte[] _question = DnsMessage.Ask(1, "_etcd-server._tcp.example.com");
 
     public override IEnumerable<byte[]> StartingInputs() =>
-    [
-        NameServer.Answer(_question, [("a.example.com", 2380), ("b.example.com", 2381)], isCut: false),
-        NameServer.Answer(DnsMessage.Ask(1, "1.0.0.10.in-addr.arpa"), [("a.example.com", 0)], isCut: false),
-    ];
+        [
+            NameServer.Answer(_question, [("a.example.com", 2380), ("b.example.com", 2381)], isCut: false),
+            NameServer.Answer(DnsMessage.Ask(1, "1.0.0.10.in-addr.arpa"), [("a.example.com", 0)], isCut: false),
+        ];
 
     protected override bool Read(byte[] input)
     {
         IReadOnlyList<SrvRecord>? records;
         try
         {
-            records = DnsMessage.Read(input, input.Length < 2 ? (ushort)1 : BinaryPrimitives.ReadUInt16BigEndian(input), out _);
+            records = DnsMessage.Read(
+                input,
+                input.Length < 2 ? (ushort)1 : BinaryPrimitives.ReadUInt16BigEndian(input),
+                out _
+            );
         }
         catch (Exception refused) when (refused is InvalidDataException or IOException)
         {
@@ -27,9 +31,19 @@ public sealed class DnsTarget : FuzzTarget
         }
 
         // The writer knows neither empty labels nor long records.
-        var services = (records ?? []).Where(static record => record.Port > 0 && record.Target.Length < 190 && !record.Target.Split('.').Contains(""))
-            .Take(100).Select(static record => (record.Target, record.Port)).ToArray();
-        Assert.Equal(services, DnsMessage.Read(NameServer.Answer(_question, services, isCut: false), 1, out _)!.Select(static record => (record.Target, record.Port)));
+        var services = (records ?? [])
+            .Where(static record =>
+                record.Port > 0 && record.Target.Length < 190 && !record.Target.Split('.').Contains("")
+            )
+            .Take(100)
+            .Select(static record => (record.Target, record.Port))
+            .ToArray();
+        Assert.Equal(
+            services,
+            DnsMessage
+                .Read(NameServer.Answer(_question, services, isCut: false), 1, out _)!
+                .Select(static record => (record.Target, record.Port))
+        );
         return records is not null;
     }
 }

@@ -15,19 +15,25 @@ public sealed class ThreadLaneTests
         using var factory = new ThreadLaneFactory(NoFatal);
         var lane = factory.Create("test", capacity: 100, batchMax: 16, seen, LaneRunPolicy.AnyPoster);
         factory.Start();
-        var posters = Enumerable.Range(0, Posters).Select(poster => new Thread(() =>
-        {
-            for (var i = 0; i < PerPoster; i++)
+        var posters = Enumerable
+            .Range(0, Posters)
+            .Select(poster => new Thread(() =>
             {
-                while (!lane.TryPost((poster, i)))
-                    Thread.Yield();
-            }
-        })).ToList();
+                for (var i = 0; i < PerPoster; i++)
+                {
+                    while (!lane.TryPost((poster, i)))
+                        Thread.Yield();
+                }
+            }))
+            .ToList();
         posters.ForEach(t => t.Start());
         posters.ForEach(t => t.Join());
         seen.Wait().Should().BeTrue();
         for (var poster = 0; poster < Posters; poster++)
-            seen.Messages.Where(m => m.Poster == poster).Select(m => m.Number).Should().Equal(Enumerable.Range(0, PerPoster));
+            seen.Messages.Where(m => m.Poster == poster)
+                .Select(m => m.Number)
+                .Should()
+                .Equal(Enumerable.Range(0, PerPoster));
         seen.LargestBatch.Should().BeInRange(1, 16);
     }
 
@@ -114,11 +120,13 @@ public sealed class ThreadLaneTests
         string? lost = null;
         Exception? reason = null;
         using var told = new ManualResetEventSlim();
-        using var factory = new ThreadLaneFactory((name, exception) =>
-        {
-            (lost, reason) = (name, exception);
-            told.Set();
-        });
+        using var factory = new ThreadLaneFactory(
+            (name, exception) =>
+            {
+                (lost, reason) = (name, exception);
+                told.Set();
+            }
+        );
         var lane = factory.Create("apply", capacity: 8, batchMax: 8, new Thrower(), LaneRunPolicy.AnyPoster);
         factory.Start();
         lane.TryPost(1);
@@ -212,7 +220,10 @@ public sealed class ThreadLaneTests
             SpinWait.SpinUntil(() => chain.Threads.Count == Chain, TimeSpan.FromSeconds(60)).Should().BeTrue();
         }
 
-        chain.Threads.Select(thread => thread == Environment.CurrentManagedThreadId).Should().Equal(Enumerable.Range(0, Chain).Select(batch => batch < batchesMax));
+        chain
+            .Threads.Select(thread => thread == Environment.CurrentManagedThreadId)
+            .Should()
+            .Equal(Enumerable.Range(0, Chain).Select(batch => batch < batchesMax));
     }
 
     [Fact]
@@ -234,7 +245,10 @@ public sealed class ThreadLaneTests
             SpinWait.SpinUntil(() => chain.Threads.Count == Chain, TimeSpan.FromSeconds(60)).Should().BeTrue();
         }
 
-        chain.Threads.Select(thread => thread == relay.Thread).Should().Equal(Enumerable.Range(0, Chain).Select(batch => batch == 0));
+        chain
+            .Threads.Select(thread => thread == relay.Thread)
+            .Should()
+            .Equal(Enumerable.Range(0, Chain).Select(batch => batch == 0));
     }
 
     [Fact]
@@ -248,24 +262,30 @@ public sealed class ThreadLaneTests
         var between = new Stage(second);
         var first = factory.Create("first", capacity: 100, batchMax: 16, between, LaneRunPolicy.AnyPoster);
         factory.Start();
-        var posters = Enumerable.Range(0, Posters).Select(poster => new Thread(() =>
-        {
-            for (var i = 0; i < PerPoster; i++)
+        var posters = Enumerable
+            .Range(0, Posters)
+            .Select(poster => new Thread(() =>
             {
-                while (!first.TryPost((poster, i)))
-                    Thread.Yield();
-                // Now and then the lanes park, so that senders run them.
-                if (i % 64 == 0)
-                    Thread.Yield();
-            }
-        })).ToList();
+                for (var i = 0; i < PerPoster; i++)
+                {
+                    while (!first.TryPost((poster, i)))
+                        Thread.Yield();
+                    // Now and then the lanes park, so that senders run them.
+                    if (i % 64 == 0)
+                        Thread.Yield();
+                }
+            }))
+            .ToList();
         posters.ForEach(t => t.Start());
         posters.ForEach(t => t.Join());
         last.Wait().Should().BeTrue();
         between.Overlaps.Should().Be(0);
         last.Overlaps.Should().Be(0);
         for (var poster = 0; poster < Posters; poster++)
-            last.Messages.Where(m => m.Poster == poster).Select(m => m.Number).Should().Equal(Enumerable.Range(0, PerPoster));
+            last.Messages.Where(m => m.Poster == poster)
+                .Select(m => m.Number)
+                .Should()
+                .Equal(Enumerable.Range(0, PerPoster));
     }
 
     /// <summary>Consensus beats while Apply deletes a million keys: it must not be the thread that does it.</summary>
@@ -360,7 +380,8 @@ public sealed class ThreadLaneTests
         var (store, consensus) = (new Threads(), new Threads());
         var both = new PostsToBoth(
             factory.Create("watch", capacity: 8, batchMax: 8, store, LaneRunPolicy.Callers),
-            factory.Create("consensus", capacity: 8, batchMax: 8, consensus, LaneRunPolicy.AnyPoster));
+            factory.Create("consensus", capacity: 8, batchMax: 8, consensus, LaneRunPolicy.AnyPoster)
+        );
         var first = factory.Create("apply", capacity: 8, batchMax: 8, both, LaneRunPolicy.Callers);
         factory.Start();
         var self = Environment.CurrentManagedThreadId;
@@ -429,7 +450,8 @@ public sealed class ThreadLaneTests
         (GC.GetAllocatedBytesForCurrentThread() - before).Should().Be(0);
     }
 
-    private static void NoFatal(string lane, Exception exception) => throw new InvalidOperationException(lane, exception);
+    private static void NoFatal(string lane, Exception exception) =>
+        throw new InvalidOperationException(lane, exception);
 
     private sealed class Recorder<T>(int expected) : ILaneHandler<T>, IDisposable
     {
@@ -556,9 +578,7 @@ public sealed class ThreadLaneTests
 
     private sealed class Ignore : ILaneHandler<long>
     {
-        public void Handle(ReadOnlySpan<long> batch)
-        {
-        }
+        public void Handle(ReadOnlySpan<long> batch) { }
     }
 
     private sealed class Thrower : ILaneHandler<int>

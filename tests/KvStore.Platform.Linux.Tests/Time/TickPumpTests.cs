@@ -30,10 +30,10 @@ public sealed class TickPumpTests
         using var ticks = new BlockingCollection<Instant>();
         using var goesOn = new ManualResetEvent(initialState: false);
         using (new TickPump(clock, interval, now =>
-        {
-            ticks.Add(now);
-            goesOn.WaitOne();
-        }))
+            {
+                ticks.Add(now);
+                goesOn.WaitOne();
+            }))
         {
             var first = ticks.Take();
             SpinWait.SpinUntil(() => clock.Now - first > 3 * interval);

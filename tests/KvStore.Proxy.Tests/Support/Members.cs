@@ -14,7 +14,11 @@ public sealed class Members : IDisposable
 
     public static async Task<ServerProcess> StartAsync(string server, string folder, params string[] flags)
     {
-        var member = ServerProcess.OneMember(ProgramOf(server), folder, ["--unsafe-no-fsync", "--bcrypt-cost=4", "--experimental-watch-progress-notify-interval=200ms", .. flags]);
+        var member = ServerProcess.OneMember(
+            ProgramOf(server),
+            folder,
+            ["--unsafe-no-fsync", "--bcrypt-cost=4", "--experimental-watch-progress-notify-interval=200ms", .. flags]
+        );
         member.Start();
         await member.UntilReadyAsync();
         await UntilAsync(member.IsHealthyAsync);

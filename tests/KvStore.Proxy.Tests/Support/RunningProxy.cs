@@ -21,24 +21,57 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
 
     public IEnumerable<string> Log => _log.Select(line => line.MessageTemplate.Text);
 
-    public static Task<RunningProxy> GrpcAsync(string endpoints, params string[] flags) => GrpcAsync(endpoints, options => options, flags);
+    public static Task<RunningProxy> GrpcAsync(string endpoints, params string[] flags) =>
+        GrpcAsync(endpoints, options => options, flags);
 
     /// <summary>Time limits are generous, so that a busy machine changes no result.</summary>
-    public static Task<RunningProxy> GrpcAsync(string endpoints, Func<GrpcProxyOptions, GrpcProxyOptions> change, params string[] flags) =>
-        StartAsync(async (address, logger, onReady, stop) =>
-        {
-            var command = new GrpcProxyCommand(new ProxyCommandLine(GrpcProxyFlags.Flags, ["--listen-addr", address, "--advertise-client-url", address, "--endpoints", endpoints, .. flags]));
-            var options = await command.PrepareAsync(logger, stop);
-            options = options with { CacheAgeMax = TimeSpan.FromHours(1), AnswerTimeMax = Patience, StopTime = Patience, CloseTime = Patience, Channel = options.Channel with { ConnectTimeout = Patience } };
-            await command.ServeAsync(change(options), logger, onReady, stop);
-        });
+    public static Task<RunningProxy> GrpcAsync(
+        string endpoints,
+        Func<GrpcProxyOptions, GrpcProxyOptions> change,
+        params string[] flags
+    ) =>
+        StartAsync(
+            async (address, logger, onReady, stop) =>
+            {
+                var command = new GrpcProxyCommand(
+                    new ProxyCommandLine(
+                        GrpcProxyFlags.Flags,
+                        [
+                            "--listen-addr",
+                            address,
+                            "--advertise-client-url",
+                            address,
+                            "--endpoints",
+                            endpoints,
+                            .. flags,
+                        ]
+                    )
+                );
+                var options = await command.PrepareAsync(logger, stop);
+                options = options with
+                {
+                    CacheAgeMax = TimeSpan.FromHours(1),
+                    AnswerTimeMax = Patience,
+                    StopTime = Patience,
+                    CloseTime = Patience,
+                    Channel = options.Channel with { ConnectTimeout = Patience },
+                };
+                await command.ServeAsync(change(options), logger, onReady, stop);
+            }
+        );
 
-    public static Task<RunningProxy> GatewayAsync(string endpoints) => StartAsync((address, logger, onReady, stop) =>
-        new GatewayCommand(new ProxyCommandLine(GatewayFlags.Flags, ["--listen-addr", address, "--endpoints", endpoints])).RunAsync(logger, onReady, stop));
+    public static Task<RunningProxy> GatewayAsync(string endpoints) =>
+        StartAsync(
+            (address, logger, onReady, stop) =>
+                new GatewayCommand(
+                    new ProxyCommandLine(GatewayFlags.Flags, ["--listen-addr", address, "--endpoints", endpoints])
+                ).RunAsync(logger, onReady, stop)
+        );
 
     public Task<double> MetricAsync(string name) => Steps.MetricAsync(Address, "/proxy/metrics", name);
 
-    public Task UntilMetricAsync(string name, double value) => UntilAsync(async () => await MetricAsync(name) == value, $"{name} is {value}");
+    public Task UntilMetricAsync(string name, double value) =>
+        UntilAsync(async () => await MetricAsync(name) == value, $"{name} is {value}");
 
     public void Emit(LogEvent logEvent) => _log.Enqueue(logEvent);
 
@@ -53,14 +86,21 @@ internal sealed class RunningProxy : IAsyncDisposable, ILogEventSink
         Client.Dispose();
         await StopAsync();
         _stop.Dispose();
-        _log.Where(line => line.Level >= LogEventLevel.Error).Select(line => $"{line.MessageTemplate.Text}: {line.Exception}").Should().BeEmpty();
+        _log.Where(line => line.Level >= LogEventLevel.Error)
+            .Select(line => $"{line.MessageTemplate.Text}: {line.Exception}")
+            .Should()
+            .BeEmpty();
     }
 
     private static async Task<RunningProxy> StartAsync(Func<string, ILogger, Action, CancellationToken, Task> run)
     {
         var proxy = new RunningProxy();
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var logger = new LoggerConfiguration().MinimumLevel.Debug().MinimumLevel.Override("Microsoft", LogEventLevel.Fatal).WriteTo.Sink(proxy).CreateLogger();
+        var logger = new LoggerConfiguration()
+            .MinimumLevel.Debug()
+            .MinimumLevel.Override("Microsoft", LogEventLevel.Fatal)
+            .WriteTo.Sink(proxy)
+            .CreateLogger();
         proxy._running = Task.Run(() => run(proxy.Address, logger, ready.SetResult, proxy._stop.Token));
         await await Task.WhenAny(ready.Task, proxy._running).WaitAsync(Patience);
         return proxy;

@@ -19,7 +19,10 @@ internal static class Steps
 
     public static string FreeAddress() => $"127.0.0.1:{FreePorts.Take(1)[0]}";
 
-    public static async Task UntilAsync(Func<Task<bool>> isMet, [CallerArgumentExpression(nameof(isMet))] string condition = "")
+    public static async Task UntilAsync(
+        Func<Task<bool>> isMet,
+        [CallerArgumentExpression(nameof(isMet))] string condition = ""
+    )
     {
         using var late = new CancellationTokenSource(Patience);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(25));
@@ -50,7 +53,12 @@ internal static class Steps
     }
 
     public static async Task<double> MetricAsync(string address, string path, string name) =>
-        double.Parse((await PageAsync(address, path)).Body.Split('\n').Single(line => line.StartsWith(name + " ", StringComparison.Ordinal))[name.Length..], CultureInfo.InvariantCulture);
+        double.Parse(
+            (await PageAsync(address, path))
+                .Body.Split('\n')
+                .Single(line => line.StartsWith(name + " ", StringComparison.Ordinal))[name.Length..],
+            CultureInfo.InvariantCulture
+        );
 
     public static Task UntilMemberHasWatchersAsync(string member, int count) =>
         UntilAsync(async () => await MetricAsync(member, "/metrics", "etcd_debugging_mvcc_watcher_total") == count);
@@ -58,7 +66,10 @@ internal static class Steps
     /// <summary>Runs etcdctl, which must succeed, and returns its output.</summary>
     public static async Task<string> EtcdctlAsync(string endpoint, params string[] words)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Etcdctl, ["--endpoints", endpoint, "--dial-timeout=60s", "--command-timeout=60s", .. words]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Etcdctl,
+            ["--endpoints", endpoint, "--dial-timeout=60s", "--command-timeout=60s", .. words]
+        );
         result.ExitCode.Should().Be(0, result.Errors);
         return result.Output;
     }

@@ -4,32 +4,63 @@ using KvStore.Grpc.Client;
 namespace KvStore.Proxy.Tests;
 
 /// <summary>A client that never repeats or resumes, so that it hides no fault of a proxy.</summary>
-internal sealed class TestClient(string endpoint, CallerHeaders caller = default, TlsClientOptions? tls = null) : IDisposable
+internal sealed class TestClient(string endpoint, CallerHeaders caller = default, TlsClientOptions? tls = null)
+    : IDisposable
 {
-    public GrpcChannel Channel { get; } = new(endpoint, new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience });
+    public GrpcChannel Channel { get; } =
+        new(endpoint, new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience });
 
     private CallOptions Options => new() { Headers = caller.ToHeaders(), Timeout = 2 * Patience };
 
     public Task<T> CallAsync<T>(string path, IMessage request, MessageParser<T> answers)
-        where T : IMessage<T> => Channel.UnaryAsync(path, request.ToByteArray(), answer => answers.ParseFrom(answer.Span), Options);
+        where T : IMessage<T> =>
+        Channel.UnaryAsync(path, request.ToByteArray(), answer => answers.ParseFrom(answer.Span), Options);
 
     public Task CallAsync(string path, IMessage request) => Channel.UnaryAsync(path, request.ToByteArray(), Options);
 
-    public async Task<long> PutAsync(string key, string value = "", long lease = 0) =>
-        (await CallAsync(Paths.Put, new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease }, PutResponse.Parser)).Header.Revision;
+    public async Task<long> PutAsync(string key, string value = "", long lease = 0) => (
+            await CallAsync(
+                Paths.Put,
+                new PutRequest
+                {
+                    Key = Bytes(key),
+                    Value = Bytes(value),
+                    Lease = lease,
+                },
+                PutResponse.Parser
+            )
+        ).Header.Revision;
 
     /// <summary>"key=value" for each key, with spaces between them.</summary>
     public async Task<string> GetAsync(string key, string end = "", bool serializable = false)
     {
-        var answer = await CallAsync(Paths.Range, new RangeRequest { Key = Bytes(key), RangeEnd = Bytes(end), Serializable = serializable }, RangeResponse.Parser);
+        var answer = await CallAsync(
+            Paths.Range,
+            new RangeRequest
+            {
+                Key = Bytes(key),
+                RangeEnd = Bytes(end),
+                Serializable = serializable,
+            },
+            RangeResponse.Parser
+        );
         return string.Join(' ', answer.Kvs.Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
     }
 
-    public async Task<long> GrantAsync(long seconds = 600) => (await CallAsync(Paths.LeaseGrant, new LeaseGrantRequest { TTL = seconds }, LeaseGrantResponse.Parser)).ID;
+    public async Task<long> GrantAsync(long seconds = 600) =>
+        (await CallAsync(Paths.LeaseGrant, new LeaseGrantRequest { TTL = seconds }, LeaseGrantResponse.Parser)).ID;
 
-    public TestWatches Watches() => new(Channel.Duplex<WatchRequest, WatchResponse>(Paths.Watch, WatchResponse.Parser, Options));
+    public TestWatches Watches() =>
+        new(Channel.Duplex<WatchRequest, WatchResponse>(Paths.Watch, WatchResponse.Parser, Options));
 
-    public TestKeepAlives KeepAlives() => new(Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(Paths.LeaseKeepAlive, LeaseKeepAliveResponse.Parser, Options));
+    public TestKeepAlives KeepAlives() =>
+        new(
+            Channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+                Paths.LeaseKeepAlive,
+                LeaseKeepAliveResponse.Parser,
+                Options
+            )
+        );
 
     public void Dispose() => Channel.Dispose();
 }
@@ -65,9 +96,11 @@ internal sealed class TestWatches(DuplexCall<WatchRequest, WatchResponse> call) 
         return await NextAsync();
     }
 
-    public Task<WatchResponse> CreateAsync(WatchCreateRequest request) => AskAsync(new WatchRequest { CreateRequest = request });
+    public Task<WatchResponse> CreateAsync(WatchCreateRequest request) =>
+        AskAsync(new WatchRequest { CreateRequest = request });
 
-    public Task<WatchResponse> CreateAsync(string key, long start = 0) => CreateAsync(new WatchCreateRequest { Key = Bytes(key), StartRevision = start });
+    public Task<WatchResponse> CreateAsync(string key, long start = 0) =>
+        CreateAsync(new WatchCreateRequest { Key = Bytes(key), StartRevision = start });
 
     /// <summary>The revisions of all events up to this one.</summary>
     public async Task<List<long>> ReadUpToAsync(long revision)

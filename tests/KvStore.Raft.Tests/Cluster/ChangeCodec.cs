@@ -30,28 +30,37 @@ internal static class ChangeCodec
             return MembershipChange.LeaveJoint;
         var steps = new List<SingleChange>();
         for (var at = 1; at < bytes.Length; at += StepBytes)
-            steps.Add(new SingleChange((SingleChangeKind)bytes[at], new MemberId(BinaryPrimitives.ReadUInt64LittleEndian(bytes[(at + 1)..]))));
+            steps.Add(
+                new SingleChange(
+                    (SingleChangeKind)bytes[at],
+                    new MemberId(BinaryPrimitives.ReadUInt64LittleEndian(bytes[(at + 1)..]))
+                )
+            );
         return new MembershipChange { Steps = steps, Transition = (MembershipTransition)bytes[0] };
     }
 
-    public static MembershipChange Parse(IEnumerable<string> steps, string? transition) => new()
-    {
-        Steps = [.. steps.Select(ParseStep)],
-        Transition = transition switch
+    public static MembershipChange Parse(IEnumerable<string> steps, string? transition) =>
+        new()
         {
-            null or "auto" => MembershipTransition.Auto,
-            "joint" => MembershipTransition.JointAutoLeave,
-            "explicit" => MembershipTransition.JointExplicitLeave,
-            _ => throw new ArgumentException("a transition is auto, joint or explicit", nameof(transition)),
-        },
-    };
+            Steps = [.. steps.Select(ParseStep)],
+            Transition = transition switch
+            {
+                null or "auto" => MembershipTransition.Auto,
+                "joint" => MembershipTransition.JointAutoLeave,
+                "explicit" => MembershipTransition.JointExplicitLeave,
+                _ => throw new ArgumentException("a transition is auto, joint or explicit", nameof(transition)),
+            },
+        };
 
-    public static string Show(MembershipChange change) => change.IsLeaveJoint
-        ? "leave-joint"
-        : string.Join(' ', change.Steps.Select(step => "+?-="[(int)step.Kind] + step.Member.ToString()))
-            + (change.Transition == MembershipTransition.Auto ? "" : " " + change.Transition);
+    public static string Show(MembershipChange change) =>
+        change.IsLeaveJoint
+            ? "leave-joint"
+            : string.Join(' ', change.Steps.Select(step => "+?-="[(int)step.Kind] + step.Member.ToString()))
+                + (change.Transition == MembershipTransition.Auto ? "" : " " + change.Transition);
 
-    private static SingleChange ParseStep(string text) => new(
-        (SingleChangeKind)"+?-=".IndexOf(text[0], StringComparison.Ordinal),
-        new MemberId(ulong.Parse(text.AsSpan(1), NumberStyles.None, CultureInfo.InvariantCulture)));
+    private static SingleChange ParseStep(string text) =>
+        new(
+            (SingleChangeKind)"+?-=".IndexOf(text[0], StringComparison.Ordinal),
+            new MemberId(ulong.Parse(text.AsSpan(1), NumberStyles.None, CultureInfo.InvariantCulture))
+        );
 }

@@ -24,7 +24,8 @@ public sealed class RaftStateTests
     }
 
     [Fact]
-    public void Start_StoreAheadOfTheLog_IsQuarantined() => Start(commit: 2, applied: 9, entries: 2).Quarantine.Should().NotBeNull();
+    public void Start_StoreAheadOfTheLog_IsQuarantined() =>
+        Start(commit: 2, applied: 9, entries: 2).Quarantine.Should().NotBeNull();
 
     // R11: the store was flushed before the commit index was written.
     [Fact]
@@ -51,13 +52,27 @@ public sealed class RaftStateTests
     [Fact]
     public void Start_EntriesOfALaterTermThanTheHardState_RaiseTheTerm()
     {
-        var state = RaftState.Founding(Three) with { Entries = [new LogEntry(new Term(5), new LogIndex(2), LogEntryKind.Command, default)] };
+        var state = RaftState.Founding(Three) with
+        {
+            Entries = [new LogEntry(new Term(5), new LogIndex(2), LogEntryKind.Command, default)],
+        };
         new RaftCore(new RaftOptions { Self = new MemberId(1) }, state, new Prng(1)).Term.Should().Be(new Term(5));
     }
 
     [Fact]
-    public void Start_FounderWithoutTheFoundersEntry_BreaksAnInvariant() => Invoking(() => new RaftCore(
-        new RaftOptions { Self = new MemberId(1) }, RaftState.Joining() with { Membership = Three }, new Prng(1))).Should().ThrowExactly<InvariantBrokenException>();
+    public void Start_FounderWithoutTheFoundersEntry_BreaksAnInvariant() =>
+        Invoking(() =>
+                new RaftCore(
+                    new RaftOptions { Self = new MemberId(1) },
+                    RaftState.Joining() with
+                    {
+                        Membership = Three,
+                    },
+                    new Prng(1)
+                )
+            )
+            .Should()
+            .ThrowExactly<InvariantBrokenException>();
 
     private static RaftCore Start(ulong commit, ulong applied, int entries)
     {
@@ -65,7 +80,12 @@ public sealed class RaftStateTests
         {
             HardState = new HardState(new Term(2), MemberId.None, new LogIndex(commit)),
             Applied = new LogIndex(applied),
-            Entries = [.. Enumerable.Range(0, entries).Select(i => new LogEntry(new Term(2), new LogIndex((ulong)i + 2), LogEntryKind.Command, default))],
+            Entries =
+            [
+                .. Enumerable
+                    .Range(0, entries)
+                    .Select(i => new LogEntry(new Term(2), new LogIndex((ulong)i + 2), LogEntryKind.Command, default)),
+            ],
         };
         return new RaftCore(new RaftOptions { Self = new MemberId(1) }, state, new Prng(1));
     }

@@ -11,39 +11,49 @@ internal static class Show
         var text = new StringBuilder($"{m.From}->{m.To} {m.Kind}");
         if (m.Term != Term.Zero)
             text.Append($" term={m.Term}");
-        text.Append(m.Kind switch
-        {
-            RaftMessageKind.Append => $" after={m.LogTerm}/{m.Index} commit={m.Commit}{Entries(m.Entries.Span)}",
-            RaftMessageKind.Commit => $" upto={m.LogTerm}/{m.Index}",
-            RaftMessageKind.AppendResponse when m.Reject => $" reject={m.Index} hint={m.LogTerm}/{m.HintIndex}",
-            RaftMessageKind.AppendResponse => $" index={m.Index}",
-            RaftMessageKind.Heartbeat => $" commit={m.Commit} round={m.Token.Epoch}.{m.Token.Sequence}",
-            RaftMessageKind.HeartbeatResponse => $" round={m.Token.Epoch}.{m.Token.Sequence}",
-            RaftMessageKind.Vote or RaftMessageKind.PreVote => $" log={m.LogTerm}/{m.Index}{(m.Force ? " force" : "")}",
-            RaftMessageKind.VoteResponse or RaftMessageKind.PreVoteResponse => m.Reject ? " rejected" : " granted",
-            RaftMessageKind.TimeoutNow => $" log={m.Index}",
-            RaftMessageKind.Propose => Entries(m.Entries.Span),
-            RaftMessageKind.ReadIndex => $" question={m.Token.Sequence}",
-            RaftMessageKind.ReadIndexResponse => $" question={m.Token.Sequence}{(m.Reject ? " rejected" : $" index={m.Index}")}",
-            RaftMessageKind.TransferLeadership => $" target={m.Target}",
-            _ => "",
-        });
+        text.Append(
+            m.Kind switch
+            {
+                RaftMessageKind.Append => $" after={m.LogTerm}/{m.Index} commit={m.Commit}{Entries(m.Entries.Span)}",
+                RaftMessageKind.Commit => $" upto={m.LogTerm}/{m.Index}",
+                RaftMessageKind.AppendResponse when m.Reject => $" reject={m.Index} hint={m.LogTerm}/{m.HintIndex}",
+                RaftMessageKind.AppendResponse => $" index={m.Index}",
+                RaftMessageKind.Heartbeat => $" commit={m.Commit} round={m.Token.Epoch}.{m.Token.Sequence}",
+                RaftMessageKind.HeartbeatResponse => $" round={m.Token.Epoch}.{m.Token.Sequence}",
+                RaftMessageKind.Vote or RaftMessageKind.PreVote =>
+                    $" log={m.LogTerm}/{m.Index}{(m.Force ? " force" : "")}",
+                RaftMessageKind.VoteResponse or RaftMessageKind.PreVoteResponse => m.Reject ? " rejected" : " granted",
+                RaftMessageKind.TimeoutNow => $" log={m.Index}",
+                RaftMessageKind.Propose => Entries(m.Entries.Span),
+                RaftMessageKind.ReadIndex => $" question={m.Token.Sequence}",
+                RaftMessageKind.ReadIndexResponse =>
+                    $" question={m.Token.Sequence}{(m.Reject ? " rejected" : $" index={m.Index}")}",
+                RaftMessageKind.TransferLeadership => $" target={m.Target}",
+                _ => "",
+            }
+        );
         return text.ToString();
     }
 
-    public static string Entry(in LogEntry entry) => entry.Term == Term.Zero ? Data(entry) : $"{entry.Term}/{entry.Index} {Data(entry)}";
+    public static string Entry(in LogEntry entry) =>
+        entry.Term == Term.Zero ? Data(entry) : $"{entry.Term}/{entry.Index} {Data(entry)}";
 
-    public static string Event(in TraceEvent e) => e.Kind switch
-    {
-        TraceKind.LeaderChanged => $"leader={new MemberId(e.B)} term={e.A}",
-        TraceKind.BecameFollower or TraceKind.BecameCandidate or TraceKind.BecameLeader or TraceKind.BecamePreCandidate => $"{e.Kind} term={e.A}",
-        _ => $"{e.Kind} {e.A} {e.B} {e.C} {e.Detail}".TrimEnd(),
-    };
+    public static string Event(in TraceEvent e) =>
+        e.Kind switch
+        {
+            TraceKind.LeaderChanged => $"leader={new MemberId(e.B)} term={e.A}",
+            TraceKind.BecameFollower
+            or TraceKind.BecameCandidate
+            or TraceKind.BecameLeader
+            or TraceKind.BecamePreCandidate => $"{e.Kind} term={e.A}",
+            _ => $"{e.Kind} {e.A} {e.B} {e.C} {e.Detail}".TrimEnd(),
+        };
 
     public static string Status(TestMember member)
     {
         var core = member.Core;
-        var text = $"{member.Id} {core.Role} term={core.Term} vote={core.Vote} leader={core.Leader} log={core.FirstIndex}-{core.LastIndex}"
+        var text =
+            $"{member.Id} {core.Role} term={core.Term} vote={core.Vote} leader={core.Leader} log={core.FirstIndex}-{core.LastIndex}"
             + $" commit={core.CommitIndex} applied={core.AppliedIndex} {core.Membership}";
         if (core.IsTransferring)
             text += " transferring";
@@ -70,11 +80,12 @@ internal static class Show
         return " [" + string.Join(", ", shown) + "]";
     }
 
-    private static string Data(in LogEntry entry) => entry.Kind switch
-    {
-        LogEntryKind.Empty => "empty",
-        LogEntryKind.Membership => ChangeCodec.Show(ChangeCodec.Decode(entry.Data.Span)),
-        _ when entry.Data.Length > 40 => $"<{entry.Data.Length} bytes>",
-        _ => "\"" + Encoding.UTF8.GetString(entry.Data.Span) + "\"",
-    };
+    private static string Data(in LogEntry entry) =>
+        entry.Kind switch
+        {
+            LogEntryKind.Empty => "empty",
+            LogEntryKind.Membership => ChangeCodec.Show(ChangeCodec.Decode(entry.Data.Span)),
+            _ when entry.Data.Length > 40 => $"<{entry.Data.Length} bytes>",
+            _ => "\"" + Encoding.UTF8.GetString(entry.Data.Span) + "\"",
+        };
 }

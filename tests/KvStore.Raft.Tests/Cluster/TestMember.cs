@@ -81,7 +81,14 @@ internal sealed class TestMember
 
         if (ready.NeedsPersist)
         {
-            _writes.Enqueue(new PendingWrite(ready.HardState, [.. ready.EntriesToAppend], [.. ready.MessagesAfterPersist], ready.PersistMark));
+            _writes.Enqueue(
+                new PendingWrite(
+                    ready.HardState,
+                    [.. ready.EntriesToAppend],
+                    [.. ready.MessagesAfterPersist],
+                    ready.PersistMark
+                )
+            );
             return ready;
         }
 
@@ -123,7 +130,8 @@ internal sealed class TestMember
 
     public (SnapshotMetadata Mark, List<LogEntry> State) Snapshot()
     {
-        var term = Core.TermAt(AppliedIndex) ?? throw new InvalidOperationException("the applied entry is in the log or its start");
+        var term = Core.TermAt(AppliedIndex)
+            ?? throw new InvalidOperationException("the applied entry is in the log or its start");
         return (new SnapshotMetadata(AppliedIndex, term, Membership), [.. Applied]);
     }
 
@@ -184,7 +192,11 @@ internal sealed class TestMember
         ReadsRefused.Clear();
         var state = new RaftState
         {
-            HardState = _diskState, Start = _diskStart, Entries = [.. _diskEntries], Applied = AppliedIndex, Membership = Membership,
+            HardState = _diskState,
+            Start = _diskStart,
+            Entries = [.. _diskEntries],
+            Applied = AppliedIndex,
+            Membership = Membership,
         };
         Core = new RaftCore(_options, state, new Prng(_seed + (++_lives * 1000003)));
     }
@@ -220,5 +232,10 @@ internal sealed class TestMember
             _diskState = state;
     }
 
-    private readonly record struct PendingWrite(HardState? State, LogEntry[] Entries, RaftMessage[] Messages, PersistMark? Mark);
+    private readonly record struct PendingWrite(
+        HardState? State,
+        LogEntry[] Entries,
+        RaftMessage[] Messages,
+        PersistMark? Mark
+    );
 }

@@ -15,7 +15,11 @@ public sealed class ProposalCostTests(ITestOutputHelper output)
     [Fact]
     public void Propose_OneMember_AllocatesLittleMoreThanTheLogItself()
     {
-        var core = new RaftCore(new RaftOptions { Self = new MemberId(1) }, RaftState.Founding(Membership.OfVoters(new MemberId(1))), new Prng(1));
+        var core = new RaftCore(
+            new RaftOptions { Self = new MemberId(1) },
+            RaftState.Founding(Membership.OfVoters(new MemberId(1))),
+            new Prng(1)
+        );
         core.Campaign();
         Drain(core);
         core.Role.Should().Be(RaftRole.Leader);
@@ -35,7 +39,13 @@ public sealed class ProposalCostTests(ITestOutputHelper output)
     public void Propose_ThreeMembers_SharesItsEntriesWithTheMessages()
     {
         var founders = Membership.OfVoters(new MemberId(1), new MemberId(2), new MemberId(3));
-        var cores = founders.Voters.Select(id => new RaftCore(new RaftOptions { Self = id }, RaftState.Founding(founders), new Prng(id.Value))).ToArray();
+        var cores = founders
+            .Voters.Select(id => new RaftCore(
+                new RaftOptions { Self = id },
+                RaftState.Founding(founders),
+                new Prng(id.Value)
+            ))
+            .ToArray();
         cores[0].Campaign();
         Exchange(cores);
         cores[0].Role.Should().Be(RaftRole.Leader);
@@ -47,7 +57,9 @@ public sealed class ProposalCostTests(ITestOutputHelper output)
         var elapsed = Stopwatch.GetElapsedTime(started);
         var perProposal = (GC.GetAllocatedBytesForCurrentThread() - before) / (Batch * Batches);
 
-        output.WriteLine($"{perProposal} bytes per proposal on three members, {Batch * Batches / elapsed.TotalSeconds:N0} proposals/s");
+        output.WriteLine(
+            $"{perProposal} bytes per proposal on three members, {Batch * Batches / elapsed.TotalSeconds:N0} proposals/s"
+        );
         // Each member holds its own log; nothing per entry beside.
         perProposal.Should().BeInRange(0, 3 * BytesPerProposalMax);
         Assert.All(cores, core => core.CommitIndex.Should().Be(cores[0].CommitIndex));
@@ -94,7 +106,7 @@ public sealed class ProposalCostTests(ITestOutputHelper output)
 
     private static void Exchange(RaftCore[] cores)
     {
-        for (var busy = true; busy;)
+        for (var busy = true; busy; )
         {
             busy = false;
             foreach (var core in cores)

@@ -4,6 +4,7 @@ namespace KvStore.Raft.Tests;
 public sealed class ClusterFuzzTests(ITestOutputHelper output)
 {
     private const int StepsPerSeed = 50_000;
+
     // One message of one entry per round is the slowest a cluster of these options gets; logs are shorter than this.
     private const int RecoveryRounds = 3_000;
 
@@ -33,7 +34,8 @@ public sealed class ClusterFuzzTests(ITestOutputHelper output)
     [Fact]
     public void Cluster_DisturbedByAskedSeeds_KeepsItsPromisesAndRecovers()
     {
-        var range = Environment.GetEnvironmentVariable("KVSTORE_RAFT_SEEDS")?.Split(':').Select(ulong.Parse).ToArray() ?? [3001, 5];
+        var range = Environment.GetEnvironmentVariable("KVSTORE_RAFT_SEEDS")?.Split(':').Select(ulong.Parse).ToArray()
+            ?? [3001, 5];
         var failures = new List<string>();
         for (var seed = range[0]; seed < range[0] + range[1]; seed++)
         {

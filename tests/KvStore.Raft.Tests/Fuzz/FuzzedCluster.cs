@@ -31,7 +31,13 @@ internal sealed class FuzzedCluster
         _crashPerTenThousand = _prng.Below(3) * 20;
         var founders = Membership.OfVoters(Enumerable.Range(1, 3).Select(id => new MemberId((ulong)id)));
         for (var id = 1UL; id <= 5; id++)
-            _members.Add(new TestMember(Options(id), id <= 3 ? RaftState.Founding(founders) : RaftState.Joining(), (seed * 31) + id));
+            _members.Add(
+                new TestMember(
+                    Options(id),
+                    id <= 3 ? RaftState.Founding(founders) : RaftState.Joining(),
+                    (seed * 31) + id
+                )
+            );
     }
 
     public FuzzCounts Counts { get; } = new();
@@ -71,43 +77,76 @@ internal sealed class FuzzedCluster
 
     public string Describe() => string.Join('\n', _members.Select(Show.Status));
 
-    private RaftOptions Options(ulong id) => new()
-    {
-        Self = new MemberId(id),
-        ElectionTicksMin = 5,
-        ElectionTicksMax = 9,
-        PreVote = !_prng.Chance(1, 4),
-        CheckQuorum = !_prng.Chance(1, 4),
-        InflightMessagesMax = 1 + _prng.Below(5),
-        InflightBytesMax = _prng.Chance(1, 2) ? 200 : 1 << 20,
-        AppendBytesMax = _prng.Chance(1, 2) ? 100 : 1 << 20,
-        UncommittedBytesMax = 2000,
-        ApplyBatchBytesMax = _prng.Chance(1, 2) ? 60 : 1 << 20,
-        PendingReadsMax = 20,
-        ReadRoundsMax = 1 + _prng.Below(3),
-        ReadRetryTicks = 3,
-    };
+    private RaftOptions Options(ulong id) =>
+        new()
+        {
+            Self = new MemberId(id),
+            ElectionTicksMin = 5,
+            ElectionTicksMax = 9,
+            PreVote = !_prng.Chance(1, 4),
+            CheckQuorum = !_prng.Chance(1, 4),
+            InflightMessagesMax = 1 + _prng.Below(5),
+            InflightBytesMax = _prng.Chance(1, 2) ? 200 : 1 << 20,
+            AppendBytesMax = _prng.Chance(1, 2) ? 100 : 1 << 20,
+            UncommittedBytesMax = 2000,
+            ApplyBatchBytesMax = _prng.Chance(1, 2) ? 60 : 1 << 20,
+            PendingReadsMax = 20,
+            ReadRoundsMax = 1 + _prng.Below(3),
+            ReadRetryTicks = 3,
+        };
 
     private void Act(TestMember member)
     {
         switch (_prng.Below(100))
         {
-            case < 5: member.Core.Tick(); break;
-            case < 25: Take(member); break;
-            case < 39: Persist(member); break;
-            case < 49: Apply(member); break;
-            case < 78: DeliverOne(); break;
-            case < 83: Propose(member); break;
-            case < 87: Read(member); break;
-            case < 89: ChangeMembership(Leader() ?? member); break;
-            case 89: MoveLeadership(member); break;
-            case 90: Compact(member); break;
-            case < 93: SendSnapshot(member); break;
-            case < 95: DeliverSnapshot(); break;
-            case < 97: Install(member); break;
-            case 97: member.Flush(); break;
-            case 98: Isolate(member); break;
-            default: Crash(member); break;
+            case < 5:
+                member.Core.Tick();
+                break;
+            case < 25:
+                Take(member);
+                break;
+            case < 39:
+                Persist(member);
+                break;
+            case < 49:
+                Apply(member);
+                break;
+            case < 78:
+                DeliverOne();
+                break;
+            case < 83:
+                Propose(member);
+                break;
+            case < 87:
+                Read(member);
+                break;
+            case < 89:
+                ChangeMembership(Leader() ?? member);
+                break;
+            case 89:
+                MoveLeadership(member);
+                break;
+            case 90:
+                Compact(member);
+                break;
+            case < 93:
+                SendSnapshot(member);
+                break;
+            case < 95:
+                DeliverSnapshot();
+                break;
+            case < 97:
+                Install(member);
+                break;
+            case 97:
+                member.Flush();
+                break;
+            case 98:
+                Isolate(member);
+                break;
+            default:
+                Crash(member);
+                break;
         }
     }
 
@@ -200,9 +239,16 @@ internal sealed class FuzzedCluster
         var steps = new List<SingleChange> { new((SingleChangeKind)_prng.Below(3), target) };
         if (_prng.Chance(1, 2))
             steps.Add(new((SingleChangeKind)_prng.Below(3), new MemberId(1 + (ulong)_prng.Below(_members.Count))));
-        var change = member.Core.Membership.IsJoint && _prng.Chance(1, 2)
-            ? MembershipChange.LeaveJoint
-            : new MembershipChange { Steps = steps, Transition = _prng.Chance(1, 8) ? MembershipTransition.JointExplicitLeave : (MembershipTransition)_prng.Below(2) };
+        var change =
+            member.Core.Membership.IsJoint && _prng.Chance(1, 2)
+                ? MembershipChange.LeaveJoint
+                : new MembershipChange
+                {
+                    Steps = steps,
+                    Transition = _prng.Chance(1, 8)
+                        ? MembershipTransition.JointExplicitLeave
+                        : (MembershipTransition)_prng.Below(2),
+                };
         if (member.Core.ProposeMembership(change, ChangeCodec.Encode(change)) == ProposeResult.Accepted)
             Counts.MembershipChanges++;
     }
@@ -309,17 +355,22 @@ internal sealed class FuzzedCluster
         }
     }
 
-    private TestMember? Leader() => _members
-        .Where(member => member.Core.Role == RaftRole.Leader)
-        .MaxBy(member => member.Core.Term);
+    private TestMember? Leader() =>
+        _members.Where(member => member.Core.Role == RaftRole.Leader).MaxBy(member => member.Core.Term);
 
     private bool HasConverged()
     {
-        if (Leader() is not { } leader || leader.AppliedIndex != leader.Core.LastIndex || leader.AppliedIndex < _checker.Committed)
+        if (
+            Leader() is not { } leader
+            || leader.AppliedIndex != leader.Core.LastIndex
+            || leader.AppliedIndex < _checker.Committed
+        )
             return false;
         if (leader.Core.Membership is { IsJoint: true, AutoLeave: true })
             return false;
-        return leader.Core.Membership.All().All(id => _members.Single(member => member.Id == id).AppliedIndex == leader.AppliedIndex);
+        return leader
+            .Core.Membership.All()
+            .All(id => _members.Single(member => member.Id == id).AppliedIndex == leader.AppliedIndex);
     }
 
     private static void RemoveAt(List<RaftMessage> list, int at)
@@ -328,5 +379,11 @@ internal sealed class FuzzedCluster
         list.RemoveAt(list.Count - 1);
     }
 
-    private sealed record SnapshotOnTheWay(MemberId From, MemberId To, Term Term, SnapshotMetadata Snapshot, List<LogEntry> State);
+    private sealed record SnapshotOnTheWay(
+        MemberId From,
+        MemberId To,
+        Term Term,
+        SnapshotMetadata Snapshot,
+        List<LogEntry> State
+    );
 }

@@ -34,7 +34,10 @@ internal sealed class SafetyChecker
         if (!_applied.TryAdd(entry.Index, entry))
         {
             var other = _applied[entry.Index];
-            Assert.True(other.Term == entry.Term && other.Kind == entry.Kind && other.Data.Span.SequenceEqual(entry.Data.Span), "two entries were applied at one index");
+            Assert.True(
+                other.Term == entry.Term && other.Kind == entry.Kind && other.Data.Span.SequenceEqual(entry.Data.Span),
+                "two entries were applied at one index"
+            );
         }
     }
 
@@ -60,10 +63,17 @@ internal sealed class SafetyChecker
 
     private void CommittedIsOne(RaftCore core, LogIndex before)
     {
-        for (var index = LogIndex.Max(before, core.FirstIndex.Previous).Next; index <= core.CommitIndex; index = index.Next)
+        for (
+            var index = LogIndex.Max(before, core.FirstIndex.Previous).Next;
+            index <= core.CommitIndex;
+            index = index.Next
+        )
         {
             var term = core.TermAt(index) ?? throw new InvalidOperationException("a committed entry is in the log");
-            Assert.True(_committed.TryAdd(index, term) || _committed[index] == term, $"two entries were committed at {index}");
+            Assert.True(
+                _committed.TryAdd(index, term) || _committed[index] == term,
+                $"two entries were committed at {index}"
+            );
         }
 
         Committed = LogIndex.Max(Committed, core.CommitIndex);
@@ -72,14 +82,22 @@ internal sealed class SafetyChecker
     // Log matching: one term and index, one entry, and one entry before it.
     private void LogsMatch(RaftCore core, LogIndex settled)
     {
-        for (var index = LogIndex.Max(settled, core.FirstIndex.Previous).Next; index <= core.LastIndex; index = index.Next)
+        for (
+            var index = LogIndex.Max(settled, core.FirstIndex.Previous).Next;
+            index <= core.LastIndex;
+            index = index.Next
+        )
         {
             var entry = core.Log[index];
-            var before = core.TermAt(index.Previous) ?? throw new InvalidOperationException("the entry before is in the log or its start");
+            var before = core.TermAt(index.Previous)
+                ?? throw new InvalidOperationException("the entry before is in the log or its start");
             if (_written.TryAdd((index, entry.Term), (before, entry)))
                 continue;
             var known = _written[(index, entry.Term)];
-            Assert.True(known.Before == before && known.Entry.Data.Span.SequenceEqual(entry.Data.Span), $"two logs differ at {entry.Term}/{index}");
+            Assert.True(
+                known.Before == before && known.Entry.Data.Span.SequenceEqual(entry.Data.Span),
+                $"two logs differ at {entry.Term}/{index}"
+            );
         }
     }
 }

@@ -34,19 +34,21 @@ public sealed class StepFuzzTests
     private static TestMember NewMember(ulong seed)
     {
         var founders = Membership.OfVoters(new MemberId(1), new MemberId(2), new MemberId(3));
-        var options = new RaftOptions { Self = new MemberId(1), ElectionTicksMin = 3, ElectionTicksMax = 5, InflightMessagesMax = 3 };
+        var options = new RaftOptions
+        {
+            Self = new MemberId(1),
+            ElectionTicksMin = 3,
+            ElectionTicksMax = 5,
+            InflightMessagesMax = 3,
+        };
         return new TestMember(options, RaftState.Founding(founders), seed);
     }
 
     private static void Drain(TestMember member)
     {
-        while (member.TakeReady(static _ => { }) is not null)
-        {
-        }
+        while (member.TakeReady(static _ => { }) is not null) { }
 
-        while (member.PersistNext(static _ => { }) || member.ApplyNext())
-        {
-        }
+        while (member.PersistNext(static _ => { }) || member.ApplyNext()) { }
     }
 
     // Mostly near what is true, because that is where mistakes are found; at times absurd.
@@ -55,7 +57,8 @@ public sealed class StepFuzzTests
         var kind = (RaftMessageKind)prng.Below((int)RaftMessageKind.Commit + 2);
         var term = Near(prng, core.Term.Value);
         var index = Near(prng, core.LastIndex.Value);
-        var logTerm = index == 0 ? 0 : Math.Min(term, Near(prng, core.TermAt(new LogIndex(index))?.Value ?? core.Term.Value));
+        var logTerm =
+            index == 0 ? 0 : Math.Min(term, Near(prng, core.TermAt(new LogIndex(index))?.Value ?? core.Term.Value));
         return new RaftMessage
         {
             Kind = kind,
@@ -66,14 +69,21 @@ public sealed class StepFuzzTests
             LogTerm = new Term(logTerm),
             // A true leader never tells a commit index the peer has not acknowledged; one that does quarantines the member, which
             // would end the run too soon. That has a script of its own.
-            Commit = new LogIndex(kind == RaftMessageKind.Heartbeat && !prng.Chance(1, 500) ? prng.Below(core.LastIndex.Value + 1) : Near(prng, core.CommitIndex.Value)),
+            Commit = new LogIndex(
+                kind == RaftMessageKind.Heartbeat && !prng.Chance(1, 500)
+                    ? prng.Below(core.LastIndex.Value + 1)
+                    : Near(prng, core.CommitIndex.Value)
+            ),
             CommitTerm = core.TermAt(core.CommitIndex) ?? Term.Zero,
             Reject = prng.Chance(1, 2),
             Force = prng.Chance(1, 5),
             HintIndex = new LogIndex(Near(prng, core.LastIndex.Value)),
             Token = new ReadToken(Near(prng, core.Term.Value), Near(prng, 3)),
             Target = new MemberId((ulong)prng.Below(5)),
-            Entries = prng.Chance(1, 3) || kind is RaftMessageKind.Append or RaftMessageKind.Propose ? RandomEntries(prng, index, logTerm, term) : default,
+            Entries =
+                prng.Chance(1, 3) || kind is RaftMessageKind.Append or RaftMessageKind.Propose
+                    ? RandomEntries(prng, index, logTerm, term)
+                    : default,
         };
     }
 
@@ -84,20 +94,26 @@ public sealed class StepFuzzTests
         {
             logTerm = Math.Min(term, logTerm + (ulong)prng.Below(2));
             var kind = prng.Chance(1, 40) ? (LogEntryKind)7 : LogEntryKind.Command;
-            entries[i] = new LogEntry(new Term(logTerm), new LogIndex(after + 1 + (ulong)i + (prng.Chance(1, 50) ? 1UL : 0)), kind, new byte[prng.Below(20)]);
+            entries[i] = new LogEntry(
+                new Term(logTerm),
+                new LogIndex(after + 1 + (ulong)i + (prng.Chance(1, 50) ? 1UL : 0)),
+                kind,
+                new byte[prng.Below(20)]
+            );
         }
 
         return entries;
     }
 
-    private static ulong Near(Prng prng, ulong value) => prng.Below(40) switch
-    {
-        0 => 0,
-        1 => ulong.MaxValue,
-        2 => 1UL << 62,
-        3 => prng.Below(1000UL),
-        < 10 => value + 1,
-        < 16 => value == 0 ? 0 : value - 1,
-        _ => value,
-    };
+    private static ulong Near(Prng prng, ulong value) =>
+        prng.Below(40) switch
+        {
+            0 => 0,
+            1 => ulong.MaxValue,
+            2 => 1UL << 62,
+            3 => prng.Below(1000UL),
+            < 10 => value + 1,
+            < 16 => value == 0 ? 0 : value - 1,
+            _ => value,
+        };
 }

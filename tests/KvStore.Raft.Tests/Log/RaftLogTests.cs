@@ -9,7 +9,9 @@ public sealed class RaftLogTests
     {
         var log = new RaftLog(LogIndex.Zero, Term.Zero, [], [], chunkEntriesMax: 4);
         for (ulong index = 1; index <= 14; index++)
-            log.Append(new LogEntry(new Term(index < 7 ? 1UL : 2), new LogIndex(index), LogEntryKind.Command, new byte[68]));
+            log.Append(
+                new LogEntry(new Term(index < 7 ? 1UL : 2), new LogIndex(index), LogEntryKind.Command, new byte[68])
+            );
         log.Restore(committed: new LogIndex(13), applied: new LogIndex(11));
 
         log.Unload(upTo: new LogIndex(5), bytesMax: 1000);
@@ -17,7 +19,11 @@ public sealed class RaftLogTests
         log.Unload(upTo: LogIndex.Zero, bytesMax: 0);
         (log.LoadedBytes, log.FirstLoaded.Value, log.UncommittedBytes).Should().Be((600, 9UL, 100));
 
-        Enumerable.Range(1, 8).Select(index => log.TermAt(new LogIndex((ulong)index))!.Value.Value).Should().Equal(1, 1, 1, 1, 1, 1, 2, 2);
+        Enumerable
+            .Range(1, 8)
+            .Select(index => log.TermAt(new LogIndex((ulong)index))!.Value.Value)
+            .Should()
+            .Equal(1, 1, 1, 1, 1, 1, 2, 2);
         log.Compact(new LogIndex(6));
         (log.LoadedBytes, log.FirstIndex.Value, log.TermAt(new LogIndex(6))).Should().Be((600, 7UL, new Term(1)));
     }
@@ -26,10 +32,18 @@ public sealed class RaftLogTests
     public void EntriesOnDisk_AreKnownByTheirTermsAlone()
     {
         var last = new LogIndex(1_000_000_000);
-        var log = new RaftLog(last, new Term(5), [(new LogIndex(10), new Term(2)), (new LogIndex(500), new Term(5))], []);
+        var log = new RaftLog(
+            last,
+            new Term(5),
+            [(new LogIndex(10), new Term(2)), (new LogIndex(500), new Term(5))],
+            []
+        );
 
         (log.FirstIndex.Value, log.FirstLoaded).Should().Be((11UL, last.Next));
-        new ulong[] { 9, 10, 499, 500 }.Select(index => log.TermAt(new LogIndex(index))?.Value).Should().Equal(null, 2UL, 2UL, 5UL);
+        new ulong[] { 9, 10, 499, 500 }
+            .Select(index => log.TermAt(new LogIndex(index))?.Value)
+            .Should()
+            .Equal(null, 2UL, 2UL, 5UL);
         log.LastWithTermAtMost(last, new Term(4)).Value.Should().Be(499);
     }
 
@@ -227,5 +241,6 @@ public sealed class RaftLogTests
 
     private static RaftLog NewLog() => new(LogIndex.Zero, Term.Zero, [], []);
 
-    private static LogEntry Entry(ulong term, ulong index) => new(new Term(term), new LogIndex(index), LogEntryKind.Command, ReadOnlyMemory<byte>.Empty);
+    private static LogEntry Entry(ulong term, ulong index) =>
+        new(new Term(term), new LogIndex(index), LogEntryKind.Command, ReadOnlyMemory<byte>.Empty);
 }

@@ -57,8 +57,10 @@ public sealed class MembershipChangerTests
         var applied = 0;
         for (var round = 0; round < 3_000; round++)
         {
-            var steps = Enumerable.Range(0, 1 + prng.Below(3))
-                .Select(_ => new SingleChange((SingleChangeKind)prng.Below(4), new MemberId(1 + prng.Below(6UL)))).ToList();
+            var steps = Enumerable
+                .Range(0, 1 + prng.Below(3))
+                .Select(_ => new SingleChange((SingleChangeKind)prng.Below(4), new MemberId(1 + prng.Below(6UL))))
+                .ToList();
             var change = current.IsJoint
                 ? MembershipChange.LeaveJoint
                 : new MembershipChange { Steps = steps, Transition = (MembershipTransition)prng.Below(3) };
@@ -76,16 +78,25 @@ public sealed class MembershipChangerTests
     private static bool QuorumsMeet(Membership before, Membership after)
     {
         var all = before.All().Union(after.All()).ToList();
-        var subsets = Enumerable.Range(0, 1 << all.Count).Select(bits => all.Where((_, i) => (bits >> i & 1) == 1).ToHashSet()).ToList();
+        var subsets = Enumerable
+            .Range(0, 1 << all.Count)
+            .Select(bits => all.Where((_, i) => (bits >> i & 1) == 1).ToHashSet())
+            .ToList();
         var quorumsBefore = subsets.Where(subset => IsQuorum(before, subset)).ToList();
-        return subsets.Where(subset => IsQuorum(after, subset)).All(quorum => quorumsBefore.TrueForAll(other => other.Overlaps(quorum)));
+        return subsets
+            .Where(subset => IsQuorum(after, subset))
+            .All(quorum => quorumsBefore.TrueForAll(other => other.Overlaps(quorum)));
     }
 
     private static bool IsQuorum(Membership membership, HashSet<MemberId> members) =>
         membership.Voters.Count(members.Contains) * 2 > membership.Voters.Count
-        && (!membership.IsJoint || membership.OutgoingVoters.Count(members.Contains) * 2 > membership.OutgoingVoters.Count);
+        && (
+            !membership.IsJoint
+            || membership.OutgoingVoters.Count(members.Contains) * 2 > membership.OutgoingVoters.Count
+        );
 
     private static Membership Three() => Membership.OfVoters(new MemberId(1), new MemberId(2), new MemberId(3));
 
-    private static MembershipChange Change(string steps, string transition) => ChangeCodec.Parse(steps.Split(' '), transition);
+    private static MembershipChange Change(string steps, string transition) =>
+        ChangeCodec.Parse(steps.Split(' '), transition);
 }

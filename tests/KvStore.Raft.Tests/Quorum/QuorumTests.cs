@@ -51,8 +51,10 @@ public sealed class QuorumTests
             var incoming = RandomBallots(prng, prng.Below(6));
             var outgoing = RandomBallots(prng, prng.Below(6));
             var (first, second) = (DumbTally(incoming), DumbTally(outgoing));
-            var expected = first == VoteResult.Lost || second == VoteResult.Lost ? VoteResult.Lost
-                : first == VoteResult.Won && second == VoteResult.Won ? VoteResult.Won : VoteResult.Pending;
+            var expected =
+                first == VoteResult.Lost || second == VoteResult.Lost ? VoteResult.Lost
+                : first == VoteResult.Won && second == VoteResult.Won ? VoteResult.Won
+                : VoteResult.Pending;
             Joint.Tally(incoming, outgoing).Should().Be(expected);
         }
     }
@@ -64,10 +66,13 @@ public sealed class QuorumTests
     [InlineData(new ulong[] { 1, 5, 9 }, 5)]
     [InlineData(new ulong[] { 9, 1, 5, 2 }, 2)]
     [InlineData(new ulong[] { 9, 1, 5, 2, 8 }, 5)]
-    public void Reached_KnownVoters_IsAsCountedByHand(ulong[] values, ulong expected) => Majority.Reached(values).Should().Be(expected);
+    public void Reached_KnownVoters_IsAsCountedByHand(ulong[] values, ulong expected) =>
+        Majority.Reached(values).Should().Be(expected);
 
     private static ulong DumbReached(ulong[] values) =>
-        values.Length == 0 ? ulong.MaxValue : values.Append(0UL).Where(value => values.Count(other => other >= value) * 2 > values.Length).Max();
+        values.Length == 0
+            ? ulong.MaxValue
+            : values.Append(0UL).Where(value => values.Count(other => other >= value) * 2 > values.Length).Max();
 
     // Won: however the missing ones vote, more than half grant. Lost: however they vote, they do not.
     private static VoteResult DumbTally(Ballot[] ballots)
@@ -76,11 +81,19 @@ public sealed class QuorumTests
         var missing = ballots.Count(ballot => ballot == Ballot.Missing);
         if (ballots.Length == 0)
             return VoteResult.Won;
-        var outcomes = Enumerable.Range(0, missing + 1).Select(more => (granted + more) * 2 > ballots.Length).Distinct().ToList();
-        return outcomes.Count == 2 ? VoteResult.Pending : outcomes[0] ? VoteResult.Won : VoteResult.Lost;
+        var outcomes = Enumerable
+            .Range(0, missing + 1)
+            .Select(more => (granted + more) * 2 > ballots.Length)
+            .Distinct()
+            .ToList();
+        return outcomes.Count == 2 ? VoteResult.Pending
+            : outcomes[0] ? VoteResult.Won
+            : VoteResult.Lost;
     }
 
-    private static ulong[] RandomValues(Prng prng, int count) => [.. Enumerable.Range(0, count).Select(_ => prng.Below(12UL))];
+    private static ulong[] RandomValues(Prng prng, int count) =>
+        [.. Enumerable.Range(0, count).Select(_ => prng.Below(12UL))];
 
-    private static Ballot[] RandomBallots(Prng prng, int count) => [.. Enumerable.Range(0, count).Select(_ => (Ballot)prng.Below(3))];
+    private static Ballot[] RandomBallots(Prng prng, int count) =>
+        [.. Enumerable.Range(0, count).Select(_ => (Ballot)prng.Below(3))];
 }

@@ -16,5 +16,6 @@ public sealed class RaftScriptTests
 
     // A job that runs nothing must not be green (C18).
     [Fact]
-    public void Scripts_InTestdata_AreAtLeastForty() => Transcript.FilesOf(Project).Count().Should().BeGreaterThanOrEqualTo(40);
+    public void Scripts_InTestdata_AreAtLeastForty() =>
+        Transcript.FilesOf(Project).Count().Should().BeGreaterThanOrEqualTo(40);
 }

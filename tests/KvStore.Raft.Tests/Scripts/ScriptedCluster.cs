@@ -27,43 +27,117 @@ internal sealed class ScriptedCluster
         _output = output;
         switch (command.Name)
         {
-            case "add-members": AddMembers(command); break;
-            case "campaign": Member(command).Core.Campaign(); break;
-            case "tick": Tick(command); break;
-            case "time-out": TimeOut(command); break;
-            case "propose": Propose(command); break;
-            case "change": ProposeChange(command); break;
-            case "leave-joint": Say(Member(command).Core.ProposeMembership(MembershipChange.LeaveJoint, default)); break;
-            case "read": Say(Member(command).Core.RequestRead(command.Number(1)) ? "asked" : "refused"); break;
-            case "transfer": Say(Member(command).Core.TransferLeadership(new MemberId(command.Number(1))) ? "started" : "refused"); break;
-            case "ready": Process(Member(command)); break;
-            case "stabilize": Stabilize(command); break;
-            case "deliver": Deliver(command); break;
-            case "drop": Drop(command); break;
-            case "duplicate": _messages.AddRange([.. Matching(command)]); break;
-            case "messages": _messages.ForEach(message => Say("  " + Show.Message(message))); break;
-            case "cut": Cut(command, isCut: true); break;
-            case "heal": Cut(command, isCut: false); break;
-            case "hold-disk": _diskHeld.Add(command.Number(0)); break;
-            case "release-disk": _diskHeld.Remove(command.Number(0)); break;
-            case "persist": Persist(command); break;
-            case "hold-apply": _applyHeld.Add(command.Number(0)); break;
-            case "release-apply": _applyHeld.Remove(command.Number(0)); break;
-            case "step": Member(command).Core.Step(RawMessage(command)); break;
-            case "unreachable": Member(command).Core.PeerUnreachable(new MemberId(command.Number(1))); break;
-            case "sick": Member(command).Core.Fitness = Fitness.Sick; break;
-            case "slow": Member(command).Core.Fitness = Fitness.Slow; break;
-            case "others": Say(Member(command).Core.FitnessOfOthers); break;
-            case "compact": Member(command).Compact(new LogIndex(command.Number(1))); break;
-            case "send-snapshot": SendSnapshot(command); break;
-            case "offer-snapshot": OfferSnapshot(command); break;
-            case "install": Install(command); break;
-            case "restart": Member(command).Restart((int)command.Number("keep-writes", 0), command.Number("keep-store", 1) != 0); break;
-            case "lose-log": Member(command).LoseLogAfter(new LogIndex(command.Number(1))); Member(command).Restart(); break;
-            case "status": Status(command); break;
-            case "log": ShowLog(Member(command)); break;
-            case "applied": Member(command).Applied.ForEach(entry => Say("  " + Show.Entry(entry))); break;
-            default: throw new ScriptException("no such command: " + command.Name);
+            case "add-members":
+                AddMembers(command);
+                break;
+            case "campaign":
+                Member(command).Core.Campaign();
+                break;
+            case "tick":
+                Tick(command);
+                break;
+            case "time-out":
+                TimeOut(command);
+                break;
+            case "propose":
+                Propose(command);
+                break;
+            case "change":
+                ProposeChange(command);
+                break;
+            case "leave-joint":
+                Say(Member(command).Core.ProposeMembership(MembershipChange.LeaveJoint, default));
+                break;
+            case "read":
+                Say(Member(command).Core.RequestRead(command.Number(1)) ? "asked" : "refused");
+                break;
+            case "transfer":
+                Say(Member(command).Core.TransferLeadership(new MemberId(command.Number(1))) ? "started" : "refused");
+                break;
+            case "ready":
+                Process(Member(command));
+                break;
+            case "stabilize":
+                Stabilize(command);
+                break;
+            case "deliver":
+                Deliver(command);
+                break;
+            case "drop":
+                Drop(command);
+                break;
+            case "duplicate":
+                _messages.AddRange([.. Matching(command)]);
+                break;
+            case "messages":
+                _messages.ForEach(message => Say("  " + Show.Message(message)));
+                break;
+            case "cut":
+                Cut(command, isCut: true);
+                break;
+            case "heal":
+                Cut(command, isCut: false);
+                break;
+            case "hold-disk":
+                _diskHeld.Add(command.Number(0));
+                break;
+            case "release-disk":
+                _diskHeld.Remove(command.Number(0));
+                break;
+            case "persist":
+                Persist(command);
+                break;
+            case "hold-apply":
+                _applyHeld.Add(command.Number(0));
+                break;
+            case "release-apply":
+                _applyHeld.Remove(command.Number(0));
+                break;
+            case "step":
+                Member(command).Core.Step(RawMessage(command));
+                break;
+            case "unreachable":
+                Member(command).Core.PeerUnreachable(new MemberId(command.Number(1)));
+                break;
+            case "sick":
+                Member(command).Core.Fitness = Fitness.Sick;
+                break;
+            case "slow":
+                Member(command).Core.Fitness = Fitness.Slow;
+                break;
+            case "others":
+                Say(Member(command).Core.FitnessOfOthers);
+                break;
+            case "compact":
+                Member(command).Compact(new LogIndex(command.Number(1)));
+                break;
+            case "send-snapshot":
+                SendSnapshot(command);
+                break;
+            case "offer-snapshot":
+                OfferSnapshot(command);
+                break;
+            case "install":
+                Install(command);
+                break;
+            case "restart":
+                Member(command).Restart((int)command.Number("keep-writes", 0), command.Number("keep-store", 1) != 0);
+                break;
+            case "lose-log":
+                Member(command).LoseLogAfter(new LogIndex(command.Number(1)));
+                Member(command).Restart();
+                break;
+            case "status":
+                Status(command);
+                break;
+            case "log":
+                ShowLog(Member(command));
+                break;
+            case "applied":
+                Member(command).Applied.ForEach(entry => Say("  " + Show.Entry(entry)));
+                break;
+            default:
+                throw new ScriptException("no such command: " + command.Name);
         }
     }
 
@@ -79,7 +153,10 @@ internal sealed class ScriptedCluster
             Voters = [.. voters.Select(id => new MemberId(id))],
             Learners = [.. command.Numbers("learners").Select(id => new MemberId(id))],
         };
-        var ids = command.Arguments.Count > 0 ? command.Arguments.Select((_, i) => command.Number(i)) : membership.All().Select(id => id.Value);
+        var ids =
+            command.Arguments.Count > 0
+                ? command.Arguments.Select((_, i) => command.Number(i))
+                : membership.All().Select(id => id.Value);
         foreach (var id in ids)
         {
             var min = (int)command.Number("election", 10);
@@ -98,7 +175,14 @@ internal sealed class ScriptedCluster
                 PendingReadsMax = (int)command.Number("reads", 1000),
                 ReadRoundsMax = (int)command.Number("read-rounds", 64),
             };
-            _members.Add(id, new TestMember(options, membership.Contains(new MemberId(id)) ? RaftState.Founding(membership) : RaftState.Joining(), seed: id));
+            _members.Add(
+                id,
+                new TestMember(
+                    options,
+                    membership.Contains(new MemberId(id)) ? RaftState.Founding(membership) : RaftState.Joining(),
+                    seed: id
+                )
+            );
         }
     }
 
@@ -189,7 +273,10 @@ internal sealed class ScriptedCluster
     private void Stabilize(ScriptCommand command)
     {
         var quiet = command.Flag("quiet", false);
-        var only = command.Arguments.Count > 0 ? command.Arguments.Select((_, i) => command.Number(i)).ToHashSet() : [.. _members.Keys];
+        var only =
+            command.Arguments.Count > 0
+                ? command.Arguments.Select((_, i) => command.Number(i)).ToHashSet()
+                : [.. _members.Keys];
         var shown = _output;
         if (quiet)
             _output = new StringBuilder();
@@ -255,11 +342,14 @@ internal sealed class ScriptedCluster
         var from = new MemberId(command.Number("from", 0));
         var to = new MemberId(command.Number("to", 0));
         var kind = command.Option("kind");
-        return [.. _messages
-            .Where(message => from.IsNone || message.From == from)
-            .Where(message => to.IsNone || message.To == to)
-            .Where(message => kind is null || message.Kind.ToString() == kind)
-            .Take((int)command.Number("first", int.MaxValue))];
+        return
+        [
+            .. _messages
+                .Where(message => from.IsNone || message.From == from)
+                .Where(message => to.IsNone || message.To == to)
+                .Where(message => kind is null || message.Kind.ToString() == kind)
+                .Take((int)command.Number("first", int.MaxValue)),
+        ];
     }
 
     /// <summary>"cut 1 2" both ways; "cut from=1 to=2" one way; "cut 1" from everybody.</summary>
@@ -271,7 +361,11 @@ internal sealed class ScriptedCluster
         else if (command.Arguments.Count == 2)
             pairs.AddRange([(command.Number(0), command.Number(1)), (command.Number(1), command.Number(0))]);
         else
-            pairs.AddRange(_members.Keys.Where(id => id != command.Number(0)).SelectMany(id => new[] { (command.Number(0), id), (id, command.Number(0)) }));
+            pairs.AddRange(
+                _members
+                    .Keys.Where(id => id != command.Number(0))
+                    .SelectMany(id => new[] { (command.Number(0), id), (id, command.Number(0)) })
+            );
         foreach (var (from, to) in pairs)
         {
             if (isCut)
@@ -287,35 +381,35 @@ internal sealed class ScriptedCluster
     private void Persist(ScriptCommand command)
     {
         var count = command.Arguments.Count > 1 ? command.Number(1) : ulong.MaxValue;
-        for (var i = 0UL; i < count && Member(command).PersistNext(Send); i++)
-        {
-        }
+        for (var i = 0UL; i < count && Member(command).PersistNext(Send); i++) { }
     }
 
-    private static RaftMessage RawMessage(ScriptCommand command) => new()
-    {
-        To = new MemberId(command.Number("to", command.Number(0))),
-        From = new MemberId(command.Number("from", 0)),
-        Kind = Enum.Parse<RaftMessageKind>(command.Option("kind") ?? nameof(RaftMessageKind.None)),
-        Term = new Term(command.Number("term", 0)),
-        Index = new LogIndex(command.Number("index", 0)),
-        LogTerm = new Term(command.Number("log-term", 0)),
-        Commit = new LogIndex(command.Number("commit", 0)),
-        Reject = command.Flag("reject", false),
-        Force = command.Flag("force", false),
-        HintIndex = new LogIndex(command.Number("hint", 0)),
-        Token = new ReadToken(command.Number("epoch", 0), command.Number("round", 0)),
-        Entries = command.Option("entry") is { } data
-            ? new[]
-            {
-                new LogEntry(
-                    new Term(command.Number("entry-term", 1)),
-                    new LogIndex(command.Number("entry-index", 1)),
-                    LogEntryKind.Command,
-                    Encoding.UTF8.GetBytes(data)),
-            }
-            : default,
-    };
+    private static RaftMessage RawMessage(ScriptCommand command) =>
+        new()
+        {
+            To = new MemberId(command.Number("to", command.Number(0))),
+            From = new MemberId(command.Number("from", 0)),
+            Kind = Enum.Parse<RaftMessageKind>(command.Option("kind") ?? nameof(RaftMessageKind.None)),
+            Term = new Term(command.Number("term", 0)),
+            Index = new LogIndex(command.Number("index", 0)),
+            LogTerm = new Term(command.Number("log-term", 0)),
+            Commit = new LogIndex(command.Number("commit", 0)),
+            Reject = command.Flag("reject", false),
+            Force = command.Flag("force", false),
+            HintIndex = new LogIndex(command.Number("hint", 0)),
+            Token = new ReadToken(command.Number("epoch", 0), command.Number("round", 0)),
+            Entries = command.Option("entry") is { } data
+                ? new[]
+                {
+                    new LogEntry(
+                        new Term(command.Number("entry-term", 1)),
+                        new LogIndex(command.Number("entry-index", 1)),
+                        LogEntryKind.Command,
+                        Encoding.UTF8.GetBytes(data)
+                    ),
+                }
+                : default,
+        };
 
     /// <summary>from to [lost=true]: the sender's present state goes over, is offered, and the sender is told. Installing is a step of its own.</summary>
     private void SendSnapshot(ScriptCommand command)
@@ -327,7 +421,9 @@ internal sealed class ScriptedCluster
         if (!lost)
         {
             _snapshots[(receiver.Id, snapshot.Index)] = state;
-            Say($"offer {snapshot.Term}/{snapshot.Index}: {(receiver.Core.OfferSnapshot(snapshot, sender.Id, sender.Core.Term) ? "accepted" : "not needed")}");
+            Say(
+                $"offer {snapshot.Term}/{snapshot.Index}: {(receiver.Core.OfferSnapshot(snapshot, sender.Id, sender.Core.Term) ? "accepted" : "not needed")}"
+            );
         }
 
         sender.Core.SnapshotSendFinished(receiver.Id, snapshot.Index, delivered: !lost);
@@ -340,9 +436,17 @@ internal sealed class ScriptedCluster
         var membership = command.Option("voters") is null
             ? receiver.Membership
             : Membership.OfVoters(command.Numbers("voters").Select(id => new MemberId(id)));
-        var snapshot = new SnapshotMetadata(new LogIndex(command.Number("index", 0)), new Term(command.Number("log-term", 0)), membership);
+        var snapshot = new SnapshotMetadata(
+            new LogIndex(command.Number("index", 0)),
+            new Term(command.Number("log-term", 0)),
+            membership
+        );
         _snapshots[(receiver.Id, snapshot.Index)] = [];
-        var accepted = receiver.Core.OfferSnapshot(snapshot, new MemberId(command.Number("from", 0)), new Term(command.Number("term", 0)));
+        var accepted = receiver.Core.OfferSnapshot(
+            snapshot,
+            new MemberId(command.Number("from", 0)),
+            new Term(command.Number("term", 0))
+        );
         Say(accepted ? "accepted" : "not needed");
     }
 

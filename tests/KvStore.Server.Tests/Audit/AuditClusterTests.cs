@@ -31,31 +31,52 @@ public sealed class AuditClusterTests
     public async Task RandomRun_LeavesEveryChangeOnceAndInOrder_OnTheMemberThatTookTheCall()
     {
         using var folder = new TestFolder();
-        using var cluster = await TlsCluster.StartAsync(3, name => ["--audit-log", folder.Combine(name), "--bcrypt-cost", "4"]);
+        using var cluster = await TlsCluster.StartAsync(3, name =>
+            ["--audit-log", folder.Combine(name), "--bcrypt-cost", "4"]
+        );
         using var first = cluster.Connect(cluster.Members[0]);
         await UnlockByJsonAsync(cluster, cluster.Members[1]);
-        var users = cluster.Members.SelectMany(member => "ab".Select(letter => (Member: member, Name: member.Name + letter))).ToList();
+        var users = cluster
+            .Members.SelectMany(member => "ab".Select(letter => (Member: member, Name: member.Name + letter)))
+            .ToList();
         await AddUsersAsync(first, [.. users.Select(user => user.Name), "root", "client"]);
         await PutExpiringKeyAsync(first);
 
-        await Task.WhenAll([.. users.Select((user, i) => RunAsync(cluster, user.Member, user.Name, new Random((Seed * 10) + i))), MoveLeaderAsync(cluster)]);
+        await Task.WhenAll([
+            .. users.Select((user, i) => RunAsync(cluster, user.Member, user.Name, new Random((Seed * 10) + i))),
+            MoveLeaderAsync(cluster),
+        ]);
         var history = await HistoryAsync(first);
         foreach (var member in cluster.Members)
             await UntilWrittenAsync(cluster, member, folder.Combine(member.Name));
 
         var lines = cluster.Members.SelectMany(member => ReadTrail(folder.Combine(member.Name), member.Name)).ToList();
-        TestContext.Current.TestOutputHelper!.WriteLine($"seed {Seed}: {history.Count} revisions, {lines.Count(line => line["resolves"] is not null)} applied after their call ended");
+        TestContext.Current.TestOutputHelper!.WriteLine(
+            $"seed {Seed}: {history.Count} revisions, {lines.Count(line => line["resolves"] is not null)} applied after their call ended"
+        );
         // A call that was given up may still be applied after the history was read.
-        var changes = lines.Where(line => line["changed"] is not null && Revision(line) <= history.Keys.Max()).OrderBy(line => (long)line["index"]!).ToList();
+        var changes = lines
+            .Where(line => line["changed"] is not null && Revision(line) <= history.Keys.Max())
+            .OrderBy(line => (long)line["index"]!)
+            .ToList();
         changes.Select(Revision).Should().Equal(history.Keys);
         foreach (var line in changes)
             AssertMatches(line, history[Revision(line)]);
-        lines.Where(line => Text(line, "via") == "/v3/lock/unlock").Should().NotBeEmpty().And.AllSatisfy(line => AssertCaller(line, "m2"));
+        lines
+            .Where(line => Text(line, "via") == "/v3/lock/unlock")
+            .Should()
+            .NotBeEmpty()
+            .And.AllSatisfy(line => AssertCaller(line, "m2"));
 
         // A stopping member gives up on a slow disk, but must say so.
         var stopped = cluster.Members[0];
         await stopped.TerminateAsync();
-        if (!stopped.Process.Errors.Contains("could not write the last lines of the audit log", StringComparison.Ordinal))
+        if (
+            !stopped.Process.Errors.Contains(
+                "could not write the last lines of the audit log",
+                StringComparison.Ordinal
+            )
+        )
             File.ReadLines(folder.Combine(stopped.Name)).Last().Should().Contain("\"event\":\"stop\"");
     }
 
@@ -70,7 +91,8 @@ public sealed class AuditClusterTests
             await poll.WaitForNextTickAsync(patience.Token);
     }
 
-    private static List<JsonNode> WholeLines(string path) => [.. File.ReadAllText(path).Split('\n')[..^1].Select(line => JsonNode.Parse(line)!)];
+    private static List<JsonNode> WholeLines(string path) =>
+        [.. File.ReadAllText(path).Split('\n')[..^1].Select(line => JsonNode.Parse(line)!)];
 
     private static async Task UnlockByJsonAsync(TlsCluster cluster, ServerProcess member)
     {
@@ -81,7 +103,10 @@ public sealed class AuditClusterTests
         {
             try
             {
-                if ((await GatewayTlsTests.PostAsync(http, member, "/v3/lock/unlock", """{"key":"YQ=="}""")).Status == System.Net.HttpStatusCode.OK)
+                if (
+                    (await GatewayTlsTests.PostAsync(http, member, "/v3/lock/unlock", """{"key":"YQ=="}""")).Status
+                    == System.Net.HttpStatusCode.OK
+                )
                     return;
             }
             catch (HttpRequestException) when (!patience.IsCancellationRequested)
@@ -97,7 +122,12 @@ public sealed class AuditClusterTests
         var lines = WholeLines(path);
         Texts(lines, "member").Distinct().Should().Equal(member);
         Texts(lines, "event").Should().Equal("start");
-        lines.Select(line => (long?)line["index"]).OfType<long>().Should().BeInAscendingOrder().And.OnlyHaveUniqueItems();
+        lines
+            .Select(line => (long?)line["index"])
+            .OfType<long>()
+            .Should()
+            .BeInAscendingOrder()
+            .And.OnlyHaveUniqueItems();
         Texts(lines, "resolves").Except(Texts(lines, "pending")).Should().BeEmpty();
         return lines;
     }
@@ -105,13 +135,16 @@ public sealed class AuditClusterTests
     private void AssertMatches(JsonNode line, List<Event> events)
     {
         var puts = events.Where(change => change.Type == Event.Types.EventType.Put).ToList();
-        var written = Text(line, "method") == "KV/Put" ? [line] : Items(line, "operations").Where(op => Text(op, "op") == "Put");
+        var written =
+            Text(line, "method") == "KV/Put" ? [line] : Items(line, "operations").Where(op => Text(op, "op") == "Put");
         written.Select(KeyOf).Should().Equal(puts.Select(put => put.Kv.Key));
         Items(line, "deleted").Select(KeyOf).Should().Equal(events.Except(puts).Select(delete => delete.Kv.Key));
         ((int)line["changed"]!, Text(line, "result")).Should().Be((events.Count, "OK"));
         if (events[0].Kv.Key == Bytes(Expiring))
         {
-            (Text(line, "method"), Text(line, "user")).Should().Be(puts.Count > 0 ? ("KV/Put", "client") : ("Auto/LeaseExpiry", null));
+            (Text(line, "method"), Text(line, "user"))
+                .Should()
+                .Be(puts.Count > 0 ? ("KV/Put", "client") : ("Auto/LeaseExpiry", null));
             return;
         }
 
@@ -131,17 +164,29 @@ public sealed class AuditClusterTests
     private async Task RunAsync(TlsCluster cluster, ServerProcess member, string user, Random random)
     {
         using var channel = cluster.Connect(member);
-        var login = await RepeatAsync(channel, "Auth/Authenticate", new AuthenticateRequest { Name = user, Password = Secret });
+        var login = await RepeatAsync(
+            channel,
+            "Auth/Authenticate",
+            new AuthenticateRequest { Name = user, Password = Secret }
+        );
         var headers = new Metadata { { "token", AuthenticateResponse.Parser.ParseFrom(login.Span).Token } };
         var (answered, failures) = (0, 0);
         while (answered < Calls)
         {
             var (method, request) = Draw(random, Bytes(Secret + user));
-            var timeout = random.Next(5) == 0 ? TimeSpan.FromMilliseconds(random.Next(1, 8)) : TimeSpan.FromSeconds(2 + failures);
+            var timeout =
+                random.Next(5) == 0 ? TimeSpan.FromMilliseconds(random.Next(1, 8)) : TimeSpan.FromSeconds(2 + failures);
             try
             {
-                var answer = await channel.UnaryAsync("/etcdserverpb." + method, request.ToByteArray(), new CallOptions { Headers = headers, Timeout = timeout });
-                if (request is DeleteRangeRequest && DeleteRangeResponse.Parser.ParseFrom(answer.Span) is { Deleted: > 0 } deleted)
+                var answer = await channel.UnaryAsync(
+                    "/etcdserverpb." + method,
+                    request.ToByteArray(),
+                    new CallOptions { Headers = headers, Timeout = timeout }
+                );
+                if (
+                    request is DeleteRangeRequest
+                    && DeleteRangeResponse.Parser.ParseFrom(answer.Span) is { Deleted: > 0 } deleted
+                )
                     _deleters[deleted.Header.Revision] = user;
                 (answered, failures) = (answered + 1, 0);
             }
@@ -158,14 +203,37 @@ public sealed class AuditClusterTests
     {
         // Half of the keys are not UTF-8.
         ByteString Key() => ByteString.CopyFrom((byte)'k', (byte)(16 * random.Next(16)));
-        PutRequest Put() => new() { Key = Key(), Value = value, Lease = Math.Max(random.Next(-3, 3), 0) };
+        PutRequest Put() =>
+            new()
+            {
+                Key = Key(),
+                Value = value,
+                Lease = Math.Max(random.Next(-3, 3), 0),
+            };
         DeleteRangeRequest Delete() => new() { Key = Key(), RangeEnd = random.Next(2) == 0 ? Key() : ByteString.Empty };
-        TxnRequest Txn(bool nests) => new()
-        {
-            Compare = { new Compare { Key = Key(), Target = Compare.Types.CompareTarget.Value, Result = Compare.Types.CompareResult.NotEqual, Value = value } },
-            Success = { new RequestOp { RequestPut = Put() }, new RequestOp { RequestDeleteRange = Delete() } },
-            Failure = { nests ? new RequestOp { RequestTxn = Txn(nests: false) } : new RequestOp { RequestPut = Put() } },
-        };
+        TxnRequest Txn(bool nests) =>
+            new()
+            {
+                Compare =
+                {
+                    new Compare
+                    {
+                        Key = Key(),
+                        Target = Compare.Types.CompareTarget.Value,
+                        Result = Compare.Types.CompareResult.NotEqual,
+                        Value = value,
+                    },
+                },
+                Success =
+                {
+                    new RequestOp { RequestPut = Put() },
+                    new RequestOp { RequestDeleteRange = Delete() },
+                },
+                Failure =
+                {
+                    nests ? new RequestOp { RequestTxn = Txn(nests: false) } : new RequestOp { RequestPut = Put() },
+                },
+            };
         return random.Next(10) switch
         {
             < 4 => ("KV/Put", Put()),
@@ -181,7 +249,11 @@ public sealed class AuditClusterTests
         foreach (var user in users)
         {
             await RepeatAsync(channel, "Auth/UserAdd", new AuthUserAddRequest { Name = user, Password = Secret });
-            await RepeatAsync(channel, "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = user, Role = "root" });
+            await RepeatAsync(
+                channel,
+                "Auth/UserGrantRole",
+                new AuthUserGrantRoleRequest { User = user, Role = "root" }
+            );
         }
 
         await RepeatAsync(channel, "Auth/AuthEnable", new AuthEnableRequest());
@@ -191,8 +263,7 @@ public sealed class AuditClusterTests
     {
         // On a busy machine, the lease may expire before the put.
         var lease = 100;
-        do
-            await RepeatAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { ID = ++lease, TTL = 1 });
+        do await RepeatAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { ID = ++lease, TTL = 1 });
         while ((await RepeatAsync(channel, "KV/Put", new PutRequest { Key = Bytes(Expiring), Lease = lease })).IsEmpty);
     }
 
@@ -201,23 +272,45 @@ public sealed class AuditClusterTests
         foreach (var member in cluster.Members)
         {
             using var channel = cluster.Connect(member);
-            var list = MemberListResponse.Parser.ParseFrom((await RepeatAsync(channel, "Cluster/MemberList", new MemberListRequest())).Span);
-            await RepeatAsync(channel, "Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = list.Members.First(other => other.ID != list.Header.MemberId).ID });
+            var list = MemberListResponse.Parser.ParseFrom(
+                (await RepeatAsync(channel, "Cluster/MemberList", new MemberListRequest())).Span
+            );
+            await RepeatAsync(
+                channel,
+                "Maintenance/MoveLeader",
+                new MoveLeaderRequest { TargetID = list.Members.First(other => other.ID != list.Header.MemberId).ID }
+            );
         }
     }
 
     /// <summary>All events up to the current revision, and at least up to the expiry.</summary>
     private static async Task<SortedDictionary<long, List<Event>>> HistoryAsync(GrpcChannel channel)
     {
-        var now = RangeResponse.Parser.ParseFrom((await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes(Expiring) })).Span);
+        var now = RangeResponse.Parser.ParseFrom(
+            (await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes(Expiring) })).Span
+        );
         var (last, awaitsExpiry) = (now.Header.Revision, now.Count > 0);
         using var watch = channel.OpenStream("/etcdserverpb.Watch/Watch", new CallOptions { Timeout = Patience });
-        await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("\0"), RangeEnd = Bytes("\0"), StartRevision = 1 } }.ToByteArray());
+        await watch.WriteAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest
+                {
+                    Key = Bytes("\0"),
+                    RangeEnd = Bytes("\0"),
+                    StartRevision = 1,
+                },
+            }.ToByteArray()
+        );
         var history = new SortedDictionary<long, List<Event>>();
         while (awaitsExpiry || !history.ContainsKey(last))
         {
             (await watch.MoveNextAsync()).Should().BeTrue();
-            foreach (var events in WatchResponse.Parser.ParseFrom(watch.Current.Span).Events.GroupBy(change => change.Kv.ModRevision))
+            foreach (
+                var events in WatchResponse
+                    .Parser.ParseFrom(watch.Current.Span)
+                    .Events.GroupBy(change => change.Kv.ModRevision)
+            )
             {
                 history.Add(events.Key, [.. events]);
                 awaitsExpiry &= events.Key <= last || events.First().Kv.Key != Bytes(Expiring);
@@ -236,7 +329,11 @@ public sealed class AuditClusterTests
         {
             try
             {
-                return await channel.UnaryAsync("/etcdserverpb." + method, request.ToByteArray(), new CallOptions { Timeout = Patience });
+                return await channel.UnaryAsync(
+                    "/etcdserverpb." + method,
+                    request.ToByteArray(),
+                    new CallOptions { Timeout = Patience }
+                );
             }
             catch (GrpcException refused) when (refused.Code is StatusCode.FailedPrecondition or StatusCode.NotFound)
             {
@@ -253,13 +350,19 @@ public sealed class AuditClusterTests
 
     private static string? Text(JsonNode line, string field) => (string?)line[field];
 
-    private static IEnumerable<string> Texts(List<JsonNode> lines, string field) => lines.Select(line => Text(line, field)).OfType<string>();
+    private static IEnumerable<string> Texts(List<JsonNode> lines, string field) =>
+        lines.Select(line => Text(line, field)).OfType<string>();
 
-    private static IEnumerable<JsonNode> Items(JsonNode line, string list) => line[list]?.AsArray().OfType<JsonNode>() ?? [];
+    private static IEnumerable<JsonNode> Items(JsonNode line, string list) =>
+        line[list]?.AsArray().OfType<JsonNode>() ?? [];
 
-    private static ByteString KeyOf(JsonNode item) => Text(item, "key") is { } key ? Bytes(key) : ByteString.FromBase64(Text(item, "key_base64"));
+    private static ByteString KeyOf(JsonNode item) =>
+        Text(item, "key") is { } key ? Bytes(key) : ByteString.FromBase64(Text(item, "key_base64"));
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    private static int Setting(string name, int standard) => int.TryParse(Environment.GetEnvironmentVariable(name), CultureInfo.InvariantCulture, out var value) ? value : standard;
+    private static int Setting(string name, int standard) =>
+        int.TryParse(Environment.GetEnvironmentVariable(name), CultureInfo.InvariantCulture, out var value)
+            ? value
+            : standard;
 }

@@ -15,7 +15,12 @@ public sealed class AuditFileTests : IDisposable
     [UnsupportedOSPlatform("windows")]
     public async Task Rotation_KeepsTheNewestFiles_ForTheOwnerOnly()
     {
-        var file = new AuditFile(_folder.Combine("audit.log"), new LogRotation { FileBytesMax = 5, BackupsMax = 2 }, new SteppingTime(), Logger.None);
+        var file = new AuditFile(
+            _folder.Combine("audit.log"),
+            new LogRotation { FileBytesMax = 5, BackupsMax = 2 },
+            new SteppingTime(),
+            Logger.None
+        );
         foreach (var letter in "abcdefg")
             file.Append([(byte)letter, (byte)'\n']);
         await file.Tidied;
@@ -46,7 +51,12 @@ public sealed class AuditFileTests : IDisposable
     [Fact]
     public async Task Compression_SyncsTheNewName_BeforeItDeletesTheOldFile()
     {
-        var file = new AuditFile(_folder.Combine("audit.log"), new LogRotation { FileBytesMax = 2, Compresses = true }, new SteppingTime(), Logger.None);
+        var file = new AuditFile(
+            _folder.Combine("audit.log"),
+            new LogRotation { FileBytesMax = 2, Compresses = true },
+            new SteppingTime(),
+            Logger.None
+        );
         using var events = new DirectoryEvents(_folder.Path);
         file.Append("a\n"u8);
         file.Append("b\n"u8);
@@ -78,7 +88,12 @@ public sealed class AuditFileTests : IDisposable
     {
         var lines = new LoggedLines();
         using var logger = lines.CreateLogger();
-        var file = new AuditFile(_folder.Combine("audit.log"), new LogRotation { FileBytesMax = 2 }, new SteppingTime(), logger);
+        var file = new AuditFile(
+            _folder.Combine("audit.log"),
+            new LogRotation { FileBytesMax = 2 },
+            new SteppingTime(),
+            logger
+        );
         // The names of the first two attempts are taken.
         foreach (var second in "12")
             await File.WriteAllTextAsync(_folder.Combine($"audit-1970-01-01T00-00-0{second}.000.log"), "old\n");
@@ -86,7 +101,12 @@ public sealed class AuditFileTests : IDisposable
             file.Append([(byte)letter, (byte)'\n']);
         await file.Tidied;
         lines.Take().Should().ContainSingle().Which.Should().Contain("cannot rotate the audit log");
-        Directory.GetFiles(_folder.Path).Order(StringComparer.Ordinal).Select(File.ReadAllText).Should().Equal("old\n", "old\n", "a\nb\nc\n", "d\n");
+        Directory
+            .GetFiles(_folder.Path)
+            .Order(StringComparer.Ordinal)
+            .Select(File.ReadAllText)
+            .Should()
+            .Equal("old\n", "old\n", "a\nb\nc\n", "d\n");
     }
 
     [Fact]
@@ -112,13 +132,16 @@ public sealed class AuditFileTests : IDisposable
     [InlineData("/dev/null", "name a regular file")]
     public void BadPath_StopsTheStart(string name, string cause) =>
         Invoking(() => new AuditFile(_folder.Combine(name), new LogRotation(), TimeProvider.System, Logger.None))
-            .Should().Throw<StartException>().WithMessage($"--audit-log: cannot write {_folder.Combine(name)}: *{cause}*");
+            .Should()
+            .Throw<StartException>()
+            .WithMessage($"--audit-log: cannot write {_folder.Combine(name)}: *{cause}*");
 
     private sealed class SteppingTime : TimeProvider
     {
         private long _seconds;
 
-        public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeSeconds(Interlocked.Increment(ref _seconds));
+        public override DateTimeOffset GetUtcNow() =>
+            DateTimeOffset.FromUnixTimeSeconds(Interlocked.Increment(ref _seconds));
     }
 
     private sealed class SmallDisk : MemoryStream

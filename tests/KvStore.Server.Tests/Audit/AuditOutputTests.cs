@@ -31,7 +31,10 @@ public sealed class AuditOutputTests
     [InlineData("/dev/stdout")]
     public async Task LogOnTheSameOutput_IsRefused(string name)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Server, [$"--audit-log={name}", "--log-outputs=stdout", "--data-dir=/dev/null/never"]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Server,
+            [$"--audit-log={name}", "--log-outputs=stdout", "--data-dir=/dev/null/never"]
+        );
         result.ExitCode.Should().NotBe(0);
         result.Errors.Should().Contain("--log-outputs names standard output too");
     }

@@ -15,8 +15,28 @@ public sealed class AuditSettingsTests : IDisposable
     public void Flags_SetRotationAndFailure()
     {
         Read().Should().BeNull();
-        var settings = Read("--audit-log=a", "--audit-log-on-failure=Refuse", "--audit-log-maxsize=2", "--audit-log-maxbackup=3", "--audit-log-maxage=4", "--audit-log-compress")!;
-        (settings.RefusesCalls, settings.Rotation).Should().Be((true, new LogRotation { FileBytesMax = 2 << 20, BackupsMax = 3, AgeDaysMax = 4, Compresses = true }));
+        var settings = Read(
+            "--audit-log=a",
+            "--audit-log-on-failure=Refuse",
+            "--audit-log-maxsize=2",
+            "--audit-log-maxbackup=3",
+            "--audit-log-maxage=4",
+            "--audit-log-compress"
+        )!;
+        (settings.RefusesCalls, settings.Rotation)
+            .Should()
+            .Be(
+                (
+                    true,
+                    new LogRotation
+                    {
+                        FileBytesMax = 2 << 20,
+                        BackupsMax = 3,
+                        AgeDaysMax = 4,
+                        Compresses = true,
+                    }
+                )
+            );
     }
 
     [Theory]
@@ -28,7 +48,8 @@ public sealed class AuditSettingsTests : IDisposable
     [InlineData("*expected the path of a file*", "--audit-log=stderr")]
     [InlineData("*the same file*", "--audit-log=./member.log")]
     [InlineData("--audit-policy-file: open missing: no such file*", "--audit-log=a", "--audit-policy-file=missing")]
-    public void BadFlag_IsRefused(string error, params string[] arguments) => Invoking(() => Read(arguments)).Should().Throw<ConfigurationException>().WithMessage(error);
+    public void BadFlag_IsRefused(string error, params string[] arguments) =>
+        Invoking(() => Read(arguments)).Should().Throw<ConfigurationException>().WithMessage(error);
 
     [Theory]
     [InlineData("utf-8", "# secrets\nreads:\n  - /ü/\n  - \"a b*\"\n")]
@@ -38,7 +59,9 @@ public sealed class AuditSettingsTests : IDisposable
     {
         File.WriteAllText(Policy, text, Encoding.GetEncoding(encoding));
         var policy = Read("--audit-log=a", "--audit-policy-file", Policy)!.Policy;
-        (policy.Covers("/ü/1"u8, []), policy.Covers("a b*"u8, []), policy.Covers("a bc"u8, [])).Should().Be((true, true, false));
+        (policy.Covers("/ü/1"u8, []), policy.Covers("a b*"u8, []), policy.Covers("a bc"u8, []))
+            .Should()
+            .Be((true, true, false));
     }
 
     [Theory]
@@ -55,9 +78,15 @@ public sealed class AuditSettingsTests : IDisposable
     public void BadPolicy_NamesLineAndCause(string text, string error)
     {
         File.WriteAllText(Policy, text);
-        Invoking(() => AuditPolicyFile.Read(Policy)).Should().Throw<ConfigurationException>().WithMessage($"--audit-policy-file: {Policy}: line {error}*");
+        Invoking(() => AuditPolicyFile.Read(Policy))
+            .Should()
+            .Throw<ConfigurationException>()
+            .WithMessage($"--audit-policy-file: {Policy}: line {error}*");
     }
 
     private static AuditSettings? Read(params string[] arguments) =>
-        AuditSettings.Read(Settings.Join(ServerCommandLine.Read(arguments), new Dictionary<string, string>()), ["member.log"]);
+        AuditSettings.Read(
+            Settings.Join(ServerCommandLine.Read(arguments), new Dictionary<string, string>()),
+            ["member.log"]
+        );
 }

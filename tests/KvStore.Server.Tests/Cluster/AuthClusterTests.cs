@@ -45,11 +45,28 @@ public sealed class AuthClusterTests
             // The leader checks forwarded calls with the identity of the original caller.
             (await KeepAliveAsync(channel, 7)).Should().Be(Denied);
             (await KeepAliveAsync(channel, 8)).Should().Be("OK");
-            (await RefusalAsync(channel, "/etcdserverpb.Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = 7, Keys = true }, token: null)).Should().Be(Denied);
+            (
+                await RefusalAsync(
+                    channel,
+                    "/etcdserverpb.Lease/LeaseTimeToLive",
+                    new LeaseTimeToLiveRequest { ID = 7, Keys = true },
+                    token: null
+                )
+            )
+                .Should()
+                .Be(Denied);
         }
 
-        (await RefusalAsync(channels[0], "/etcdserverpb.Auth/Authenticate", new AuthenticateRequest { Name = "root", Password = Canary + "x" }, token: null)).Should().Be(
-            "InvalidArgument: etcdserver: authentication failed, invalid user ID or password");
+        (
+            await RefusalAsync(
+                channels[0],
+                "/etcdserverpb.Auth/Authenticate",
+                new AuthenticateRequest { Name = "root", Password = Canary + "x" },
+                token: null
+            )
+        )
+            .Should()
+            .Be("InvalidArgument: etcdserver: authentication failed, invalid user ID or password");
         await cluster.Members[2].KillAsync();
         cluster.Members[2].Start();
         await cluster.Members[2].UntilReadyAsync();
@@ -64,24 +81,54 @@ public sealed class AuthClusterTests
     {
         const string auth = "/etcdserverpb.Auth/";
         await AskAsync(channel, auth + "UserAdd", new AuthUserAddRequest { Name = "root", Password = "first" });
-        await AskAsync(channel, auth + "UserChangePassword", new AuthUserChangePasswordRequest { Name = "root", Password = Canary });
-        await AskAsync(channel, auth + "UserAdd", new AuthUserAddRequest { Name = "client", Options = new UserAddOptions { NoPassword = true } });
+        await AskAsync(
+            channel,
+            auth + "UserChangePassword",
+            new AuthUserChangePasswordRequest { Name = "root", Password = Canary }
+        );
+        await AskAsync(
+            channel,
+            auth + "UserAdd",
+            new AuthUserAddRequest
+            {
+                Name = "client",
+                Options = new UserAddOptions { NoPassword = true },
+            }
+        );
         await AskAsync(channel, auth + "UserGrantRole", new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await AskAsync(channel, auth + "RoleAdd", new AuthRoleAddRequest { Name = "app" });
-        var permission = new Permission { PermType = Permission.Types.Type.Readwrite, Key = ByteString.CopyFromUtf8("k/"), RangeEnd = ByteString.CopyFromUtf8("k0") };
-        await AskAsync(channel, auth + "RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = "app", Perm = permission });
+        var permission = new Permission
+        {
+            PermType = Permission.Types.Type.Readwrite,
+            Key = ByteString.CopyFromUtf8("k/"),
+            RangeEnd = ByteString.CopyFromUtf8("k0"),
+        };
+        await AskAsync(
+            channel,
+            auth + "RoleGrantPermission",
+            new AuthRoleGrantPermissionRequest { Name = "app", Perm = permission }
+        );
         await AskAsync(channel, auth + "UserGrantRole", new AuthUserGrantRoleRequest { User = "client", Role = "app" });
         foreach (var lease in new[] { 7, 8 })
             await AskAsync(channel, "/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { ID = lease, TTL = 600 });
-        await AskAsync(channel, "/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("other secret"), Lease = 7 });
+        await AskAsync(
+            channel,
+            "/etcdserverpb.KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8("other secret"), Lease = 7 }
+        );
         await AskAsync(channel, auth + "AuthEnable", new AuthEnableRequest());
     }
 
     /// <summary>CVE-2018-16886: the common name of a certificate is nobody's through the JSON gateway.</summary>
     private static async Task AssertGatewayIgnoresTheCertificateAsync(TlsCluster cluster)
     {
-        using var authority = X509Certificate2.CreateFromPem(await File.ReadAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt")));
-        using var client = X509Certificate2.CreateFromPemFile(Path.Combine(cluster.Certificates, "client.crt"), Path.Combine(cluster.Certificates, "client.key"));
+        using var authority = X509Certificate2.CreateFromPem(
+            await File.ReadAllTextAsync(Path.Combine(cluster.Certificates, "ca.crt"))
+        );
+        using var client = X509Certificate2.CreateFromPemFile(
+            Path.Combine(cluster.Certificates, "client.crt"),
+            Path.Combine(cluster.Certificates, "client.key")
+        );
         using var handler = new SocketsHttpHandler
         {
             SslOptions = new SslClientAuthenticationOptions
@@ -89,7 +136,9 @@ public sealed class AuthClusterTests
                 ClientCertificates = [client],
                 CertificateChainPolicy = new X509ChainPolicy
                 {
-                    TrustMode = X509ChainTrustMode.CustomRootTrust, CustomTrustStore = { authority }, RevocationMode = X509RevocationMode.NoCheck,
+                    TrustMode = X509ChainTrustMode.CustomRootTrust,
+                    CustomTrustStore = { authority },
+                    RevocationMode = X509RevocationMode.NoCheck,
                 },
             },
         };
@@ -104,7 +153,11 @@ public sealed class AuthClusterTests
         }
     }
 
-    private static async Task<(HttpStatusCode Status, string Text)> PostAsync(HttpClient http, ServerProcess member, string? token)
+    private static async Task<(HttpStatusCode Status, string Text)> PostAsync(
+        HttpClient http,
+        ServerProcess member,
+        string? token
+    )
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, TlsCluster.Url(member) + "/v3/kv/range");
         request.Content = new StringContent($$"""{"key":"{{Convert.ToBase64String("k/1"u8)}}"}""");
@@ -133,17 +186,31 @@ public sealed class AuthClusterTests
         searched.Should().BeGreaterThan(10_000, "there is something to search"); // C18
     }
 
-    private static async Task<string> LogInAsync(GrpcChannel channel) => AuthenticateResponse.Parser.ParseFrom(
-        (await AskAsync(channel, "/etcdserverpb.Auth/Authenticate", new AuthenticateRequest { Name = "root", Password = Canary })).Span).Token;
+    private static async Task<string> LogInAsync(GrpcChannel channel) =>
+        AuthenticateResponse
+            .Parser.ParseFrom(
+                (
+                    await AskAsync(
+                        channel,
+                        "/etcdserverpb.Auth/Authenticate",
+                        new AuthenticateRequest { Name = "root", Password = Canary }
+                    )
+                ).Span
+            )
+            .Token;
 
     private static PutRequest Put(string key) => new() { Key = ByteString.CopyFromUtf8(key) };
 
-    private static async Task PutAsync(GrpcChannel channel, string key, string? token) => await AskAsync(channel, "/etcdserverpb.KV/Put", Put(key), token);
+    private static async Task PutAsync(GrpcChannel channel, string key, string? token) =>
+        await AskAsync(channel, "/etcdserverpb.KV/Put", Put(key), token);
 
     private static async Task<string> KeepAliveAsync(GrpcChannel channel, long lease)
     {
         using var call = channel.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            "/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, new CallOptions { Timeout = Patience });
+            "/etcdserverpb.Lease/LeaseKeepAlive",
+            LeaseKeepAliveResponse.Parser,
+            new CallOptions { Timeout = Patience }
+        );
         try
         {
             await call.WriteAsync(new LeaseKeepAliveRequest { ID = lease });
@@ -156,13 +223,29 @@ public sealed class AuthClusterTests
     }
 
     private static async Task<string> RefusalAsync(GrpcChannel channel, string path, IMessage request, string? token) =>
-        (await Awaiting(() => AskAsync(channel, path, request, token)).Should().ThrowExactlyAsync<GrpcException>()).Which.Status.ToString();
+        (
+            await Awaiting(() => AskAsync(channel, path, request, token)).Should().ThrowExactlyAsync<GrpcException>()
+        ).Which.Status.ToString();
 
-    private static Task<ReadOnlyMemory<byte>> AskAsync(GrpcChannel channel, string path, IMessage request, string? token = null)
+    private static Task<ReadOnlyMemory<byte>> AskAsync(
+        GrpcChannel channel,
+        string path,
+        IMessage request,
+        string? token = null
+    )
     {
         var headers = token is null ? Metadata.Empty : new Metadata();
         if (token is not null)
             headers.Add("token", token);
-        return channel.UnaryAsync(path, request.ToByteArray(), new CallOptions { Headers = headers, Timeout = Patience, Repeat = RepeatRule.IfUnavailable });
+        return channel.UnaryAsync(
+            path,
+            request.ToByteArray(),
+            new CallOptions
+            {
+                Headers = headers,
+                Timeout = Patience,
+                Repeat = RepeatRule.IfUnavailable,
+            }
+        );
     }
 }

@@ -47,7 +47,9 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         await UnderLoadAsync(cluster, StoreBytes, async (followers, load) =>
         {
             var joiner = await cluster.MakeJoinerAsync(Flags("m4", members: 4));
-            output.WriteLine($"the replacement took {(await cluster.ReplaceAsync(followers[0], joiner, Url(_relays[3].Port))).TotalSeconds:F0} s");
+            output.WriteLine(
+                $"the replacement took {(await cluster.ReplaceAsync(followers[0], joiner, Url(_relays[3].Port))).TotalSeconds:F0} s"
+            );
             await UntilCaughtUpAsync(cluster, joiner, load);
             joiner.SnapshotsReceived().Should().Be(1, joiner.Process.Errors);
 
@@ -68,7 +70,9 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         var storeBytes = Math.Max(StoreBytes / 8, 150 * Mega);
         foreach (var name in new[] { "m1", "m2", "m3" })
             await MountAsync(_disks.Combine(name), (3 * storeBytes) + (750 * Mega));
-        using var cluster = await TlsCluster.StartAsync(3, name => [.. Flags(name, members: 3), "--data-dir", Path.Combine(_disks.Combine(name), "data")]);
+        using var cluster = await TlsCluster.StartAsync(3, name =>
+            [.. Flags(name, members: 3), "--data-dir", Path.Combine(_disks.Combine(name), "data")]
+        );
         await UnderLoadAsync(cluster, storeBytes, async (followers, load) =>
         {
             await followers[0].KillAsync();
@@ -83,12 +87,18 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
 
             output.WriteLine($"at least {least / Mega} MB were free");
             least.Should().BeGreaterThan(2 * (64L << 20), "the log must always have room for further segments");
-            string.Concat(cluster.Members.Select(static member => member.Process.Errors)).Should().Contain("not enough free disk space");
+            string.Concat(cluster.Members.Select(static member => member.Process.Errors))
+                .Should()
+                .Contain("not enough free disk space");
         });
     }
 
     /// <summary>No write may fail or be lost meanwhile, and all members must end with the same data.</summary>
-    private async Task UnderLoadAsync(TlsCluster cluster, long storeBytes, Func<ServerProcess[], OverwriteLoad, Task> act)
+    private async Task UnderLoadAsync(
+        TlsCluster cluster,
+        long storeBytes,
+        Func<ServerProcess[], OverwriteLoad, Task> act
+    )
     {
         using var channel = cluster.Connect(await cluster.LeaderAsync());
         await using var load = new OverwriteLoad(channel, storeBytes, WriteBytesPerSecond);
@@ -104,7 +114,9 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
 
         await load.StopAsync();
         await book.StopAsync();
-        output.WriteLine($"clients wrote {load.BytesPerSecond / Mega:F2} MB a second; the longest pause was {book.TakeLongestGap().TotalSeconds:F2} s");
+        output.WriteLine(
+            $"clients wrote {load.BytesPerSecond / Mega:F2} MB a second; the longest pause was {book.TakeLongestGap().TotalSeconds:F2} s"
+        );
         load.BytesPerSecond.Should().BeGreaterThan(0.95 * WriteBytesPerSecond);
         book.Failures.Should().Be(0);
         await cluster.AssertHoldsAsync(book.Acknowledged);
@@ -123,7 +135,16 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
             try
             {
                 var options = new CallOptions { Timeout = TimeSpan.FromSeconds(5) };
-                return (await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, options)).Header.Revision >= earlier;
+                return (
+                        await channel.UnaryAsync(
+                            "/etcdserverpb.Maintenance/Status",
+                            new StatusRequest(),
+                            StatusResponse.Parser,
+                            options
+                        )
+                    )
+                        .Header
+                        .Revision >= earlier;
             }
             catch (GrpcException)
             {
@@ -148,7 +169,10 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
     private async Task MountAsync(string path, long bytes)
     {
         Directory.CreateDirectory(path);
-        var mounted = await ChildProcess.RunAsync("mount", ["-t", "tmpfs", "-o", string.Create(CultureInfo.InvariantCulture, $"size={bytes}"), "tmpfs", path]);
+        var mounted = await ChildProcess.RunAsync(
+            "mount",
+            ["-t", "tmpfs", "-o", string.Create(CultureInfo.InvariantCulture, $"size={bytes}"), "tmpfs", path]
+        );
         mounted.ExitCode.Should().Be(0, mounted.Errors);
         _mounted.Add(path);
     }
@@ -159,9 +183,14 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         var relay = _relays[name[^1] - '1'];
         return
         [
-            "--listen-peer-urls", Url(relay.TargetPort), "--initial-advertise-peer-urls", Url(relay.Port),
-            "--initial-cluster", string.Join(',', _relays[..members].Select(static (other, i) => $"m{i + 1}={Url(other.Port)}")),
-            "--quota-backend-bytes", (2 * StoreBytes).ToString(CultureInfo.InvariantCulture),
+            "--listen-peer-urls",
+            Url(relay.TargetPort),
+            "--initial-advertise-peer-urls",
+            Url(relay.Port),
+            "--initial-cluster",
+            string.Join(',', _relays[..members].Select(static (other, i) => $"m{i + 1}={Url(other.Port)}")),
+            "--quota-backend-bytes",
+            (2 * StoreBytes).ToString(CultureInfo.InvariantCulture),
         ];
     }
 

@@ -19,7 +19,14 @@ public sealed class CertificateFlagTests
         using var cluster = await TlsCluster.StartAsync(1, "--client-cert-auth=false");
         using var named = cluster.Connect(cluster.Members);
         await StatusAsync(named);
-        using var nameless = new GrpcChannel(TlsCluster.Url(cluster.Members[0]), new GrpcChannelOptions { Tls = cluster.ClientTls() with { CertificateFile = null, KeyFile = null }, RepeatsMax = 0 });
+        using var nameless = new GrpcChannel(
+            TlsCluster.Url(cluster.Members[0]),
+            new GrpcChannelOptions
+            {
+                Tls = cluster.ClientTls() with { CertificateFile = null, KeyFile = null },
+                RepeatsMax = 0,
+            }
+        );
         await Awaiting(() => StatusAsync(nameless)).Should().ThrowExactlyAsync<GrpcException>();
         await cluster.Members[0].UntilLoggedAsync("rejected connection on client endpoint");
     }
@@ -40,10 +47,13 @@ public sealed class CertificateFlagTests
     {
         using var cluster = await TlsCluster.StartAsync(3);
         var first = cluster.Members[0];
-        foreach (var (allowing, refusing) in new[]
-        {
-            ("--peer-cert-allowed-cn=m2,m3", "--peer-cert-allowed-cn=m2"), ("--peer-cert-allowed-hostname=localhost", "--peer-cert-allowed-hostname=elsewhere.example"),
-        })
+        foreach (
+            var (allowing, refusing) in new[]
+            {
+                ("--peer-cert-allowed-cn=m2,m3", "--peer-cert-allowed-cn=m2"),
+                ("--peer-cert-allowed-hostname=localhost", "--peer-cert-allowed-hostname=elsewhere.example"),
+            }
+        )
         {
             if (!first.Process.HasExited)
                 await first.KillAsync();
@@ -65,8 +75,14 @@ public sealed class CertificateFlagTests
         using var cluster = await TlsCluster.StartAsync(3);
         await TestCertificates.MakeAsync(cluster.Certificates, "member", "odd", "192.0.2.1");
         await cluster.Members[2].KillAsync();
-        using var odd = cluster.Members[2].With(
-            "--peer-client-cert-file", Path.Combine(cluster.Certificates, "odd.crt"), "--peer-client-key-file", Path.Combine(cluster.Certificates, "odd.key"));
+        using var odd = cluster
+            .Members[2]
+            .With(
+                "--peer-client-cert-file",
+                Path.Combine(cluster.Certificates, "odd.crt"),
+                "--peer-client-key-file",
+                Path.Combine(cluster.Certificates, "odd.key")
+            );
         odd.Start();
         foreach (var strict in cluster.Members.Take(2))
         {
@@ -90,15 +106,43 @@ public sealed class CertificateFlagTests
     [InlineData("--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s")]
     public async Task KubeadmsArguments_StartAMemberWhoseProbesAreWell(string check, string interval)
     {
-        var metrics = string.Create(System.Globalization.CultureInfo.InvariantCulture, $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
-        using var cluster = await TlsCluster.StartAsync(1, "--client-cert-auth=true", "--peer-client-cert-auth=true", check, interval, "--snapshot-count=10000", "--listen-metrics-urls=" + metrics);
+        var metrics = string.Create(
+            System.Globalization.CultureInfo.InvariantCulture,
+            $"http://127.0.0.1:{FreePorts.Take(1)[0]}"
+        );
+        using var cluster = await TlsCluster.StartAsync(
+            1,
+            "--client-cert-auth=true",
+            "--peer-client-cert-auth=true",
+            check,
+            interval,
+            "--snapshot-count=10000",
+            "--listen-metrics-urls=" + metrics
+        );
         using var http = new HttpClient();
-        foreach (var probe in new[] { "/livez", "/readyz", "/health?exclude=NOSPACE&serializable=true", "/health?serializable=false" })
+        foreach (
+            var probe in new[]
+            {
+                "/livez",
+                "/readyz",
+                "/health?exclude=NOSPACE&serializable=true",
+                "/health?serializable=false",
+            }
+        )
             (probe, (await http.GetAsync(new Uri(metrics + probe))).StatusCode).Should().Be((probe, HttpStatusCode.OK));
     }
 
     private static GrpcChannel Channel(TlsCluster cluster, string name) =>
-        new(TlsCluster.Url(cluster.Members[0]), new GrpcChannelOptions { Tls = cluster.ClientTls(name: name), RepeatsMax = 0 });
+        new(
+            TlsCluster.Url(cluster.Members[0]),
+            new GrpcChannelOptions { Tls = cluster.ClientTls(name: name), RepeatsMax = 0 }
+        );
 
-    private static Task<StatusResponse> StatusAsync(GrpcChannel channel) => channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions());
+    private static Task<StatusResponse> StatusAsync(GrpcChannel channel) =>
+        channel.UnaryAsync(
+            "/etcdserverpb.Maintenance/Status",
+            new StatusRequest(),
+            StatusResponse.Parser,
+            new CallOptions()
+        );
 }

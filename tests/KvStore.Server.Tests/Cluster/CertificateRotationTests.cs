@@ -32,7 +32,10 @@ public sealed class CertificateRotationTests
         load.Start();
         await load.UntilAcknowledgedAsync(200, Patience);
 
-        Replace(Now("ca.crt"), await File.ReadAllTextAsync(Now("ca.crt")) + await File.ReadAllTextAsync(Next("ca.crt")));
+        Replace(
+            Now("ca.crt"),
+            await File.ReadAllTextAsync(Now("ca.crt")) + await File.ReadAllTextAsync(Next("ca.crt"))
+        );
         await AssertAllServeAsync(cluster);
         await load.UntilAcknowledgedAsync(200, Patience);
 
@@ -55,8 +58,13 @@ public sealed class CertificateRotationTests
         foreach (var member in cluster.Members)
         {
             // Every member refuses a client that still has a certificate from the old CA.
-            using var late = new GrpcChannel(TlsCluster.Url(member), new GrpcChannelOptions { Tls = cluster.ClientTls(before) });
-            await Awaiting(() => late.GetAsync("a", TimeSpan.FromSeconds(5))).Should().ThrowExactlyAsync<GrpcException>();
+            using var late = new GrpcChannel(
+                TlsCluster.Url(member),
+                new GrpcChannelOptions { Tls = cluster.ClientTls(before) }
+            );
+            await Awaiting(() => late.GetAsync("a", TimeSpan.FromSeconds(5)))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>();
         }
 
         // The streams between members are older than all of this. One that starts anew proves the other two in both directions: they
@@ -82,10 +90,15 @@ public sealed class CertificateRotationTests
         using var late = cluster.Connect(cluster.Members);
         await Awaiting(() => late.GetAsync("a", TimeSpan.FromSeconds(5))).Should().ThrowExactlyAsync<GrpcException>();
         await cluster.Members[0].UntilLoggedAsync("is revoked");
-        var ctl = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), "--dial-timeout=1m", "--command-timeout=8s", "get", "a"]);
+        var ctl = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. cluster.CtlFlags(), "--dial-timeout=1m", "--command-timeout=8s", "get", "a"]
+        );
         ctl.Errors.Should().Contain("it may have refused the client certificate");
         using var peer = new GrpcChannel(
-            $"https://127.0.0.1:{cluster.Members[0].PeerPort}", new GrpcChannelOptions { Tls = cluster.ClientTls() });
+            $"https://127.0.0.1:{cluster.Members[0].PeerPort}",
+            new GrpcChannelOptions { Tls = cluster.ClientTls() }
+        );
         await Awaiting(() => peer.GetAsync("a", TimeSpan.FromSeconds(5))).Should().ThrowExactlyAsync<GrpcException>();
         await cluster.Members[0].UntilLoggedAsync("rejected connection on peer endpoint");
     }
@@ -107,8 +120,16 @@ public sealed class CertificateRotationTests
     {
         foreach (var member in cluster.Members)
         {
-            using var channel = new GrpcChannel(TlsCluster.Url(member), new GrpcChannelOptions { Tls = cluster.ClientTls(certificates) });
-            await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions { Timeout = Patience });
+            using var channel = new GrpcChannel(
+                TlsCluster.Url(member),
+                new GrpcChannelOptions { Tls = cluster.ClientTls(certificates) }
+            );
+            await channel.UnaryAsync(
+                "/etcdserverpb.Maintenance/Status",
+                new StatusRequest(),
+                StatusResponse.Parser,
+                new CallOptions { Timeout = Patience }
+            );
         }
     }
 

@@ -24,8 +24,13 @@ internal static class ClusterQuestions
                 using var channel = cluster.Connect(member);
                 try
                 {
-                    var status = await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser,
-                        new CallOptions { Timeout = TimeSpan.FromSeconds(5) }, timeout.Token);
+                    var status = await channel.UnaryAsync(
+                        "/etcdserverpb.Maintenance/Status",
+                        new StatusRequest(),
+                        StatusResponse.Parser,
+                        new CallOptions { Timeout = TimeSpan.FromSeconds(5) },
+                        timeout.Token
+                    );
                     if (status.Leader != 0 && status.Leader == status.Header.MemberId)
                         return member;
                 }
@@ -39,16 +44,34 @@ internal static class ClusterQuestions
         }
     }
 
-    public static Task<PutResponse> PutAsync(this GrpcChannel channel, string key, string value, TimeSpan? limit = null) =>
-        channel.UnaryAsync("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
-            PutResponse.Parser, limit is { } time ? new CallOptions { Timeout = time } : Patient);
+    public static Task<PutResponse> PutAsync(
+        this GrpcChannel channel,
+        string key,
+        string value,
+        TimeSpan? limit = null
+    ) =>
+        channel.UnaryAsync(
+            "/etcdserverpb.KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(value) },
+            PutResponse.Parser,
+            limit is { } time ? new CallOptions { Timeout = time } : Patient
+        );
 
     public static Task<RangeResponse> GetAsync(this GrpcChannel channel, string key, TimeSpan? limit = null) =>
-        channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8(key) },
-            RangeResponse.Parser, limit is { } time ? new CallOptions { Timeout = time } : Patient);
+        channel.UnaryAsync(
+            "/etcdserverpb.KV/Range",
+            new RangeRequest { Key = ByteString.CopyFromUtf8(key) },
+            RangeResponse.Parser,
+            limit is { } time ? new CallOptions { Timeout = time } : Patient
+        );
 
     public static Task<MemberListResponse> MembersAsync(this GrpcChannel channel) =>
-        channel.UnaryAsync("/etcdserverpb.Cluster/MemberList", new MemberListRequest { Linearizable = true }, MemberListResponse.Parser, Patient);
+        channel.UnaryAsync(
+            "/etcdserverpb.Cluster/MemberList",
+            new MemberListRequest { Linearizable = true },
+            MemberListResponse.Parser,
+            Patient
+        );
 
     /// <summary>Every acknowledged put is there at its revision, on every member, and the members' key spaces hash alike.</summary>
     public static async Task AssertHoldsAsync(this TlsCluster cluster, IReadOnlyDictionary<string, long> acknowledged)
@@ -60,17 +83,32 @@ internal static class ClusterQuestions
         {
             using var channel = cluster.Connect(member);
             // A linearizable read first: whatever was acknowledged is applied on this member when it answers.
-            var request = new RangeRequest { Key = ByteString.CopyFromUtf8("writer/"), RangeEnd = ByteString.CopyFromUtf8("writer0") };
+            var request = new RangeRequest
+            {
+                Key = ByteString.CopyFromUtf8("writer/"),
+                RangeEnd = ByteString.CopyFromUtf8("writer0"),
+            };
             var answer = await channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser, Patient);
-            var stored = answer.Kvs.ToDictionary(kv => kv.Key.ToStringUtf8(), kv => kv.ModRevision, StringComparer.Ordinal);
+            var stored = answer.Kvs.ToDictionary(
+                kv => kv.Key.ToStringUtf8(),
+                kv => kv.ModRevision,
+                StringComparer.Ordinal
+            );
             foreach (var (key, at) in acknowledged)
             {
                 if (stored.GetValueOrDefault(key) != at)
-                    Assert.Fail($"{member.Name}: {key} was acknowledged at {at} and is at {stored.GetValueOrDefault(key)}");
+                    Assert.Fail(
+                        $"{member.Name}: {key} was acknowledged at {at} and is at {stored.GetValueOrDefault(key)}"
+                    );
             }
 
             revision = revision == 0 ? answer.Header.Revision : revision;
-            var hash = await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", new HashKVRequest { Revision = revision }, HashKVResponse.Parser, Patient);
+            var hash = await channel.UnaryAsync(
+                "/etcdserverpb.Maintenance/HashKV",
+                new HashKVRequest { Revision = revision },
+                HashKVResponse.Parser,
+                Patient
+            );
             hashes.Add((hash.Hash, hash.HashRevision));
         }
 

@@ -40,7 +40,11 @@ public sealed class KillLoopTests(ITestOutputHelper output)
             await load.UntilAcknowledgedAsync(PutsBetween, Patience);
             var gap = load.TakeLongestGap();
             output.WriteLine($"kill {i + 1}: {victim.Name}, longest gap {gap.TotalMilliseconds:f0} ms");
-            gap.Should().BeLessThanOrEqualTo(GapOfKilledLeader, $"after killing {victim.Name}: no put was acknowledged for {gap}");
+            gap.Should()
+                .BeLessThanOrEqualTo(
+                    GapOfKilledLeader,
+                    $"after killing {victim.Name}: no put was acknowledged for {gap}"
+                );
             victim.Start();
             await victim.UntilReadyAsync();
             await load.UntilAcknowledgedAsync(PutsBetween, Patience);
@@ -69,7 +73,11 @@ public sealed class KillLoopTests(ITestOutputHelper output)
             await load.UntilAcknowledgedAsync(PutsBetween, Patience);
             var gap = load.TakeLongestGap();
             output.WriteLine($"stop {i + 1}: {leader.Name}, longest gap {gap.TotalMilliseconds:f0} ms");
-            gap.Should().BeLessThanOrEqualTo(GapOfStoppedLeader, $"after stopping {leader.Name}: no put was acknowledged for {gap}");
+            gap.Should()
+                .BeLessThanOrEqualTo(
+                    GapOfStoppedLeader,
+                    $"after stopping {leader.Name}: no put was acknowledged for {gap}"
+                );
             leader.Start();
             await leader.UntilReadyAsync();
         }

@@ -24,8 +24,12 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     private const double Spread = 1.1;
 
     private static readonly string? Nodes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_NODES");
-    private static readonly TimeSpan Duration =
-        TimeSpan.FromMinutes(int.Parse(Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_MINUTES") ?? "60", CultureInfo.InvariantCulture));
+    private static readonly TimeSpan Duration = TimeSpan.FromMinutes(
+        int.Parse(
+            Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_MINUTES") ?? "60",
+            CultureInfo.InvariantCulture
+        )
+    );
 
     private static readonly TimeSpan Period = Duration / Periods;
     private static readonly CallOptions Patient = new() { Timeout = TimeSpan.FromMinutes(5) };
@@ -35,7 +39,15 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
 
     public static bool IsAskedFor => Nodes is not null;
 
-    private string[] Flags => ["--quota-backend-bytes", "34359738368", "--memory-bytes", "4294967296", "--archive-url", "file://" + _backups.Combine("archive")];
+    private string[] Flags =>
+        [
+            "--quota-backend-bytes",
+            "34359738368",
+            "--memory-bytes",
+            "4294967296",
+            "--archive-url",
+            "file://" + _backups.Combine("archive"),
+        ];
 
     public void Dispose() => _backups.Dispose();
 
@@ -46,12 +58,25 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         using var cluster = await TlsCluster.StartAsync(3, Flags);
         GrpcChannel[] Connect() => [.. cluster.Members.Select(member => cluster.Connect(member))];
         var measuring = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var run = new KubernetesRun(new KubernetesPlan
-        {
-            Model = KubernetesModel.Of(int.Parse(Nodes!, CultureInfo.InvariantCulture)), Prefix = "/registry/", Channels = Connect(), ListChannels = Connect(),
-            Options = CallOptions.None, Period = Period, Duration = Duration, WarmUp = TimeSpan.Zero, RestartAfter = Period,
-            Seed = ulong.Parse(Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1", CultureInfo.InvariantCulture), OnMeasuring = _ => measuring.TrySetResult(),
-        });
+        var run = new KubernetesRun(
+            new KubernetesPlan
+            {
+                Model = KubernetesModel.Of(int.Parse(Nodes!, CultureInfo.InvariantCulture)),
+                Prefix = "/registry/",
+                Channels = Connect(),
+                ListChannels = Connect(),
+                Options = CallOptions.None,
+                Period = Period,
+                Duration = Duration,
+                WarmUp = TimeSpan.Zero,
+                RestartAfter = Period,
+                Seed = ulong.Parse(
+                    Environment.GetEnvironmentVariable("KVSTORE_SEED") ?? "1",
+                    CultureInfo.InvariantCulture
+                ),
+                OnMeasuring = _ => measuring.TrySetResult(),
+            }
+        );
         using var abort = new CancellationTokenSource();
         var load = run.RunAsync(abort.Token);
         try
@@ -61,10 +86,15 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
             var term = await DisturbAsync(cluster, run);
             await UntilPeriodAsync(Periods / 2);
             var troubles = run.Troubles;
-            var (third, last) = (await MeansUntilAsync(cluster, Periods * 3 / 4), await MeansUntilAsync(cluster, Periods));
+            var (third, last) = (
+                await MeansUntilAsync(cluster, Periods * 3 / 4),
+                await MeansUntilAsync(cluster, Periods)
+            );
             var result = await load;
 
-            Say($"99 % of {result.Writes.Count} writes took {result.Writes.Micros(99) / 1000:F0} ms, and of {result.Events.Count} events {result.Events.Micros(99) / 1000:F0} ms");
+            Say(
+                $"99 % of {result.Writes.Count} writes took {result.Writes.Micros(99) / 1000:F0} ms, and of {result.Events.Count} events {result.Events.Micros(99) / 1000:F0} ms"
+            );
             Say(string.Join("; ", result.Reasons));
             result.Faults.Should().BeEquivalentTo(new KubernetesFaults());
             run.Troubles.Should().Be(troubles, "no call fails in the second half");
@@ -72,14 +102,20 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
             await AssertSameHashAsync(cluster);
             foreach (var (before, after) in third.Zip(last))
             {
-                after.MemoryMegabytes.Should().BeLessThan(before.MemoryMegabytes * Spread, $"the memory of {after.Name} does not grow");
-                after.DiskMegabytes.Should().BeLessThan(before.DiskMegabytes * Spread, $"the data directory of {after.Name} does not grow");
+                after
+                    .MemoryMegabytes.Should()
+                    .BeLessThan(before.MemoryMegabytes * Spread, $"the memory of {after.Name} does not grow");
+                after
+                    .DiskMegabytes.Should()
+                    .BeLessThan(before.DiskMegabytes * Spread, $"the data directory of {after.Name} does not grow");
             }
         }
         finally
         {
             await abort.CancelAsync();
-            await ((Task)load).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            await ((Task)load).ConfigureAwait(
+                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+            );
         }
     }
 
@@ -108,7 +144,11 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
 
         await UntilPeriodAsync(4.5);
         var (troubles, file) = (run.Troubles, _backups.Combine("snapshot.db"));
-        var saved = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(leader), "--command-timeout=10m", "snapshot", "save", file], limit: TimeSpan.FromMinutes(10));
+        var saved = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. cluster.CtlFlags(leader), "--command-timeout=10m", "snapshot", "save", file],
+            limit: TimeSpan.FromMinutes(10)
+        );
         saved.ExitCode.Should().Be(0, saved.Errors);
         Say($"a snapshot of {new FileInfo(file).Length / 1e6:F0} MB was saved");
         File.Delete(file);
@@ -123,10 +163,17 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         while (await seconds.WaitForNextTickAsync() && _clock.Elapsed < Period * period)
             samples.AddRange(cluster.Members.Select(member => Footprint.Of(cluster, member)));
         Footprint[] Each(Func<IEnumerable<double>, double> figure) =>
-        [
-            .. samples.GroupBy(static sample => sample.Name, (name, its) =>
-                new Footprint(name, figure(its.Select(static one => one.MemoryMegabytes)), figure(its.Select(static one => one.DiskMegabytes)))),
-        ];
+            [
+                .. samples.GroupBy(
+                    static sample => sample.Name,
+                    (name, its) =>
+                        new Footprint(
+                            name,
+                            figure(its.Select(static one => one.MemoryMegabytes)),
+                            figure(its.Select(static one => one.DiskMegabytes))
+                        )
+                ),
+            ];
         Say($"means: {string.Join<Footprint>("; ", Each(Enumerable.Average))}");
         Say($"peaks: {string.Join<Footprint>("; ", Each(Enumerable.Max))}");
         return Each(Enumerable.Average);
@@ -136,13 +183,20 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     {
         using var any = cluster.Connect(cluster.Members);
         var request = new HashKVRequest { Revision = (await any.GetAsync("any")).Header.Revision };
-        var hashes = await Task.WhenAll(cluster.Members.Select(async member =>
-        {
-            using var channel = cluster.Connect(member);
-            await channel.GetAsync("any");
-            var answer = await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", request, HashKVResponse.Parser, Patient);
-            return (answer.Hash, answer.HashRevision, answer.CompactRevision);
-        }));
+        var hashes = await Task.WhenAll(
+            cluster.Members.Select(async member =>
+            {
+                using var channel = cluster.Connect(member);
+                await channel.GetAsync("any");
+                var answer = await channel.UnaryAsync(
+                    "/etcdserverpb.Maintenance/HashKV",
+                    request,
+                    HashKVResponse.Parser,
+                    Patient
+                );
+                return (answer.Hash, answer.HashRevision, answer.CompactRevision);
+            })
+        );
         hashes.Distinct().Should().ContainSingle();
     }
 
@@ -152,17 +206,22 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
         return (await channel.GetAsync("any")).Header.RaftTerm;
     }
 
-    private Task UntilPeriodAsync(double period) => Task.Delay(TimeSpan.FromTicks(Math.Max(((Period * period) - _clock.Elapsed).Ticks, 0)));
+    private Task UntilPeriodAsync(double period) =>
+        Task.Delay(TimeSpan.FromTicks(Math.Max(((Period * period) - _clock.Elapsed).Ticks, 0)));
 
     private void Say(string text) => output.WriteLine($"{_clock.Elapsed:h\\:mm\\:ss} {text}");
 
     private sealed record Footprint(string Name, double MemoryMegabytes, double DiskMegabytes)
     {
-        public static Footprint Of(TlsCluster cluster, ServerProcess member) => new(
-            member.Name,
-            member.OwnMemoryBytes() / 1e6,
-            // A member may delete a file while they are counted.
-            new DirectoryInfo(cluster.Folder(member.Name)).EnumerateFiles("*", SearchOption.AllDirectories).Sum(static file => file.Exists ? file.Length : 0) / 1e6);
+        public static Footprint Of(TlsCluster cluster, ServerProcess member) =>
+            new(
+                member.Name,
+                member.OwnMemoryBytes() / 1e6,
+                // A member may delete a file while they are counted.
+                new DirectoryInfo(cluster.Folder(member.Name))
+                    .EnumerateFiles("*", SearchOption.AllDirectories)
+                    .Sum(static file => file.Exists ? file.Length : 0) / 1e6
+            );
 
         public override string ToString() => $"{Name} {MemoryMegabytes:F0} MB of memory, {DiskMegabytes:F0} MB on disk";
     }

@@ -32,7 +32,9 @@ public sealed class LaggingMemberTests : IDisposable
         var notify = _folder.Combine("notify");
         _systemd.Bind(new UnixDomainSocketEndPoint(notify));
         // Every put needs both remaining members, so neither may count as lost while it waits for the processor.
-        var members = ServerProcess.Cluster("/usr/bin/env", _folder.Path, 3, "http", _ => ["--unsafe-no-fsync", "--election-timeout", "2500"]);
+        var members = ServerProcess.Cluster("/usr/bin/env", _folder.Path, 3, "http", _ =>
+            ["--unsafe-no-fsync", "--election-timeout", "2500"]
+        );
         using var first = members[0].Behind(Checkout.Server);
         using var second = members[1].Behind(Checkout.Server);
         using var late = members[2].Behind("NOTIFY_SOCKET=" + notify, Checkout.Server);
@@ -45,18 +47,28 @@ public sealed class LaggingMemberTests : IDisposable
         await second.UntilReadyAsync(Patience);
 
         var value = Convert.ToBase64String(new byte[10_000]);
-        var written = await Task.WhenAll(Enumerable.Range(0, Writers).Select(async writer =>
-        {
-            var last = 0L;
-            for (var put = 0; put < PutsOfEach; put++)
-                last = await AskAsync(first, "put", new { key = Convert.ToBase64String([(byte)writer]), value });
-            return last;
-        }));
+        var written = await Task.WhenAll(
+            Enumerable
+                .Range(0, Writers)
+                .Select(async writer =>
+                {
+                    var last = 0L;
+                    for (var put = 0; put < PutsOfEach; put++)
+                        last = await AskAsync(
+                            first,
+                            "put",
+                            new { key = Convert.ToBase64String([(byte)writer]), value }
+                        );
+                    return last;
+                })
+        );
 
         late.Start();
         await UntilSaidReadyAsync();
         // A serializable read uses the member's own data, without contacting other members.
-        (await AskAsync(late, "range", new { key = "AA==", serializable = true })).Should().BeGreaterThanOrEqualTo(written.Max());
+        (await AskAsync(late, "range", new { key = "AA==", serializable = true }))
+            .Should()
+            .BeGreaterThanOrEqualTo(written.Max());
     }
 
     private async Task UntilSaidReadyAsync()
@@ -73,6 +85,9 @@ public sealed class LaggingMemberTests : IDisposable
         using var answer = await _http.PostAsJsonAsync(new Uri($"http://{member.Endpoint}/v3/kv/{method}"), request);
         answer.EnsureSuccessStatusCode();
         var header = (await answer.Content.ReadFromJsonAsync<JsonElement>()).GetProperty("header");
-        return long.Parse(header.GetProperty("revision").GetString()!, System.Globalization.CultureInfo.InvariantCulture);
+        return long.Parse(
+            header.GetProperty("revision").GetString()!,
+            System.Globalization.CultureInfo.InvariantCulture
+        );
     }
 }

@@ -10,12 +10,22 @@ internal static class LargeReplacement
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
 
     /// <summary>Returns how long the command took. The joiner must need exactly one snapshot.</summary>
-    public static async Task<TimeSpan> ReplaceAsync(this TlsCluster cluster, ServerProcess old, ServerProcess joiner, string peerUrl)
+    public static async Task<TimeSpan> ReplaceAsync(
+        this TlsCluster cluster,
+        ServerProcess old,
+        ServerProcess joiner,
+        string peerUrl
+    )
     {
         using var channel = cluster.Connect(old);
-        var id = (await channel.MembersAsync()).Members.Single(member => member.Name == old.Name).ID.ToString("x", CultureInfo.InvariantCulture);
+        var id = (await channel.MembersAsync())
+            .Members.Single(member => member.Name == old.Name)
+            .ID.ToString("x", CultureInfo.InvariantCulture);
         var clock = Stopwatch.StartNew();
-        using var command = ChildProcess.Start(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", id, peerUrl, "--name", joiner.Name]);
+        using var command = ChildProcess.Start(
+            Checkout.Ctl,
+            [.. cluster.CtlFlags(), "member", "replace", id, peerUrl, "--name", joiner.Name]
+        );
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(250));
         while (!command.HasExited && await poll.WaitForNextTickAsync())
         {
@@ -34,5 +44,6 @@ internal static class LargeReplacement
     }
 
     /// <summary>Since the member's last start.</summary>
-    public static int SnapshotsReceived(this ServerProcess member) => member.Process.Errors.AsSpan().Count("receiving database snapshot");
+    public static int SnapshotsReceived(this ServerProcess member) =>
+        member.Process.Errors.AsSpan().Count("receiving database snapshot");
 }

@@ -21,21 +21,45 @@ public sealed class MemberReplaceTests
         using var cluster = await TlsCluster.StartAsync(3);
         var old = cluster.Members[0];
         using var channel = cluster.Connect(cluster.Members.Skip(1));
-        (await RefusedAsync(cluster, "nobody", "https://127.0.0.1:1")).Should().Be((1, "Error: no member has the ID or name nobody\n"));
-        (await RefusedAsync(cluster, old.Name, $"https://127.0.0.1:{cluster.Members[1].PeerPort}")).Should().Be(
-            (1, "Error: rpc error: code = FailedPrecondition desc = kvstore: these peer URLs already belong to another voting member\n"));
-        (await RefusedAsync(cluster, old.Name, $"https://127.0.0.1:{old.PeerPort}")).Should().Be((1, $"Error: member {old.Name} already uses these peer URLs; give the URLs of the new member\n"));
+        (await RefusedAsync(cluster, "nobody", "https://127.0.0.1:1"))
+            .Should()
+            .Be((1, "Error: no member has the ID or name nobody\n"));
+        (await RefusedAsync(cluster, old.Name, $"https://127.0.0.1:{cluster.Members[1].PeerPort}"))
+            .Should()
+            .Be(
+                (
+                    1,
+                    "Error: rpc error: code = FailedPrecondition desc = kvstore: these peer URLs already belong to another voting member\n"
+                )
+            );
+        (await RefusedAsync(cluster, old.Name, $"https://127.0.0.1:{old.PeerPort}"))
+            .Should()
+            .Be((1, $"Error: member {old.Name} already uses these peer URLs; give the URLs of the new member\n"));
         var joiner = await cluster.MakeJoinerAsync();
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        using (var command = ChildProcess.Start(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", old.Name, url, "--name", joiner.Name]))
+        using (
+            var command = ChildProcess.Start(
+                Checkout.Ctl,
+                [.. cluster.CtlFlags(), "member", "replace", old.Name, url, "--name", joiner.Name]
+            )
+        )
         {
-            await UntilAsync(() => command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal));
+            await UntilAsync(() =>
+                command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"", StringComparison.Ordinal)
+            );
             command.Output.Should().Contain($"ETCD_NAME=\"{joiner.Name}\"");
             command.Output.Should().Contain($"{joiner.Name}={url}");
-            (await RefusedAsync(cluster, cluster.Members[1].Name, "https://127.0.0.1:1")).Should().Be(
-                (1, "Error: etcdserver: too many learner members in cluster\n"));
-            (await RefusedAsync(cluster, old.Name, "https://127.0.0.1:1")).Should().Be(
-                (1, "Error: rpc error: code = FailedPrecondition desc = kvstore: this member is already being replaced by another learner: remove that learner first\n"));
+            (await RefusedAsync(cluster, cluster.Members[1].Name, "https://127.0.0.1:1"))
+                .Should()
+                .Be((1, "Error: etcdserver: too many learner members in cluster\n"));
+            (await RefusedAsync(cluster, old.Name, "https://127.0.0.1:1"))
+                .Should()
+                .Be(
+                    (
+                        1,
+                        "Error: rpc error: code = FailedPrecondition desc = kvstore: this member is already being replaced by another learner: remove that learner first\n"
+                    )
+                );
             joiner.Start();
             await command.WaitForExitAsync(Patience);
             (command.ExitCode, command.Errors).Should().Be((0, ""));
@@ -48,7 +72,10 @@ public sealed class MemberReplaceTests
         await old.Process.WaitForExitAsync(Patience);
         old.Process.ExitCode.Should().Be(0);
         cluster.Retire(old);
-        var again = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), "member", "replace", old.Name, url]);
+        var again = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. cluster.CtlFlags(), "member", "replace", old.Name, url]
+        );
         (again.ExitCode, again.Errors).Should().Be((0, ""));
         again.Output.Should().Contain(" is replaced by ");
     }
@@ -66,7 +93,14 @@ public sealed class MemberReplaceTests
     {
         using var channel = cluster.Connect(cluster.Members);
         var joiner = await cluster.MakeJoinerAsync();
-        string[] words = ["member", "add", joiner.Name, $"--peer-urls=https://127.0.0.1:{joiner.PeerPort}", "--auto-promote"];
+        string[] words =
+        [
+            "member",
+            "add",
+            joiner.Name,
+            $"--peer-urls=https://127.0.0.1:{joiner.PeerPort}",
+            "--auto-promote",
+        ];
         var lacksLearner = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), .. words]);
         (lacksLearner.ExitCode, lacksLearner.Errors).Should().Be((128, "Error: --auto-promote needs --learner\n"));
         var added = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(), .. words, "--learner"]);
@@ -74,8 +108,12 @@ public sealed class MemberReplaceTests
         added.Output.Should().Contain("ETCD_INITIAL_CLUSTER_STATE=\"existing\"");
         joiner.Start();
         await joiner.UntilReadyAsync();
-        await UntilAsync(async () => (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4);
-        (await channel.MembersAsync()).Members.Should().Contain(member => member.Name == joiner.Name && !member.IsLearner);
+        await UntilAsync(async () =>
+            (await channel.MembersAsync()).Members.Count(static member => !member.IsLearner) == 4
+        );
+        (await channel.MembersAsync())
+            .Members.Should()
+            .Contain(member => member.Name == joiner.Name && !member.IsLearner);
     }
 
     /// <summary>Whichever member is asked, and however often: one learner, and the leader's word on how far it is.</summary>
@@ -88,23 +126,54 @@ public sealed class MemberReplaceTests
         {
             using var channel = cluster.Connect(member);
             var joined = await channel.UnaryAsync(
-                "/kvstore.membership.Membership/Join", new JoinRequest { PeerUrls = { "https://127.0.0.1:1" }, Replaces = old }, JoinResponse.Parser);
+                "/kvstore.membership.Membership/Join",
+                new JoinRequest { PeerUrls = { "https://127.0.0.1:1" }, Replaces = old },
+                JoinResponse.Parser
+            );
             ids.Add(joined.Member.ID);
             joined.Members.Should().HaveCount(4);
-            var seen = await channel.UnaryAsync("/kvstore.membership.Membership/Progress", new ProgressRequest(), ProgressResponse.Parser);
+            var seen = await channel.UnaryAsync(
+                "/kvstore.membership.Membership/Progress",
+                new ProgressRequest(),
+                ProgressResponse.Parser
+            );
             var learner = seen.Members.Single(static progress => progress.Member.IsLearner);
-            (learner.AutoPromote, learner.Replaces, learner.MatchIndex, learner.Changing).Should().Be((true, old, 0UL, false));
+            (learner.AutoPromote, learner.Replaces, learner.MatchIndex, learner.Changing)
+                .Should()
+                .Be((true, old, 0UL, false));
             // A voter that was not scheduled for a second counts as inactive.
-            await UntilAsync(async () => (await channel.UnaryAsync("/kvstore.membership.Membership/Progress", new ProgressRequest(), ProgressResponse.Parser))
-                .Members.All(static progress => progress.Member.IsLearner || progress.Active));
+            await UntilAsync(async () =>
+                (
+                    await channel.UnaryAsync(
+                        "/kvstore.membership.Membership/Progress",
+                        new ProgressRequest(),
+                        ProgressResponse.Parser
+                    )
+                ).Members.All(static progress => progress.Member.IsLearner || progress.Active)
+            );
         }
 
-        var taken = (await Awaiting(() => all.UnaryAsync(
-            "/kvstore.membership.Membership/Join",
-            new JoinRequest { PeerUrls = { $"https://127.0.0.1:{cluster.Members[1].PeerPort}" }, Replaces = old }, JoinResponse.Parser))
-            .Should().ThrowExactlyAsync<GrpcException>()).Which;
+        var taken = (
+            await Awaiting(() =>
+                    all.UnaryAsync(
+                        "/kvstore.membership.Membership/Join",
+                        new JoinRequest
+                        {
+                            PeerUrls = { $"https://127.0.0.1:{cluster.Members[1].PeerPort}" },
+                            Replaces = old,
+                        },
+                        JoinResponse.Parser
+                    )
+                )
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
         taken.Status.Message.Should().Be("kvstore: these peer URLs already belong to another voting member");
-        await all.UnaryAsync("/etcdserverpb.Cluster/MemberRemove", new MemberRemoveRequest { ID = ids.Should().ContainSingle().Which }, MemberRemoveResponse.Parser);
+        await all.UnaryAsync(
+            "/etcdserverpb.Cluster/MemberRemove",
+            new MemberRemoveRequest { ID = ids.Should().ContainSingle().Which },
+            MemberRemoveResponse.Parser
+        );
         (await all.MembersAsync()).Members.Should().HaveCount(3);
     }
 

@@ -45,18 +45,38 @@ public sealed class MembershipTests
         using var channel = cluster.Connect(cluster.Members);
         var joiner = await cluster.MakeJoinerAsync();
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        var added = await ChangeAsync(channel, "MemberAdd", new MemberAddRequest { PeerURLs = { url }, IsLearner = true }, MemberAddResponse.Parser, Unhealthy);
+        var added = await ChangeAsync(
+            channel,
+            "MemberAdd",
+            new MemberAddRequest { PeerURLs = { url }, IsLearner = true },
+            MemberAddResponse.Parser,
+            Unhealthy
+        );
         var leader = await cluster.LeaderAsync();
         using var follower = cluster.Connect(cluster.Members.First(member => member != leader && member != joiner));
         var promote = new MemberPromoteRequest { ID = added.Member.ID };
-        var tooEarly = (await Awaiting(() =>
-            follower.UnaryAsync("/etcdserverpb.Cluster/MemberPromote", promote, MemberPromoteResponse.Parser)).Should().ThrowExactlyAsync<GrpcException>()).Which;
-        tooEarly.Status.Message.Should().Be("etcdserver: can only promote a learner member which is in sync with leader");
+        var tooEarly = (
+            await Awaiting(() =>
+                    follower.UnaryAsync("/etcdserverpb.Cluster/MemberPromote", promote, MemberPromoteResponse.Parser)
+                )
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).Which;
+        tooEarly
+            .Status.Message.Should()
+            .Be("etcdserver: can only promote a learner member which is in sync with leader");
 
         joiner.Start();
         await joiner.UntilReadyAsync();
         // A learner may be ready before its leader has heard of it.
-        var promoted = await ChangeAsync(follower, "MemberPromote", promote, MemberPromoteResponse.Parser, Unhealthy, tooEarly.Status.Message);
+        var promoted = await ChangeAsync(
+            follower,
+            "MemberPromote",
+            promote,
+            MemberPromoteResponse.Parser,
+            Unhealthy,
+            tooEarly.Status.Message
+        );
         promoted.Members.Single(member => member.ID == added.Member.ID).IsLearner.Should().BeFalse();
         Assert.All((await channel.MembersAsync()).Members, member => member.IsLearner.Should().BeFalse());
     }
@@ -77,7 +97,13 @@ public sealed class MembershipTests
         load.Start();
         await load.UntilAcknowledgedAsync(700, Patience);
         var url = $"https://127.0.0.1:{joiner.PeerPort}";
-        var added = await ChangeAsync(channel, "MemberAdd", new MemberAddRequest { PeerURLs = { url } }, MemberAddResponse.Parser, Unhealthy);
+        var added = await ChangeAsync(
+            channel,
+            "MemberAdd",
+            new MemberAddRequest { PeerURLs = { url } },
+            MemberAddResponse.Parser,
+            Unhealthy
+        );
         joiner.Start();
         await joiner.UntilReadyAsync();
         await joiner.UntilLoggedAsync("installed a snapshot");
@@ -91,7 +117,13 @@ public sealed class MembershipTests
         await joiner.KillAsync();
         joiner.Start();
         await joiner.UntilReadyAsync();
-        await ChangeAsync(channel, "MemberRemove", new MemberRemoveRequest { ID = added.Member.ID }, MemberRemoveResponse.Parser, Unhealthy);
+        await ChangeAsync(
+            channel,
+            "MemberRemove",
+            new MemberRemoveRequest { ID = added.Member.ID },
+            MemberRemoveResponse.Parser,
+            Unhealthy
+        );
         await joiner.Process.WaitForExitAsync(Patience);
         joiner.Process.ExitCode.Should().Be(0);
         joiner.Process.Errors.Should().Contain("the member has been permanently removed from the cluster");
@@ -117,12 +149,22 @@ public sealed class MembershipTests
         lost.Process.Errors.Should().Contain("has already been bootstrapped");
         using var channel = cluster.Connect(cluster.Members.Take(2));
         // The lost member may have been the leader.
-        await channel.UnaryAsync("/etcdserverpb.KV/Put", new PutRequest { Key = ByteString.CopyFromUtf8("still") }, PutResponse.Parser, new CallOptions { Repeat = RepeatRule.IfUnavailable });
+        await channel.UnaryAsync(
+            "/etcdserverpb.KV/Put",
+            new PutRequest { Key = ByteString.CopyFromUtf8("still") },
+            PutResponse.Parser,
+            new CallOptions { Repeat = RepeatRule.IfUnavailable }
+        );
     }
 
     /// <summary>Repeats a change only after the named refusals, and only a few times, so that a refusal that stays fails the test.</summary>
     private static async Task<TAnswer> ChangeAsync<TRequest, TAnswer>(
-        GrpcChannel channel, string method, TRequest request, MessageParser<TAnswer> answers, params string[] passing)
+        GrpcChannel channel,
+        string method,
+        TRequest request,
+        MessageParser<TAnswer> answers,
+        params string[] passing
+    )
         where TRequest : IMessage<TRequest>
         where TAnswer : IMessage<TAnswer>
     {

@@ -28,32 +28,37 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
     public long Revision => Interlocked.Read(ref _revision);
 
     /// <summary>The acknowledged bytes since <see cref="Start"/>. Throws if a call has failed.</summary>
-    public long WrittenBytes => _running.Exception is { } failure ? throw failure : Interlocked.Read(ref _acknowledged) * ValueBytes;
+    public long WrittenBytes =>
+        _running.Exception is { } failure ? throw failure : Interlocked.Read(ref _acknowledged) * ValueBytes;
 
     public double BytesPerSecond => WrittenBytes / _clock.Elapsed.TotalSeconds;
 
-    public Task FillAsync() => Parallel.ForAsync(0, _keys, new ParallelOptions { MaxDegreeOfParallelism = Writers }, async (key, stop) =>
-    {
-        // Unlike the later writes, these come as fast as they can, so the member may refuse some.
-        using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        for (var attempt = 1; ; attempt++)
+    public Task FillAsync() =>
+        Parallel.ForAsync(0, _keys, new ParallelOptions { MaxDegreeOfParallelism = Writers }, async (key, stop) =>
         {
-            try
+            // Unlike the later writes, these come as fast as they can, so the member may refuse some.
+            using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
+            for (var attempt = 1; ; attempt++)
             {
-                await PutAsync(key);
-                return;
+                try
+                {
+                    await PutAsync(key);
+                    return;
+                }
+                catch (GrpcException) when (attempt < 100)
+                {
+                    await pause.WaitForNextTickAsync(stop);
+                }
             }
-            catch (GrpcException) when (attempt < 100)
-            {
-                await pause.WaitForNextTickAsync(stop);
-            }
-        }
-    });
+        });
 
     public void Start()
     {
         _clock.Start();
-        _running = Task.WhenAll([.. Enumerable.Range(0, Writers).Select(_ => UntilStoppedAsync(OverwriteAsync)), UntilStoppedAsync(CompactAsync)]);
+        _running = Task.WhenAll([
+            .. Enumerable.Range(0, Writers).Select(_ => UntilStoppedAsync(OverwriteAsync)),
+            UntilStoppedAsync(CompactAsync),
+        ]);
     }
 
     /// <summary>Throws if a call has failed.</summary>
@@ -67,7 +72,9 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
     public async ValueTask DisposeAsync()
     {
         await _stop.CancelAsync();
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await _running.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+        );
         _stop.Dispose();
     }
 
@@ -103,7 +110,12 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
         var old = Revision;
         await Task.Delay(CompactInterval, _stop.Token);
         if (Revision > old)
-            await channel.UnaryAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = old }, CompactionResponse.Parser, Patient);
+            await channel.UnaryAsync(
+                "/etcdserverpb.KV/Compact",
+                new CompactionRequest { Revision = old },
+                CompactionResponse.Parser,
+                Patient
+            );
     }
 
     private async Task PutAsync(int key)
@@ -112,7 +124,8 @@ internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long b
         Random.Shared.NextBytes(value);
         var request = new PutRequest
         {
-            Key = ByteString.CopyFromUtf8(string.Create(CultureInfo.InvariantCulture, $"bulk/{key:d7}")), Value = UnsafeByteOperations.UnsafeWrap(value),
+            Key = ByteString.CopyFromUtf8(string.Create(CultureInfo.InvariantCulture, $"bulk/{key:d7}")),
+            Value = UnsafeByteOperations.UnsafeWrap(value),
         };
         var answer = await channel.UnaryAsync("/etcdserverpb.KV/Put", request, PutResponse.Parser, Patient);
         Interlocked.Exchange(ref _revision, answer.Header.Revision);

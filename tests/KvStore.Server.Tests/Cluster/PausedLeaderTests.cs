@@ -39,7 +39,9 @@ public sealed class PausedLeaderTests
         leader.Process.Signal(ChildProcess.SignalContinue);
         // Those that waited, and as many begun since, are answered while the counter goes on.
         var before = Volatile.Read(ref _answered);
-        await CountAsync(toOthers, () => Volatile.Read(ref _answered) > before + 2 * Readers || readers.Any(static reader => reader.IsFaulted));
+        await CountAsync(toOthers, () =>
+            Volatile.Read(ref _answered) > before + 2 * Readers || readers.Any(static reader => reader.IsFaulted)
+        );
 
         await over.CancelAsync();
         await Task.WhenAll(readers);
@@ -56,7 +58,11 @@ public sealed class PausedLeaderTests
             limit.Token.ThrowIfCancellationRequested();
             try
             {
-                var put = await channel.PutAsync("counter", next.ToString(CultureInfo.InvariantCulture), TimeSpan.FromSeconds(1));
+                var put = await channel.PutAsync(
+                    "counter",
+                    next.ToString(CultureInfo.InvariantCulture),
+                    TimeSpan.FromSeconds(1)
+                );
                 Interlocked.Exchange(ref _revision, put.Header.Revision);
                 Interlocked.Exchange(ref _acknowledged, next);
             }
@@ -83,7 +89,8 @@ public sealed class PausedLeaderTests
             }
 
             var seen = answer.Kvs[0].ModRevision;
-            seen.Should().BeGreaterThanOrEqualTo(floor, $"a read that began when revision {floor} was written returned {seen}");
+            seen.Should()
+                .BeGreaterThanOrEqualTo(floor, $"a read that began when revision {floor} was written returned {seen}");
             Interlocked.Increment(ref _answered);
         }
     }

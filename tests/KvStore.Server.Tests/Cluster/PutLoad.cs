@@ -12,7 +12,13 @@ namespace KvStore.Server.Tests;
 /// Writers that put keys of their own at a common rate and keep book: what was acknowledged, at which revision, and the longest
 /// time in which nobody's put was acknowledged. Loads one after the other bear names, so that their keys differ. A put that failed is never repeated: its outcome is unknown and not in the book.
 /// </summary>
-internal sealed class PutLoad(GrpcChannel channel, int writers, int putsPerSecond, string run = "", TimeSpan? attemptLimit = null) : IDisposable
+internal sealed class PutLoad(
+    GrpcChannel channel,
+    int writers,
+    int putsPerSecond,
+    string run = "",
+    TimeSpan? attemptLimit = null
+) : IDisposable
 {
     /// <summary>An attempt is given up after this time, so that a writer stuck on a dead leader tries the next member.</summary>
     private readonly TimeSpan _attemptLimit = attemptLimit ?? TimeSpan.FromSeconds(1);
@@ -29,7 +35,8 @@ internal sealed class PutLoad(GrpcChannel channel, int writers, int putsPerSecon
 
     public long Failures => Interlocked.Read(ref _failures);
 
-    public void Start() => _tasks = [.. Enumerable.Range(0, writers).Select(writer => Task.Run(() => WriteAsync(writer)))];
+    public void Start() =>
+        _tasks = [.. Enumerable.Range(0, writers).Select(writer => Task.Run(() => WriteAsync(writer)))];
 
     /// <summary>The longest gap since the last call of this method, the one still open included.</summary>
     public TimeSpan TakeLongestGap()
@@ -66,8 +73,17 @@ internal sealed class PutLoad(GrpcChannel channel, int writers, int putsPerSecon
             var key = string.Create(CultureInfo.InvariantCulture, $"writer/{run}{writer:d3}/{n:d7}");
             try
             {
-                var request = new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(key) };
-                var answer = await channel.UnaryAsync("/etcdserverpb.KV/Put", request, PutResponse.Parser, new CallOptions { Timeout = _attemptLimit });
+                var request = new PutRequest
+                {
+                    Key = ByteString.CopyFromUtf8(key),
+                    Value = ByteString.CopyFromUtf8(key),
+                };
+                var answer = await channel.UnaryAsync(
+                    "/etcdserverpb.KV/Put",
+                    request,
+                    PutResponse.Parser,
+                    new CallOptions { Timeout = _attemptLimit }
+                );
                 Record(key, answer.Header.Revision);
             }
             catch (GrpcException)
@@ -89,8 +105,10 @@ internal sealed class PutLoad(GrpcChannel channel, int writers, int putsPerSecon
     private void Record(string key, long revision)
     {
         _acknowledged[key] = revision;
-        var gap = Stopwatch.GetElapsedTime(Interlocked.Exchange(ref _lastAcknowledgement, Stopwatch.GetTimestamp())).Ticks;
-        for (var longest = Interlocked.Read(ref _longestGap); gap > longest;)
+        var gap = Stopwatch
+            .GetElapsedTime(Interlocked.Exchange(ref _lastAcknowledgement, Stopwatch.GetTimestamp()))
+            .Ticks;
+        for (var longest = Interlocked.Read(ref _longestGap); gap > longest; )
         {
             var seen = Interlocked.CompareExchange(ref _longestGap, gap, longest);
             if (seen == longest)

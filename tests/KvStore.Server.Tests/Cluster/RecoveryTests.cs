@@ -13,7 +13,9 @@ public sealed class RecoveryTests : IDisposable
     private readonly HashSet<ServerProcess> _started = [];
 
     public RecoveryTests() =>
-        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ => ["--heartbeat-interval", "50", "--election-timeout", "500"]);
+        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ =>
+            ["--heartbeat-interval", "50", "--election-timeout", "500"]
+        );
 
     public void Dispose()
     {
@@ -55,11 +57,18 @@ public sealed class RecoveryTests : IDisposable
         await StartAsync(forced);
         await KillAsync([forced, .. await AddOthersAsync(forced)]);
         var settings = Directory.CreateDirectory(_folder.Combine("etc")).FullName;
-        await File.WriteAllTextAsync(Path.Combine(settings, "kvstore.env"), $"ETCD_NAME=m1\nETCD_DATA_DIR={DirectoryOf(forced)}\nETCD_FORCE_NEW_CLUSTER=true\n");
+        await File.WriteAllTextAsync(
+            Path.Combine(settings, "kvstore.env"),
+            $"ETCD_NAME=m1\nETCD_DATA_DIR={DirectoryOf(forced)}\nETCD_FORCE_NEW_CLUSTER=true\n"
+        );
         string[] configure = ["member", "configure", "--config-dir", settings, "ETCD_FORCE_NEW_CLUSTER=true"];
 
         (await CtlAsync([.. configure, "--dry-run"])).Output.Should().StartWith("would change: ");
-        (await CtlAsync(configure)).Should().Match<ProcessResult>(static armed => armed.Output.StartsWith("changed: ") && armed.Errors.Contains("removes all other members"));
+        (await CtlAsync(configure))
+            .Should()
+            .Match<ProcessResult>(static armed =>
+                armed.Output.StartsWith("changed: ") && armed.Errors.Contains("removes all other members")
+            );
         (await CtlAsync(configure)).Output.Should().StartWith("unchanged: ");
         await StartAsync(forced);
         (await NamesAsync(forced)).Should().Be("m1");
@@ -76,7 +85,12 @@ public sealed class RecoveryTests : IDisposable
         {
             Directory.Delete(DirectoryOf(member), recursive: true);
             string[] flags = ["--name", "--data-dir", "--initial-cluster", "--initial-advertise-peer-urls"];
-            var restored = await CtlAsync(["snapshot", "restore", _folder.Combine("saved.db"), .. flags.SelectMany(flag => member.Arguments.SkipWhile(word => word != flag).Take(2))]);
+            var restored = await CtlAsync([
+                "snapshot",
+                "restore",
+                _folder.Combine("saved.db"),
+                .. flags.SelectMany(flag => member.Arguments.SkipWhile(word => word != flag).Take(2)),
+            ]);
             restored.ExitCode.Should().Be(0, restored.Errors);
         }
 
@@ -89,11 +103,16 @@ public sealed class RecoveryTests : IDisposable
     {
         await KillAsync(await StartAsync(_members));
         var member = _members[0];
-        await ShellAsync($"for log in {DirectoryOf(member)}/member/wal/*.wal; do printf damage | dd of=$log bs=1 seek=20 conv=notrunc; done");
+        await ShellAsync(
+            $"for log in {DirectoryOf(member)}/member/wal/*.wal; do printf damage | dd of=$log bs=1 seek=20 conv=notrunc; done"
+        );
 
         await StartAsync([member], "the member cannot start");
         member.Process.Errors.Should().Contain("If the other members have no majority");
-        (await RecoverAsync(member)).Errors.Should().Contain("recover another member, or restore a backup").And.NotContain("recovering");
+        (await RecoverAsync(member))
+            .Errors.Should()
+            .Contain("recover another member, or restore a backup")
+            .And.NotContain("recovering");
     }
 
     [Fact]
@@ -120,11 +139,14 @@ public sealed class RecoveryTests : IDisposable
         (await RecoverAsync(newest, "--dry-run")).Errors.Should().Contain("a running member uses");
         await newest.KillAsync();
 
-        Task<string> SumsAsync(string below) => ShellAsync($"cd {DirectoryOf(newest)}/{below}; find . -type f | sort | xargs cksum");
+        Task<string> SumsAsync(string below) =>
+            ShellAsync($"cd {DirectoryOf(newest)}/{below}; find . -type f | sort | xargs cksum");
         var before = await SumsAsync("");
         var shown = await RecoverAsync(newest, "--dry-run");
         shown.Output.Should().StartWith("would change: ");
-        shown.Errors.Should().MatchRegex($"other members: (m1, m2|m2, m1)\nlast entry: +term \\d+, index \\d+\nrevision: +{seen}\n");
+        shown
+            .Errors.Should()
+            .MatchRegex($"other members: (m1, m2|m2, m1)\nlast entry: +term \\d+, index \\d+\nrevision: +{seen}\n");
         (await SumsAsync("")).Should().Be(before);
         (await RecoverAsync(newest)).Output.Should().MatchRegex("^changed: .*; the old data is in .*/before-");
         (await SumsAsync("before-*")).Should().Be(before);
@@ -136,7 +158,9 @@ public sealed class RecoveryTests : IDisposable
         (value, await NamesAsync(newest)).Should().Be(("acknowledged", "m3"));
         await _members[1].UntilLoggedAsync("permanently removed from the cluster");
         revision.Should().BeGreaterThan(seen + 1_000_000_000);
-        (await CtlAsync([.. CtlWords.At(newest.Endpoint), "get", "k", $"--rev={seen}"])).Errors.Should().Contain("has been compacted");
+        (await CtlAsync([.. CtlWords.At(newest.Endpoint), "get", "k", $"--rev={seen}"]))
+            .Errors.Should()
+            .Contain("has been compacted");
     }
 
     [Fact]
@@ -146,11 +170,13 @@ public sealed class RecoveryTests : IDisposable
         var member = _members[0];
         await UntilPutAsync(member, "compacted");
         var at = string.Join(' ', [Checkout.Ctl, .. CtlWords.At(member.Endpoint)]);
-        await ShellAsync($"""
+        await ShellAsync(
+            $"""
             {at} put k old; {at} put k new --lease $({at} lease grant 600 | cut -d' ' -f2); {at} put gone 1; {at} del gone; {at} compaction --physical 3
             {at} role add reader; {at} role grant-permission reader read k; {at} user add alice:wonder; {at} user grant-role alice reader
             {at} limit set /team/ --keys 5
-            """);
+            """
+        );
         var state = $"""
             {at} get k --rev 3; {at} get k -w fields | grep -E 'Revision|Lease'; {at} lease list; {at} endpoint hashkv; {at} user get alice --detail; {at} limit list
             {at} auth status
@@ -158,17 +184,24 @@ public sealed class RecoveryTests : IDisposable
         var before = await ShellAsync(state);
         await KillAsync(_members);
 
-        (await RecoverAsync(member, "--bump-revision", "9223372036854775807")).Errors.Should().Contain("cannot be raised that far");
+        (await RecoverAsync(member, "--bump-revision", "9223372036854775807"))
+            .Errors.Should()
+            .Contain("cannot be raised that far");
         (await RecoverAsync(member, "--bump-revision", "0")).Output.Should().StartWith("changed: ");
         await StartAsync(member);
         (await ShellAsync(state)).Should().Be(before);
         (await GetAsync((await AddOthersAsync(member))[1])).Value.Should().Be("new");
     }
 
-    private static Task KillAsync(ServerProcess[] members) => Task.WhenAll(members.Select(static member => member.KillAsync()));
+    private static Task KillAsync(ServerProcess[] members) =>
+        Task.WhenAll(members.Select(static member => member.KillAsync()));
 
     private static Task<ProcessResult> CtlAsync(string[] words) =>
-        ChildProcess.RunAsync(Checkout.Ctl, words, environment: new Dictionary<string, string> { ["PATH"] = Path.GetDirectoryName(Checkout.Server)! });
+        ChildProcess.RunAsync(
+            Checkout.Ctl,
+            words,
+            environment: new Dictionary<string, string> { ["PATH"] = Path.GetDirectoryName(Checkout.Server)! }
+        );
 
     private static async Task UntilSucceedsAsync(ServerProcess member, params string[] words)
     {
@@ -178,7 +211,8 @@ public sealed class RecoveryTests : IDisposable
             await poll.WaitForNextTickAsync(timeout.Token);
     }
 
-    private static Task UntilPutAsync(ServerProcess member, string value) => UntilSucceedsAsync(member, "put", "k", value);
+    private static Task UntilPutAsync(ServerProcess member, string value) =>
+        UntilSucceedsAsync(member, "put", "k", value);
 
     private static async Task<(string Value, long Revision)> GetAsync(ServerProcess member)
     {
@@ -189,16 +223,27 @@ public sealed class RecoveryTests : IDisposable
 
     private static async Task<string> NamesAsync(ServerProcess member)
     {
-        using var listed = JsonDocument.Parse((await CtlAsync([.. CtlWords.At(member.Endpoint), "member", "list", "-w", "json"])).Output);
-        return string.Join(' ', listed.RootElement.GetProperty("members").EnumerateArray().Select(static one => one.GetProperty("name").GetString()).Order(StringComparer.Ordinal));
+        using var listed = JsonDocument.Parse(
+            (await CtlAsync([.. CtlWords.At(member.Endpoint), "member", "list", "-w", "json"])).Output
+        );
+        return string.Join(
+            ' ',
+            listed
+                .RootElement.GetProperty("members")
+                .EnumerateArray()
+                .Select(static one => one.GetProperty("name").GetString())
+                .Order(StringComparer.Ordinal)
+        );
     }
 
     private static Task<ProcessResult> RecoverAsync(ServerProcess member, params string[] flags) =>
         CtlAsync(["member", "recover", "--data-dir", DirectoryOf(member), .. flags]);
 
-    private static string DirectoryOf(ServerProcess member) => member.Arguments.SkipWhile(static word => word != "--data-dir").ElementAt(1);
+    private static string DirectoryOf(ServerProcess member) =>
+        member.Arguments.SkipWhile(static word => word != "--data-dir").ElementAt(1);
 
-    private Task<ServerProcess[]> StartAsync(params ServerProcess[] members) => StartAsync(members, "ready to serve client requests");
+    private Task<ServerProcess[]> StartAsync(params ServerProcess[] members) =>
+        StartAsync(members, "ready to serve client requests");
 
     private async Task<ServerProcess[]> StartAsync(ServerProcess[] members, string untilLogged)
     {
@@ -218,8 +263,13 @@ public sealed class RecoveryTests : IDisposable
         {
             Directory.Delete(DirectoryOf(member), recursive: true);
             await UntilSucceedsAsync(first, "member", "add", member.Name, "--peer-urls", Url(member));
-            var cluster = string.Join(',', _members.Take(joined.Count + 2).Select(static one => $"{one.Name}={Url(one)}"));
-            joined.AddRange(await StartAsync(member.With("--initial-cluster", cluster, "--initial-cluster-state", "existing")));
+            var cluster = string.Join(
+                ',',
+                _members.Take(joined.Count + 2).Select(static one => $"{one.Name}={Url(one)}")
+            );
+            joined.AddRange(
+                await StartAsync(member.With("--initial-cluster", cluster, "--initial-cluster-state", "existing"))
+            );
         }
 
         return [.. joined];

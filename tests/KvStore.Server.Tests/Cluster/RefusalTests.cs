@@ -40,8 +40,13 @@ public sealed class RefusalTests
         var stranger = cluster.Members[2];
         await stranger.KillAsync();
         using var impostor = stranger.With(
-            "--peer-cert-file", Path.Combine(foreign, "m1.crt"), "--peer-key-file", Path.Combine(foreign, "m1.key"),
-            "--peer-trusted-ca-file", Path.Combine(foreign, "ca.crt"));
+            "--peer-cert-file",
+            Path.Combine(foreign, "m1.crt"),
+            "--peer-key-file",
+            Path.Combine(foreign, "m1.key"),
+            "--peer-trusted-ca-file",
+            Path.Combine(foreign, "ca.crt")
+        );
         impostor.Start();
         await cluster.Members[0].UntilLoggedAsync("rejected connection on peer endpoint");
         await cluster.Members[1].UntilLoggedAsync("rejected connection on peer endpoint");
@@ -56,5 +61,10 @@ public sealed class RefusalTests
     }
 
     private static Task<StatusResponse> StatusAsync(GrpcChannel channel) =>
-        channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions { Timeout = Patience });
+        channel.UnaryAsync(
+            "/etcdserverpb.Maintenance/Status",
+            new StatusRequest(),
+            StatusResponse.Parser,
+            new CallOptions { Timeout = Patience }
+        );
 }

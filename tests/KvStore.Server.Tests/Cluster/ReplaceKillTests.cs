@@ -37,7 +37,12 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
             // Each second time the leader itself is replaced.
             var old = chance.Next(2) == 0 ? await cluster.LeaderAsync() : cluster.Members[chance.Next(3)];
             using var channel = cluster.Connect(cluster.Members);
-            using var load = new PutLoad(channel, Writers, PutsPerSecond, string.Create(CultureInfo.InvariantCulture, $"{round:d3}/"));
+            using var load = new PutLoad(
+                channel,
+                Writers,
+                PutsPerSecond,
+                string.Create(CultureInfo.InvariantCulture, $"{round:d3}/")
+            );
             load.Start();
             await load.UntilAcknowledgedAsync(PutsBetween, Patience);
             load.TakeLongestGap();
@@ -48,8 +53,12 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
             await load.UntilAcknowledgedAsync(PutsBetween, Patience);
             var gap = load.TakeLongestGap();
             await load.StopAsync();
-            output.WriteLine(string.Create(CultureInfo.InvariantCulture,
-                $"round {round + 1}: {old.Name} replaced in {took.TotalMilliseconds:f0} ms, {story}; longest gap {gap.TotalMilliseconds:f0} ms, {load.Acknowledged.Count} acknowledged, {load.Failures} with unknown outcome"));
+            output.WriteLine(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"round {round + 1}: {old.Name} replaced in {took.TotalMilliseconds:f0} ms, {story}; longest gap {gap.TotalMilliseconds:f0} ms, {load.Acknowledged.Count} acknowledged, {load.Failures} with unknown outcome"
+                )
+            );
             gap.Should().BeLessThanOrEqualTo(GapMax, $"round {round + 1}: no put was acknowledged for {gap}");
             await AssertThreeVotersAsync(cluster);
             foreach (var (key, revision) in load.Acknowledged)
@@ -76,11 +85,18 @@ public sealed class ReplaceKillTests(ITestOutputHelper output)
             member.Process.HasExited.Should().BeFalse($"{member.Name} ended: {member.Process.Errors}");
             using var channel = cluster.Connect(member);
             var members = (await channel.MembersAsync()).Members;
-            members.Select(static other => other.Name).Order().Should().Equal(cluster.Members.Select(static other => other.Name).Order());
+            members
+                .Select(static other => other.Name)
+                .Order()
+                .Should()
+                .Equal(cluster.Members.Select(static other => other.Name).Order());
             members.Should().NotContain(static other => other.IsLearner);
         }
     }
 
     private static int Number(string variable, int otherwise) =>
-        int.Parse(Environment.GetEnvironmentVariable(variable) ?? otherwise.ToString(CultureInfo.InvariantCulture), CultureInfo.InvariantCulture);
+        int.Parse(
+            Environment.GetEnvironmentVariable(variable) ?? otherwise.ToString(CultureInfo.InvariantCulture),
+            CultureInfo.InvariantCulture
+        );
 }

@@ -25,7 +25,13 @@ internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerP
     {
         string[] words =
         [
-            .. cluster.CtlFlags(), "member", "replace", await OldIdAsync(), $"https://127.0.0.1:{joiner.PeerPort}", "--name", joiner.Name,
+            .. cluster.CtlFlags(),
+            "member",
+            "replace",
+            await OldIdAsync(),
+            $"https://127.0.0.1:{joiner.PeerPort}",
+            "--name",
+            joiner.Name,
         ];
         var kill = KillAsync(victim, load, killedAfterPuts);
         var (exitCode, said) = await CommandAsync(words);
@@ -41,7 +47,10 @@ internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerP
         // Also a leader that was killed late, and may still be starting.
         foreach (var member in cluster.Members)
             await member.UntilReadyAsync();
-        return string.Create(CultureInfo.InvariantCulture, $"{killed} killed after {killedAfterPuts} puts, {_commands} commands");
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{killed} killed after {killedAfterPuts} puts, {_commands} commands"
+        );
     }
 
     public void Dispose() => _joinerTurn.Dispose();
@@ -56,7 +65,11 @@ internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerP
         while (!command.HasExited)
         {
             await _joinerTurn.WaitAsync(timeout.Token);
-            if (!joiner.WasStarted ? command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE", StringComparison.Ordinal) : joiner.Process.HasExited)
+            if (
+                !joiner.WasStarted
+                    ? command.Output.Contains("ETCD_INITIAL_CLUSTER_STATE", StringComparison.Ordinal)
+                    : joiner.Process.HasExited
+            )
             {
                 joiner.Start();
                 _joinerStarted.TrySetResult();
@@ -79,8 +92,12 @@ internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerP
         }
         catch (OperationCanceledException)
         {
-            var logs = cluster.Members.Where(static member => member.WasStarted).Select(static member => $"{member.Name}:\n{member.Process.Errors}");
-            Assert.Fail($"the command waits for ever; it printed:\n{command.Output}{command.Errors}\n{string.Join('\n', logs)}");
+            var logs = cluster
+                .Members.Where(static member => member.WasStarted)
+                .Select(static member => $"{member.Name}:\n{member.Process.Errors}");
+            Assert.Fail(
+                $"the command waits for ever; it printed:\n{command.Output}{command.Errors}\n{string.Join('\n', logs)}"
+            );
         }
     }
 

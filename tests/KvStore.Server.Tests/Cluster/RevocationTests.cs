@@ -20,19 +20,52 @@ public sealed class RevocationTests
         await File.WriteAllTextAsync(list, RevocationLists.Empty);
         var free = FreePorts.Take(5);
         var (http, metrics, proxied, proxyMetrics, forwarded) = (free[0], free[1], free[2], free[3], free[4]);
-        using var cluster = await TlsCluster.StartAsync(1,
-            "--client-crl-file", list, "--peer-crl-file", list,
-            "--listen-client-http-urls", "https://" + Address(http), "--listen-metrics-urls", "https://" + Address(metrics));
+        using var cluster = await TlsCluster.StartAsync(
+            1,
+            "--client-crl-file",
+            list,
+            "--peer-crl-file",
+            list,
+            "--listen-client-http-urls",
+            "https://" + Address(http),
+            "--listen-metrics-urls",
+            "https://" + Address(metrics)
+        );
         var member = cluster.Members[0];
         string Pem(string name) => Path.Combine(cluster.Certificates, name);
-        using var proxy = new ServerProcess(Checkout.Server, "proxy", proxied, 0,
-        [
-            "grpc-proxy", "start", "--endpoints", TlsCluster.Url(member), "--cacert", Pem("ca.crt"),
-            "--listen-addr", Address(proxied), "--metrics-addr", "https://" + Address(proxyMetrics),
-            "--cert-file", Pem("m1.crt"), "--key-file", Pem("m1.key"), "--trusted-ca-file", Pem("ca.crt"), "--client-crl-file", list,
-        ]);
+        using var proxy = new ServerProcess(
+            Checkout.Server,
+            "proxy",
+            proxied,
+            0,
+            [
+                "grpc-proxy",
+                "start",
+                "--endpoints",
+                TlsCluster.Url(member),
+                "--cacert",
+                Pem("ca.crt"),
+                "--listen-addr",
+                Address(proxied),
+                "--metrics-addr",
+                "https://" + Address(proxyMetrics),
+                "--cert-file",
+                Pem("m1.crt"),
+                "--key-file",
+                Pem("m1.key"),
+                "--trusted-ca-file",
+                Pem("ca.crt"),
+                "--client-crl-file",
+                list,
+            ]
+        );
         using var gateway = new ServerProcess(
-            Checkout.Server, "gateway", forwarded, 0, ["gateway", "start", "--endpoints", member.Endpoint, "--listen-addr", Address(forwarded)]);
+            Checkout.Server,
+            "gateway",
+            forwarded,
+            0,
+            ["gateway", "start", "--endpoints", member.Endpoint, "--listen-addr", Address(forwarded)]
+        );
         proxy.Start();
         gateway.Start();
         await proxy.UntilLoggedAsync("started gRPC proxy");

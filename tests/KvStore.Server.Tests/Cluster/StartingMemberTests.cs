@@ -26,7 +26,9 @@ public sealed class StartingMemberTests
             using var limit = new CancellationTokenSource(Patience);
             var (channel, watch) = await WatchAsync(cluster, member, limit.Token);
             await member.TerminateAsync();
-            await Awaiting(async () => (await watch.MoveNextAsync(limit.Token)).Should().BeTrue()).Should().ThrowExactlyAsync<GrpcException>();
+            await Awaiting(async () => (await watch.MoveNextAsync(limit.Token)).Should().BeTrue())
+                .Should()
+                .ThrowExactlyAsync<GrpcException>();
             watch.Dispose();
             channel.Dispose();
 
@@ -46,7 +48,9 @@ public sealed class StartingMemberTests
     {
         using var folder = new TestFolder();
         var metrics = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", name => name == "m1" ? ["--listen-metrics-urls", metrics] : []);
+        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "http", name =>
+            name == "m1" ? ["--listen-metrics-urls", metrics] : []
+        );
         using var alone = members[0];
         using var second = members[1];
         alone.Start();
@@ -74,16 +78,31 @@ public sealed class StartingMemberTests
     }
 
     /// <summary>A watch that was confirmed. Tries as often as the connection fails; any other refusal ends the test.</summary>
-    private static async Task<(GrpcChannel Channel, DuplexCall<WatchRequest, WatchResponse> Watch)> WatchAsync(TlsCluster cluster, ServerProcess member, CancellationToken limit)
+    private static async Task<(GrpcChannel Channel, DuplexCall<WatchRequest, WatchResponse> Watch)> WatchAsync(
+        TlsCluster cluster,
+        ServerProcess member,
+        CancellationToken limit
+    )
     {
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(2));
         while (true)
         {
             var channel = cluster.Connect(member);
-            var watch = channel.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser, new CallOptions { Headers = WantsLeader }, limit);
+            var watch = channel.Duplex<WatchRequest, WatchResponse>(
+                "/etcdserverpb.Watch/Watch",
+                WatchResponse.Parser,
+                new CallOptions { Headers = WantsLeader },
+                limit
+            );
             try
             {
-                await watch.WriteAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("watched") } }, limit);
+                await watch.WriteAsync(
+                    new WatchRequest
+                    {
+                        CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("watched") },
+                    },
+                    limit
+                );
                 (await watch.MoveNextAsync(limit)).Should().BeTrue();
                 (watch.Current is { Created: true, Canceled: false }).Should().BeTrue(watch.Current.CancelReason);
                 return (channel, watch);

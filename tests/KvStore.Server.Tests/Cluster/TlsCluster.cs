@@ -14,21 +14,22 @@ internal sealed class TlsCluster : IDisposable
     private const int MembersMax = 3;
 
     /// <summary>The files of one authority, made once: every cluster gets copies, which its test may change.</summary>
-    private static readonly Lazy<Task<IReadOnlyDictionary<string, byte[]>>> CertificatesOfAll = new(MakeCertificatesOfAllAsync);
+    private static readonly Lazy<Task<IReadOnlyDictionary<string, byte[]>>> CertificatesOfAll = new(
+        MakeCertificatesOfAllAsync
+    );
 
     private readonly TestFolder _folder = new();
     private readonly List<ServerProcess> _retired = [];
     private int _made;
 
-    private TlsCluster()
-    {
-    }
+    private TlsCluster() { }
 
     public IReadOnlyList<ServerProcess> Members { get; private set; } = [];
 
     public string Certificates => _folder.Combine("certs");
 
-    public static Task<TlsCluster> StartAsync(int members, params string[] further) => StartAsync(members, _ => further);
+    public static Task<TlsCluster> StartAsync(int members, params string[] further) =>
+        StartAsync(members, _ => further);
 
     /// <summary>With further flags by the member's name.</summary>
     public static async Task<TlsCluster> StartAsync(int members, Func<string, string[]> further)
@@ -46,7 +47,17 @@ internal sealed class TlsCluster : IDisposable
     {
         var cluster = new TlsCluster();
         var made = await ChildProcess.RunAsync(
-            Checkout.Ctl, ["cluster", "create", "--dir", cluster.Certificates, "m1=127.0.0.1:2379", "m2=127.0.0.1:2389", "m3=127.0.0.1:2399"]);
+            Checkout.Ctl,
+            [
+                "cluster",
+                "create",
+                "--dir",
+                cluster.Certificates,
+                "m1=127.0.0.1:2379",
+                "m2=127.0.0.1:2389",
+                "m3=127.0.0.1:2399",
+            ]
+        );
         made.ExitCode.Should().Be(0, made.Errors);
         await cluster.StartMembersAsync(3, static _ => []);
         return cluster;
@@ -59,14 +70,36 @@ internal sealed class TlsCluster : IDisposable
         await TestCertificates.MakeAsync(Certificates, "member", name, "127.0.0.1,localhost");
         var ports = FreePorts.Take(2);
         string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"https://127.0.0.1:{port}");
-        var initial = string.Join(',', Members.Select(member => $"{member.Name}={Url(member.PeerPort)}").Append($"{name}={Url(ports[1])}"));
-        var joiner = new ServerProcess(Checkout.Server, name, ports[0], ports[1],
-        [
-            "--name", name, "--data-dir", _folder.Combine(name),
-            "--listen-client-urls", Url(ports[0]), "--advertise-client-urls", Url(ports[0]),
-            "--listen-peer-urls", Url(ports[1]), "--initial-advertise-peer-urls", Url(ports[1]),
-            "--initial-cluster", initial, "--initial-cluster-state", "existing", .. TlsFlags(name), .. further,
-        ]);
+        var initial = string.Join(
+            ',',
+            Members.Select(member => $"{member.Name}={Url(member.PeerPort)}").Append($"{name}={Url(ports[1])}")
+        );
+        var joiner = new ServerProcess(
+            Checkout.Server,
+            name,
+            ports[0],
+            ports[1],
+            [
+                "--name",
+                name,
+                "--data-dir",
+                _folder.Combine(name),
+                "--listen-client-urls",
+                Url(ports[0]),
+                "--advertise-client-urls",
+                Url(ports[0]),
+                "--listen-peer-urls",
+                Url(ports[1]),
+                "--initial-advertise-peer-urls",
+                Url(ports[1]),
+                "--initial-cluster",
+                initial,
+                "--initial-cluster-state",
+                "existing",
+                .. TlsFlags(name),
+                .. further,
+            ]
+        );
         Members = [.. Members, joiner];
         return joiner;
     }
@@ -84,9 +117,16 @@ internal sealed class TlsCluster : IDisposable
         var tls = ClientTls();
         return
         [
-            "--endpoints", only is null ? string.Join(',', Members.Select(Url)) : Url(only),
-            "--cacert", tls.CaFile!, "--cert", tls.CertificateFile!, "--key", tls.KeyFile!,
-            "--dial-timeout=10s", "--command-timeout=10s",
+            "--endpoints",
+            only is null ? string.Join(',', Members.Select(Url)) : Url(only),
+            "--cacert",
+            tls.CaFile!,
+            "--cert",
+            tls.CertificateFile!,
+            "--key",
+            tls.KeyFile!,
+            "--dial-timeout=10s",
+            "--command-timeout=10s",
         ];
     }
 
@@ -98,12 +138,13 @@ internal sealed class TlsCluster : IDisposable
         return folder;
     }
 
-    public TlsClientOptions ClientTls(string? certificates = null, string name = "client") => new()
-    {
-        CaFile = Path.Combine(Certificates, "ca.crt"),
-        CertificateFile = Path.Combine(certificates ?? Certificates, name + ".crt"),
-        KeyFile = Path.Combine(certificates ?? Certificates, name + ".key"),
-    };
+    public TlsClientOptions ClientTls(string? certificates = null, string name = "client") =>
+        new()
+        {
+            CaFile = Path.Combine(Certificates, "ca.crt"),
+            CertificateFile = Path.Combine(certificates ?? Certificates, name + ".crt"),
+            KeyFile = Path.Combine(certificates ?? Certificates, name + ".key"),
+        };
 
     /// <summary>Another authority of the same name, and certificates by it for every member and client, in a folder of their own.</summary>
     public async Task<string> MakeNextCertificatesAsync()
@@ -123,10 +164,20 @@ internal sealed class TlsCluster : IDisposable
         string Own(string file) => Path.Combine(certificates ?? Certificates, file);
         return
         [
-            "--cert-file", Own(name + ".crt"), "--key-file", Own(name + ".key"),
-            "--client-cert-auth", "--trusted-ca-file", Path.Combine(Certificates, "ca.crt"),
-            "--peer-cert-file", Own(name + ".crt"), "--peer-key-file", Own(name + ".key"),
-            "--peer-client-cert-auth", "--peer-trusted-ca-file", Own("ca.crt"),
+            "--cert-file",
+            Own(name + ".crt"),
+            "--key-file",
+            Own(name + ".key"),
+            "--client-cert-auth",
+            "--trusted-ca-file",
+            Path.Combine(Certificates, "ca.crt"),
+            "--peer-cert-file",
+            Own(name + ".crt"),
+            "--peer-key-file",
+            Own(name + ".key"),
+            "--peer-client-cert-auth",
+            "--peer-trusted-ca-file",
+            Own("ca.crt"),
         ];
     }
 
@@ -142,7 +193,9 @@ internal sealed class TlsCluster : IDisposable
     private async Task StartMembersAsync(int members, Func<string, string[]> further)
     {
         _made = members;
-        Members = ServerProcess.Cluster(Checkout.Server, _folder.Path, members, "https", name => [.. TlsFlags(name), .. further(name)]);
+        Members = ServerProcess.Cluster(Checkout.Server, _folder.Path, members, "https", name =>
+            [.. TlsFlags(name), .. further(name)]
+        );
         foreach (var member in Members)
             member.Start();
         foreach (var member in Members)
@@ -153,7 +206,9 @@ internal sealed class TlsCluster : IDisposable
     {
         using var folder = new TestFolder();
         await MakeCertificatesAsync(folder.Path, MembersMax);
-        return Directory.GetFiles(folder.Path).ToDictionary(path => Path.GetFileName(path), File.ReadAllBytes, StringComparer.Ordinal);
+        return Directory
+            .GetFiles(folder.Path)
+            .ToDictionary(path => Path.GetFileName(path), File.ReadAllBytes, StringComparer.Ordinal);
     }
 
     private static async Task MakeCertificatesAsync(string folder, int members)
@@ -161,6 +216,11 @@ internal sealed class TlsCluster : IDisposable
         await TestCertificates.MakeAsync(folder, "ca");
         await TestCertificates.MakeAsync(folder, "client", "client");
         for (var i = 1; i <= members; i++)
-            await TestCertificates.MakeAsync(folder, "member", string.Create(CultureInfo.InvariantCulture, $"m{i}"), "127.0.0.1,localhost");
+            await TestCertificates.MakeAsync(
+                folder,
+                "member",
+                string.Create(CultureInfo.InvariantCulture, $"m{i}"),
+                "127.0.0.1,localhost"
+            );
     }
 }

@@ -13,13 +13,19 @@ public sealed class WrongDataTests : IDisposable
     private const string HasHistory = "the cluster's history has an ID";
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
-    private static readonly RangeRequest Serializable = new() { Key = ByteString.CopyFromUtf8("k"), Serializable = true };
+    private static readonly RangeRequest Serializable = new()
+    {
+        Key = ByteString.CopyFromUtf8("k"),
+        Serializable = true,
+    };
 
     private readonly TestFolder _folder = new();
     private readonly ServerProcess[] _members;
 
     public WrongDataTests() =>
-        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ => ["--heartbeat-interval", "50", "--election-timeout", "500"]);
+        _members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", _ =>
+            ["--heartbeat-interval", "50", "--election-timeout", "500"]
+        );
 
     public void Dispose()
     {
@@ -105,7 +111,9 @@ public sealed class WrongDataTests : IDisposable
         foreach (var restored in _members[..2])
         {
             await restored.UntilLoggedAsync(HasHistory);
-            await old.UntilLoggedAsync($"history mismatch: member {(await StatusAsync(restored)).Header.MemberId:x} has");
+            await old.UntilLoggedAsync(
+                $"history mismatch: member {(await StatusAsync(restored)).Header.MemberId:x} has"
+            );
         }
 
         await old.UntilLoggedAsync("opened the client ports");
@@ -144,9 +152,23 @@ public sealed class WrongDataTests : IDisposable
 
         (await StatusAsync(survivor)).Errors.Should().Equal("etcdserver: no leader");
         using var channel = Connect(survivor);
-        (await channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser)).Kvs.Single().Value.ToStringUtf8().Should().Be("kept");
-        (await channel.UnaryAsync("/etcdserverpb.Cluster/MemberList", new MemberListRequest(), MemberListResponse.Parser)).Members.Should().HaveCount(3);
-        (await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", new HashKVRequest(), HashKVResponse.Parser)).HashRevision.Should().BeGreaterThan(1);
+        (await channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser))
+            .Kvs.Single()
+            .Value.ToStringUtf8()
+            .Should()
+            .Be("kept");
+        (
+            await channel.UnaryAsync(
+                "/etcdserverpb.Cluster/MemberList",
+                new MemberListRequest(),
+                MemberListResponse.Parser
+            )
+        )
+            .Members.Should()
+            .HaveCount(3);
+        (await channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", new HashKVRequest(), HashKVResponse.Parser))
+            .HashRevision.Should()
+            .BeGreaterThan(1);
         await CtlAsync(survivor, "snapshot", "save", _folder.Combine("last.db"));
         survivor.Process.Errors.Should().NotContain("ready to serve");
 
@@ -160,14 +182,23 @@ public sealed class WrongDataTests : IDisposable
         await StartAsync(_members[..2]);
         await PutAsync(_members[0], "v");
         var named = (await StatusAsync(_members[0])).Leader;
-        var alarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = named, Alarm = AlarmType.Corrupt };
+        var alarm = new AlarmRequest
+        {
+            Action = AlarmRequest.Types.AlarmAction.Activate,
+            MemberID = named,
+            Alarm = AlarmType.Corrupt,
+        };
         using var channel = Connect(_members[0]);
-        await channel.UnaryAsync("/etcdserverpb.Maintenance/Alarm", alarm, AlarmResponse.Parser, new CallOptions { Repeat = RepeatRule.IfUnavailable });
+        await channel.UnaryAsync(
+            "/etcdserverpb.Maintenance/Alarm",
+            alarm,
+            AlarmResponse.Parser,
+            new CallOptions { Repeat = RepeatRule.IfUnavailable }
+        );
         using var limit = new CancellationTokenSource(Patience);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         ulong leader;
-        do
-            leader = (await StatusAsync(_members[0])).Leader;
+        do leader = (await StatusAsync(_members[0])).Leader;
         while ((leader == named || leader == 0) && await poll.WaitForNextTickAsync(limit.Token));
 
         leader.Should().NotBe(named);
@@ -181,7 +212,8 @@ public sealed class WrongDataTests : IDisposable
             await member.UntilReadyAsync();
     }
 
-    private static Task KillAsync(params ServerProcess[] members) => Task.WhenAll(members.Select(member => member.KillAsync()));
+    private static Task KillAsync(params ServerProcess[] members) =>
+        Task.WhenAll(members.Select(member => member.KillAsync()));
 
     private static async Task AssertStopsAsync(ServerProcess member, string reason)
     {
@@ -193,32 +225,58 @@ public sealed class WrongDataTests : IDisposable
     private static async Task AssertServesNoKeysAsync(ServerProcess member)
     {
         using var channel = Connect(member);
-        (await Awaiting(() => channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser)).Should().ThrowExactlyAsync<GrpcException>())
-            .WithMessage("etcdserver: no leader");
+        (
+            await Awaiting(() => channel.UnaryAsync("/etcdserverpb.KV/Range", Serializable, RangeResponse.Parser))
+                .Should()
+                .ThrowExactlyAsync<GrpcException>()
+        ).WithMessage("etcdserver: no leader");
     }
 
-    private static Task RestoreAsync(ServerProcess member, string backup, params string[] flags) => CtlAsync(
-        member,
-        [
-            "snapshot", "restore", backup, "--data-dir", DirectoryOf(member), "--name", member.Name, "--initial-cluster", FlagOf(member, "--initial-cluster"),
-            "--initial-advertise-peer-urls", FlagOf(member, "--initial-advertise-peer-urls"), .. flags,
-        ]);
+    private static Task RestoreAsync(ServerProcess member, string backup, params string[] flags) =>
+        CtlAsync(
+            member,
+            [
+                "snapshot",
+                "restore",
+                backup,
+                "--data-dir",
+                DirectoryOf(member),
+                "--name",
+                member.Name,
+                "--initial-cluster",
+                FlagOf(member, "--initial-cluster"),
+                "--initial-advertise-peer-urls",
+                FlagOf(member, "--initial-advertise-peer-urls"),
+                .. flags,
+            ]
+        );
 
-    private static GrpcChannel Connect(ServerProcess member) => new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Patience });
+    private static GrpcChannel Connect(ServerProcess member) =>
+        new("http://" + member.Endpoint, new GrpcChannelOptions { ConnectTimeout = Patience });
 
     /// <summary>A busy machine may cause an election, so the put is repeated.</summary>
     private static async Task PutAsync(ServerProcess member, string value)
     {
         using var channel = Connect(member);
         var put = new PutRequest { Key = Serializable.Key, Value = ByteString.CopyFromUtf8(value) };
-        await channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser, new CallOptions { Repeat = RepeatRule.IfUnavailable });
+        await channel.UnaryAsync(
+            "/etcdserverpb.KV/Put",
+            put,
+            PutResponse.Parser,
+            new CallOptions { Repeat = RepeatRule.IfUnavailable }
+        );
     }
 
     private static async Task<string> GetAsync(ServerProcess member)
     {
         using var channel = Connect(member);
         var range = new RangeRequest { Key = Serializable.Key };
-        var answer = await channel.UnaryAsync("/etcdserverpb.KV/Range", range, RangeResponse.Parser, new CallOptions { Repeat = RepeatRule.IfUnavailable });
+        var answer = await channel.UnaryAsync(
+            "/etcdserverpb.KV/Range",
+            range,
+            RangeResponse.Parser,
+            new CallOptions { Repeat = RepeatRule.IfUnavailable }
+        );
         return answer.Kvs.Single().Value.ToStringUtf8();
     }
 
@@ -230,11 +288,15 @@ public sealed class WrongDataTests : IDisposable
 
     private static async Task CtlAsync(ServerProcess member, params string[] words)
     {
-        var result = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--dial-timeout=1m", .. words]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["--endpoints", member.Endpoint, "--dial-timeout=1m", .. words]
+        );
         result.ExitCode.Should().Be(0, result.Errors);
     }
 
-    private static string FlagOf(ServerProcess member, string flag) => member.Arguments.SkipWhile(word => word != flag).ElementAt(1);
+    private static string FlagOf(ServerProcess member, string flag) =>
+        member.Arguments.SkipWhile(word => word != flag).ElementAt(1);
 
     private static string DirectoryOf(ServerProcess member) => FlagOf(member, "--data-dir");
 }

@@ -19,7 +19,10 @@ public sealed class AddressFlagTests
     [InlineData("http://b:1/x", "URL must not contain a path: http://b:1/x")]
     public void OtherMember_ThatCannotBeDialled_IsRefusedInEtcdsWords(string url, string message)
     {
-        var refusal = Invoking(() => Read($"--initial-cluster=default=http://localhost:2380,b={url}")).Should().ThrowExactly<ConfigurationException>().Which;
+        var refusal = Invoking(() => Read($"--initial-cluster=default=http://localhost:2380,b={url}"))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         refusal.Message.Should().Be("--initial-cluster: " + message);
     }
 
@@ -38,13 +41,18 @@ public sealed class AddressFlagTests
     {
         var options = Read("--initial-advertise-peer-urls=" + url, "--initial-cluster=default=" + url);
         options.InitialCluster["default"].Should().Equal(url);
-        options.Warnings.Should().Equal($"--initial-advertise-peer-urls: other machines cannot reach {url}: {NoForm}{url}");
+        options
+            .Warnings.Should()
+            .Equal($"--initial-advertise-peer-urls: other machines cannot reach {url}: {NoForm}{url}");
     }
 
     [Fact]
     public void DiscoveryService_ThatCannotBeDialled_IsRefused()
     {
-        var refusal = Invoking(() => Read("--discovery-endpoints=http://a..b:2379", "--discovery-token=t")).Should().ThrowExactly<ConfigurationException>().Which;
+        var refusal = Invoking(() => Read("--discovery-endpoints=http://a..b:2379", "--discovery-token=t"))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         refusal.Message.Should().Be("--discovery-endpoints: endpoint \"http://a..b:2379\" is not a host with a port");
     }
 
@@ -52,16 +60,32 @@ public sealed class AddressFlagTests
     [Fact]
     public void ListenersSocket_WithAPathTooLongForTheSystem_IsRefused()
     {
-        using var sockets = new ListenSockets(sharesPorts: false, new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None));
+        using var sockets = new ListenSockets(
+            sharesPorts: false,
+            new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
+        );
         var url = "unix://" + new string('a', 107);
-        var refusal = Invoking(() => sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", url)])).Should().ThrowExactly<StartException>().Which;
-        refusal.Message.Should().Be($"--listen-client-urls: Failed to bind to address {url}: the path is too long; use a shorter one");
+        var refusal = Invoking(() => sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", url)]))
+            .Should()
+            .ThrowExactly<StartException>()
+            .Which;
+        refusal
+            .Message.Should()
+            .Be($"--listen-client-urls: Failed to bind to address {url}: the path is too long; use a shorter one");
     }
 
     [Fact]
     public void OddAddress_IsTakenOrRefusedInOneLine()
     {
-        string[] flags = ["initial-advertise-peer-urls", "advertise-client-urls", "listen-peer-urls", "listen-client-urls", "listen-metrics-urls", "initial-cluster"];
+        string[] flags =
+        [
+            "initial-advertise-peer-urls",
+            "advertise-client-urls",
+            "listen-peer-urls",
+            "listen-client-urls",
+            "listen-metrics-urls",
+            "initial-cluster",
+        ];
         var chance = new Prng(4);
         var refused = 0;
         for (var i = 0; i < 1_000; i++)
@@ -69,7 +93,9 @@ public sealed class AddressFlagTests
             var flag = flags[chance.Below(flags.Length)];
             try
             {
-                Read($"--{flag}={(flag == "initial-cluster" ? "default=http://localhost:2380,b=" : "")}{OddUrls.Next(chance)}");
+                Read(
+                    $"--{flag}={(flag == "initial-cluster" ? "default=http://localhost:2380,b=" : "")}{OddUrls.Next(chance)}"
+                );
             }
             catch (ConfigurationException)
             {

@@ -35,7 +35,11 @@ public sealed class CommandLineTests
     public void Value_OfAnyCharacters_IsTakenAsItIs(string value)
     {
         foreach (var arguments in new string[][] { ["--name", value], ["-name=" + value] })
-            Settings.Join(ServerCommandLine.Read(arguments), new Dictionary<string, string>()).Get(ServerOptions.NameFlag).Should().Be(value);
+            Settings
+                .Join(ServerCommandLine.Read(arguments), new Dictionary<string, string>())
+                .Get(ServerOptions.NameFlag)
+                .Should()
+                .Be(value);
     }
 
     [Theory]
@@ -47,7 +51,10 @@ public sealed class CommandLineTests
     [InlineData(1, "\"serve\" is not a valid flag", "serve")]
     public void WrongWord_IsOneClearLineWithGosExitCode(int exitCode, string message, params string[] arguments)
     {
-        var exception = Invoking(() => ServerCommandLine.Read(arguments)).Should().ThrowExactly<ConfigurationException>().Which;
+        var exception = Invoking(() => ServerCommandLine.Read(arguments))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         exception.Message.Should().Be(message);
         exception.ExitCode.Should().Be(exitCode);
     }

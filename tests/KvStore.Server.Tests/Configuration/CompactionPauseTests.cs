@@ -7,7 +7,12 @@ public sealed class CompactionPauseTests
     [InlineData("1h", 3600L)]
     public void Pause_MayBeAsLongAsAskedFor(string text, long? seconds)
     {
-        var options = ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(["--compaction-sleep-interval", text]), new Dictionary<string, string>()));
+        var options = ServerOptionsReader.Read(
+            Settings.Join(
+                ServerCommandLine.Read(["--compaction-sleep-interval", text]),
+                new Dictionary<string, string>()
+            )
+        );
         ((long?)options.CompactionPause?.TotalSeconds).Should().Be(seconds);
     }
 }

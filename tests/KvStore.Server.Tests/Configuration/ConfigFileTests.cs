@@ -12,7 +12,8 @@ public sealed class ConfigFileTests : IDisposable
     [Fact]
     public void Keys_OfEveryForm_AreRead()
     {
-        var file = Write("""
+        var file = Write(
+            """
             # as in etcd's sample
             name: 'm1'
             data-dir: /var/lib/m1
@@ -38,7 +39,8 @@ public sealed class ConfigFileTests : IDisposable
                 - c
                 - d
               skip-client-san-verification: true
-            """);
+            """
+        );
         var options = Read(["--config-file", file]);
         options.Name.Should().Be("m1");
         options.DataDirectory.Should().Be("/var/lib/m1");
@@ -62,18 +64,24 @@ public sealed class ConfigFileTests : IDisposable
     }
 
     [Fact]
-    public void Json_IsYaml() => Read(["--config-file", Write("""{"name": "j", "max-txn-ops": 7}""")]).Name.Should().Be("j");
+    public void Json_IsYaml() =>
+        Read(["--config-file", Write("""{"name": "j", "max-txn-ops": 7}""")]).Name.Should().Be("j");
 
     [Theory]
     [InlineData("")]
     [InlineData("# nothing\n")]
     [InlineData("null")]
-    public void Nothing_MeansTheDefaults(string content) => Read(["--config-file", Write(content)]).Name.Should().Be("default");
+    public void Nothing_MeansTheDefaults(string content) =>
+        Read(["--config-file", Write(content)]).Name.Should().Be("default");
 
     [Fact]
     public void FlagsAndVariables_BesideAFile_AreIgnored()
     {
-        var options = Read(["--name=flag", "--heartbeat-interval=7", "--config-file", Write("name: file")], ("ETCD_ELECTION_TIMEOUT", "7"), ("ETCD_NO_SUCH", "1"));
+        var options = Read(
+            ["--name=flag", "--heartbeat-interval=7", "--config-file", Write("name: file")],
+            ("ETCD_ELECTION_TIMEOUT", "7"),
+            ("ETCD_NO_SUCH", "1")
+        );
         options.Name.Should().Be("file");
         options.HeartbeatInterval.Should().Be(TimeSpan.FromMilliseconds(100));
         options.ElectionTimeout.Should().Be(TimeSpan.FromSeconds(1));
@@ -85,15 +93,23 @@ public sealed class ConfigFileTests : IDisposable
 
     [Fact]
     public void ListenWithoutAdvertise_IsFineInAFile() =>
-        Read(["--config-file", Write("listen-client-urls: http://127.0.0.1:1")]).AdvertiseClient.Should().Equal("http://localhost:2379");
+        Read(["--config-file", Write("listen-client-urls: http://127.0.0.1:1")])
+            .AdvertiseClient.Should()
+            .Equal("http://localhost:2379");
 
     [Fact]
     public void CertificateWithoutKey_IsFineInAFileWhoseListenersSpeakClearText()
     {
         const string certificate = "client-transport-security:\n  cert-file: none.crt\n";
-        Read(["--config-file", Write("listen-client-urls: http://127.0.0.1:1\n" + certificate)]).ClientTls.HasCertificate.Should().BeFalse();
-        var refused = Invoking(() => Read(["--config-file", Write("listen-client-urls: https://127.0.0.1:1\n" + certificate)]))
-            .Should().ThrowExactly<ConfigurationException>().Which;
+        Read(["--config-file", Write("listen-client-urls: http://127.0.0.1:1\n" + certificate)])
+            .ClientTls.HasCertificate.Should()
+            .BeFalse();
+        var refused = Invoking(() =>
+                Read(["--config-file", Write("listen-client-urls: https://127.0.0.1:1\n" + certificate)])
+            )
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         refused.Message.Should().EndWith(": line 3: --cert-file and --key-file must both be present or both absent");
     }
 
@@ -101,31 +117,55 @@ public sealed class ConfigFileTests : IDisposable
     public void UnknownKey_IsIgnoredWithAWarning()
     {
         var options = Read(["--config-file", Write("no-such: 1\nclient-transport-security: {nor-this: 1}\n")]);
-        options.Warnings.Select(warning => warning.Split(' ')[4]).Should().Equal("no-such", "client-transport-security.nor-this");
+        options
+            .Warnings.Select(warning => warning.Split(' ')[4])
+            .Should()
+            .Equal("no-such", "client-transport-security.nor-this");
         options.ClientTls.HasCertificate.Should().BeFalse();
     }
 
     [Theory]
     [InlineData("heartbeat-interval: x", "heartbeat-interval: expected a whole number that is not negative, not \"x\"")]
-    [InlineData("heartbeat-interval: -1", "heartbeat-interval: expected a whole number that is not negative, not \"-1\"")]
+    [InlineData(
+        "heartbeat-interval: -1",
+        "heartbeat-interval: expected a whole number that is not negative, not \"-1\""
+    )]
     [InlineData("pre-vote: 2", "pre-vote: expected true or false, not \"2\"")]
-    [InlineData("watch-progress-notify-interval: 5 s", "watch-progress-notify-interval: expected a duration in nanoseconds or with a unit, such as 5s, not \"5 s\"")]
+    [InlineData(
+        "watch-progress-notify-interval: 5 s",
+        "watch-progress-notify-interval: expected a duration in nanoseconds or with a unit, such as 5s, not \"5 s\""
+    )]
     [InlineData("data-dir: [a]", "data-dir: expected one value")]
     [InlineData("log-outputs: {a: b}", "log-outputs: expected one value")]
-    [InlineData("peer-transport-security: x", "peer-transport-security: expected keys and values in indented lines below it")]
+    [InlineData(
+        "peer-transport-security: x",
+        "peer-transport-security: expected keys and values in indented lines below it"
+    )]
     [InlineData("initial-cluster-state: maybe", "unexpected clusterState \"maybe\"")]
     [InlineData("feature-gates: No=true", "invalid value \"No=true\" for feature-gates: unrecognized feature gate: No")]
-    [InlineData("election-timeout: 200", "--election-timeout[200ms] should be at least as 5 times as --heartbeat-interval[100ms]")]
+    [InlineData(
+        "election-timeout: 200",
+        "--election-timeout[200ms] should be at least as 5 times as --heartbeat-interval[100ms]"
+    )]
     [InlineData("auto-compaction-mode: x", "unknown auto-compaction-mode \"x\"")]
-    [InlineData("auto-compaction-retention: soon", "error parsing CompactionRetention: \"soon\" is not valid with --auto-compaction-mode=periodic")]
+    [InlineData(
+        "auto-compaction-retention: soon",
+        "error parsing CompactionRetention: \"soon\" is not valid with --auto-compaction-mode=periodic"
+    )]
     [InlineData("tls-max-version: TLS1.0", "unexpected TLS version \"TLS1.0\" (must be one of: TLS1.2, TLS1.3)")]
     [InlineData("logger: x", "unknown logger option \"x\"")]
     [InlineData("cipher-suites: [x]", "unexpected TLS cipher suite \"x\"")]
-    [InlineData("initial-cluster: a=http://localhost:2380", "couldn't find local name \"default\" in the initial cluster configuration")]
+    [InlineData(
+        "initial-cluster: a=http://localhost:2380",
+        "couldn't find local name \"default\" in the initial cluster configuration"
+    )]
     public void WrongValue_EndsWithOneLineThatNamesItsPlace(string content, string message)
     {
         var file = Write("# settings\n" + content);
-        var exception = Invoking(() => Read(["--config-file", file])).Should().ThrowExactly<ConfigurationException>().Which;
+        var exception = Invoking(() => Read(["--config-file", file]))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         exception.Message.Should().Be($"--config-file: {file}: line 2: {message}");
         exception.ExitCode.Should().Be(1);
     }
@@ -140,7 +180,10 @@ public sealed class ConfigFileTests : IDisposable
     public void NoYaml_EndsWithOneLineThatNamesTheFile(string content)
     {
         var file = Write(content);
-        var exception = Invoking(() => Read(["--config-file", file])).Should().ThrowExactly<ConfigurationException>().Which;
+        var exception = Invoking(() => Read(["--config-file", file]))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         exception.Message.Should().StartWith($"--config-file: {file}: line ");
         exception.Message.Should().NotContain("\n");
     }
@@ -156,7 +199,11 @@ public sealed class ConfigFileTests : IDisposable
 
     [Fact]
     public void NoFile_EndsWithEtcdsLine() =>
-        Invoking(() => Read(["--config-file=/no/such"])).Should().ThrowExactly<ConfigurationException>().Which.Message.Should().Be("open /no/such: no such file or directory");
+        Invoking(() => Read(["--config-file=/no/such"]))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which.Message.Should()
+            .Be("open /no/such: no such file or directory");
 
     private string Write(string content)
     {
@@ -167,6 +214,10 @@ public sealed class ConfigFileTests : IDisposable
     }
 
     private static ServerOptions Read(string[] arguments, params (string Name, string Value)[] environment) =>
-        ServerOptionsReader.Read(Settings.Join(
-            ServerCommandLine.Read(arguments), environment.ToDictionary(pair => pair.Name, pair => pair.Value, StringComparer.Ordinal)));
+        ServerOptionsReader.Read(
+            Settings.Join(
+                ServerCommandLine.Read(arguments),
+                environment.ToDictionary(pair => pair.Name, pair => pair.Value, StringComparer.Ordinal)
+            )
+        );
 }

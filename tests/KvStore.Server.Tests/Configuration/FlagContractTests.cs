@@ -32,26 +32,35 @@ public sealed class FlagContractTests : IDisposable
         if (flag!.Effect != FlagEffect.Refused && name != "config-file")
             Settings.Join(ServerCommandLine.Read([]), Variables(flag, value)).TextOf(flag).Should().Be(value);
         // etcd has some lists as lists and others as text. Here both forms are read.
-        string[] forms = flag switch { ServerFlag<TimeSpan> => ["7000000000"], ServerFlag<string[]> => [value, $"[{value}]"], _ => [value] };
+        string[] forms = flag switch
+        {
+            ServerFlag<TimeSpan> => ["7000000000"],
+            ServerFlag<string[]> => [value, $"[{value}]"],
+            _ => [value],
+        };
         foreach (var written in forms)
             InFile(key == "-" ? name : key, flag, written, value).Should().Be(key == "-" ? null : value);
     }
 
-    private static string ValueFor(ServerFlag flag) => flag switch
-    {
-        { Name: "feature-gates" } => "AllAlpha=true",
-        ServerFlag<bool> => flag.Default == "true" ? "false" : "true",
-        ServerFlag<ulong> or ServerFlag<long> => "7",
-        ServerFlag<TimeSpan> => "7s",
-        _ => "new",
-    };
+    private static string ValueFor(ServerFlag flag) =>
+        flag switch
+        {
+            { Name: "feature-gates" } => "AllAlpha=true",
+            ServerFlag<bool> => flag.Default == "true" ? "false" : "true",
+            ServerFlag<ulong> or ServerFlag<long> => "7",
+            ServerFlag<TimeSpan> => "7s",
+            _ => "new",
+        };
 
     /// <summary>The discovery token and endpoints must be set together, wherever the settings come from.</summary>
     private static Dictionary<string, string> Variables(ServerFlag flag, string value)
     {
         var variables = new Dictionary<string, string>(StringComparer.Ordinal);
         if (flag.Name is "discovery-token" or "discovery-endpoints")
-            (variables["ETCD_DISCOVERY_TOKEN"], variables["ETCD_DISCOVERY_ENDPOINTS"]) = ("other", "http://127.0.0.1:1");
+            (variables["ETCD_DISCOVERY_TOKEN"], variables["ETCD_DISCOVERY_ENDPOINTS"]) = (
+                "other",
+                "http://127.0.0.1:1"
+            );
         variables[flag.Variable] = value;
         return variables;
     }
@@ -59,12 +68,22 @@ public sealed class FlagContractTests : IDisposable
     private string? InFile(string key, ServerFlag flag, string written, string value)
     {
         var levels = key.Split('.');
-        var text = string.Concat(levels.Select((level, depth) => new string(' ', depth * 2) + level + ":" + (depth == levels.Length - 1 ? " " + written : "") + "\n"));
+        var text = string.Concat(
+            levels.Select(
+                (level, depth) =>
+                    new string(' ', depth * 2) + level + ":" + (depth == levels.Length - 1 ? " " + written : "") + "\n"
+            )
+        );
         var file = _folder.Combine("etcd.yaml");
         File.WriteAllText(file, text);
         var content = ConfigFile.Read(file);
         var read = content.Values.GetValueOrDefault(flag.Name);
         // Whatever the unit, it is the same time.
-        return flag is ServerFlag<TimeSpan> && GoDuration.TryParse(read ?? "", out var time) && time == TimeSpan.FromSeconds(7) ? value : read;
+        return
+            flag is ServerFlag<TimeSpan>
+            && GoDuration.TryParse(read ?? "", out var time)
+            && time == TimeSpan.FromSeconds(7)
+            ? value
+            : read;
     }
 }

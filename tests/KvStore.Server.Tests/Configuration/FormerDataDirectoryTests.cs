@@ -26,7 +26,11 @@ public sealed class FormerDataDirectoryTests : IDisposable
         if (isSame)
             Read(path);
         else
-            Invoking(() => Read(path)).Should().ThrowExactly<ConfigurationException>().Which.Message.Should().Contain($"this member's data is in {_folder.Combine(former)},");
+            Invoking(() => Read(path))
+                .Should()
+                .ThrowExactly<ConfigurationException>()
+                .Which.Message.Should()
+                .Contain($"this member's data is in {_folder.Combine(former)},");
     }
 
     /// <summary>Once the operator has moved the data, the old directory no longer causes an error.</summary>
@@ -42,10 +46,15 @@ public sealed class FormerDataDirectoryTests : IDisposable
     private string Save(string file)
     {
         var path = _folder.Combine("etcd.conf.yml");
-        File.WriteAllBytes(path, Encoding.UTF8.GetBytes(string.Format(System.Globalization.CultureInfo.InvariantCulture, file, _folder.Path)));
+        File.WriteAllBytes(
+            path,
+            Encoding.UTF8.GetBytes(string.Format(System.Globalization.CultureInfo.InvariantCulture, file, _folder.Path))
+        );
         return path;
     }
 
     private static ServerOptions Read(string path) =>
-        ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(["--config-file", path]), new Dictionary<string, string>()));
+        ServerOptionsReader.Read(
+            Settings.Join(ServerCommandLine.Read(["--config-file", path]), new Dictionary<string, string>())
+        );
 }

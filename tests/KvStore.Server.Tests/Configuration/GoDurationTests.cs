@@ -32,5 +32,6 @@ public sealed class GoDurationTests
     [InlineData(625_000_000, "1m2.5s")]
     [InlineData(36_000_000_000, "1h0m0s")]
     [InlineData(-10_000_000, "-1s")]
-    public void Format_WritesAsGoDoes(long ticks, string text) => GoDuration.Format(TimeSpan.FromTicks(ticks)).Should().Be(text);
+    public void Format_WritesAsGoDoes(long ticks, string text) =>
+        GoDuration.Format(TimeSpan.FromTicks(ticks)).Should().Be(text);
 }

@@ -30,21 +30,32 @@ public sealed class MaintenanceSettingsTests
     [InlineData("revision", "-10m")]
     public void Retention_ThatMeansNothing_IsRefused(string mode, string retention)
     {
-        var refused = Invoking(() => Read($"--auto-compaction-mode={mode}", $"--auto-compaction-retention={retention}")).Should().ThrowExactly<ConfigurationException>().Which;
+        var refused = Invoking(() => Read($"--auto-compaction-mode={mode}", $"--auto-compaction-retention={retention}"))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         refused.Message.Should().StartWith("error parsing CompactionRetention: ");
     }
 
     [Fact]
     public void Mode_Unknown_IsRefused() =>
-        Invoking(() => Read("--auto-compaction-mode=x")).Should().ThrowExactly<ConfigurationException>().Which.Message.Should().Be("unknown auto-compaction-mode \"x\"");
+        Invoking(() => Read("--auto-compaction-mode=x"))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which.Message.Should()
+            .Be("unknown auto-compaction-mode \"x\"");
 
     [Fact]
     public void Checks_FollowFlagsAndGates()
     {
         var off = Read();
-        (off.ChecksAtStart, off.CheckInterval, off.CompactionCheckInterval).Should().Be((false, TimeSpan.Zero, TimeSpan.Zero));
+        (off.ChecksAtStart, off.CheckInterval, off.CompactionCheckInterval)
+            .Should()
+            .Be((false, TimeSpan.Zero, TimeSpan.Zero));
         var on = Read("--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true", "--corrupt-check-time=4h");
-        (on.ChecksAtStart, on.CheckInterval, on.CompactionCheckInterval).Should().Be((true, TimeSpan.FromHours(4), TimeSpan.FromMinutes(1)));
+        (on.ChecksAtStart, on.CheckInterval, on.CompactionCheckInterval)
+            .Should()
+            .Be((true, TimeSpan.FromHours(4), TimeSpan.FromMinutes(1)));
         Invoking(() => Read("--compact-hash-check-time=0s")).Should().ThrowExactly<ConfigurationException>();
         Invoking(() => Read("--corrupt-check-time=-1s")).Should().ThrowExactly<ConfigurationException>();
     }

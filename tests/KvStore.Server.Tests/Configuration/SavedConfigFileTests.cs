@@ -32,88 +32,242 @@ public sealed class SavedConfigFileTests : IDisposable
     {
         ["as it is"] = Utf8,
         ["UTF-8 with a byte-order mark"] = static text => [.. Encoding.UTF8.Preamble, .. Utf8(text)],
-        ["UTF-16 with a byte-order mark"] = static text => [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes(text)],
-        ["UTF-16, big end first"] = static text => [.. Encoding.BigEndianUnicode.Preamble, .. Encoding.BigEndianUnicode.GetBytes(text)],
+        ["UTF-16 with a byte-order mark"] = static text =>
+            [.. Encoding.Unicode.Preamble, .. Encoding.Unicode.GetBytes(text)],
+        ["UTF-16, big end first"] = static text =>
+            [.. Encoding.BigEndianUnicode.Preamble, .. Encoding.BigEndianUnicode.GetBytes(text)],
         ["UTF-16 without a mark"] = static text => Encoding.Unicode.GetBytes(text),
         ["UTF-16 without a mark, big end first"] = static text => Encoding.BigEndianUnicode.GetBytes(text),
         ["UTF-32"] = static text => [.. Encoding.UTF32.Preamble, .. Encoding.UTF32.GetBytes(text)],
-        ["a comment in Latin-1"] = static text => [.. Encoding.Latin1.GetBytes(text.Split('\n')[0]), .. Utf8(text[text.IndexOf('\n', StringComparison.Ordinal)..])],
+        ["a comment in Latin-1"] = static text =>
+            [
+                .. Encoding.Latin1.GetBytes(text.Split('\n')[0]),
+                .. Utf8(text[text.IndexOf('\n', StringComparison.Ordinal)..]),
+            ],
         ["Windows line ends"] = static text => Utf8(text.Replace("\n", "\r\n", StringComparison.Ordinal)),
         ["old Mac line ends"] = static text => Utf8(text.Replace('\n', '\r')),
         ["two kinds of line ends"] = static text => Utf8(text.Replace("1\n", "1\r\n", StringComparison.Ordinal)),
         ["no line end at the end"] = static text => Utf8(text.TrimEnd()),
         ["empty lines"] = static text => Utf8("\n\n" + text.Replace("\n", "\n\n", StringComparison.Ordinal)),
         ["lines of spaces"] = static text => Utf8(text.Replace("\n", "\n   \n", StringComparison.Ordinal)),
-        ["spaces and tabs at the ends of lines"] = static text => Utf8(text.Replace("\n", "  \t\n", StringComparison.Ordinal)),
+        ["spaces and tabs at the ends of lines"] = static text =>
+            Utf8(text.Replace("\n", "  \t\n", StringComparison.Ordinal)),
         ["a line of dashes at the top"] = static text => Utf8("---\n" + text),
         ["a line of dashes at the end"] = static text => Utf8(text + "---\n"),
-        ["keys in capitals"] = static text => Utf8(string.Join('\n', text.Split('\n').Select(static line => line.Split(": ") is [var key, var value] ? $"{key.ToUpperInvariant()}: {value}" : line.ToUpperInvariant()))
-            .Replace("- A", "- a", StringComparison.Ordinal).Replace("- B", "- b", StringComparison.Ordinal)),
+        ["keys in capitals"] = static text =>
+            Utf8(
+                string.Join(
+                        '\n',
+                        text.Split('\n')
+                            .Select(static line =>
+                                line.Split(": ") is [var key, var value]
+                                    ? $"{key.ToUpperInvariant()}: {value}"
+                                    : line.ToUpperInvariant()
+                            )
+                    )
+                    .Replace("- A", "- a", StringComparison.Ordinal)
+                    .Replace("- B", "- b", StringComparison.Ordinal)
+            ),
         ["a key as a title"] = Replaced("data-dir", "Data-Dir"),
         ["words in capitals"] = Replaced(("warn", "WARN"), ("false", "FALSE"), ("http:", "HTTP:")),
-        ["numbers and words as texts"] = Replaced((": 200\n", ": \"200\"\n"), ("8589934592", "'8589934592'"), ("false", "\"false\"")),
-        ["numbers as programs write them"] = Replaced((": 200\n", ": 0xC8\n"), ("2000\n", "2_000.0\n"), ("8589934592", "8.589934592e+09"), ("5000000000", "5e+09")),
-        ["numbers in other bases, with a sign"] = Replaced((": 200\n", ": 0b11001000\n"), ("2000\n", "0o3720\n"), ("8589934592", "+8589934592")),
+        ["numbers and words as texts"] = Replaced(
+            (": 200\n", ": \"200\"\n"),
+            ("8589934592", "'8589934592'"),
+            ("false", "\"false\"")
+        ),
+        ["numbers as programs write them"] = Replaced(
+            (": 200\n", ": 0xC8\n"),
+            ("2000\n", "2_000.0\n"),
+            ("8589934592", "8.589934592e+09"),
+            ("5000000000", "5e+09")
+        ),
+        ["numbers in other bases, with a sign"] = Replaced(
+            (": 200\n", ": 0b11001000\n"),
+            ("2000\n", "0o3720\n"),
+            ("8589934592", "+8589934592")
+        ),
         ["a duration with its unit"] = Replaced("5000000000", "5s"),
         ["no as a word"] = Replaced("false", "No"),
-        ["lists where etcd has text"] = Replaced("http://127.0.0.1:1,http://127.0.0.1:2", "[http://127.0.0.1:1, 'http://127.0.0.1:2']"),
+        ["lists where etcd has text"] = Replaced(
+            "http://127.0.0.1:1,http://127.0.0.1:2",
+            "[http://127.0.0.1:1, 'http://127.0.0.1:2']"
+        ),
         ["text where etcd has a list"] = Replaced("\n    - a\n    - b", " a, b"),
         ["a URL twice"] = Replaced("http://127.0.0.1:2", "http://127.0.0.1:2,http://127.0.0.1:2"),
         ["a key twice with one value"] = static text => Utf8(text + "name: m1\n"),
         ["a key twice: the last counts"] = static text => Utf8("name: other\n" + text),
         ["a key twice, first without a value"] = static text => Utf8("data-dir:\n" + text),
         ["another key again, without its value"] = static text => Utf8(text + "log-format: json\nlog-format:\n"),
-        ["a block from elsewhere"] = static text => Utf8(text.Replace("peer-transport-security:", "client-transport-security: &names", StringComparison.Ordinal) + "peer-transport-security:\n  <<: *names\n"),
-        ["JSON"] = static text => Utf8(string.Join(",\n", text.Split('\n')[1..11].Select(static line => line.Split(": ") is [var key, var value] ? $"\"{key}\": \"{value}\"" : line)
-            .Prepend("{\"peer-transport-security\": {\"allowed-cn\": [\"a\", \"b\"]}")) + "}"),
+        ["a block from elsewhere"] = static text =>
+            Utf8(
+                text.Replace("peer-transport-security:", "client-transport-security: &names", StringComparison.Ordinal)
+                    + "peer-transport-security:\n  <<: *names\n"
+            ),
+        ["JSON"] = static text =>
+            Utf8(
+                string.Join(
+                    ",\n",
+                    text.Split('\n')[1..11]
+                        .Select(static line =>
+                            line.Split(": ") is [var key, var value] ? $"\"{key}\": \"{value}\"" : line
+                        )
+                        .Prepend("{\"peer-transport-security\": {\"allowed-cn\": [\"a\", \"b\"]}")
+                ) + "}"
+            ),
     };
 
-    private static readonly Dictionary<string, (Func<string, byte[]> Save, int Line, string Cause)> _refused = new(StringComparer.Ordinal)
+    private static readonly Dictionary<string, (Func<string, byte[]> Save, int Line, string Cause)> _refused = new(
+        StringComparer.Ordinal
+    )
     {
-        ["Latin-1"] = (Encoding.Latin1.GetBytes, 3, "data-dir: \"FOLDER/M\uFFFDller\" has a character that is not UTF-8"),
-        ["a key outside its block"] = (static text => Utf8(text + "client-cert-auth: true\n"), 16, "move it to the indented lines below client-transport-security"),
-        ["a key inside a block"] = (static text => Utf8(text + "  data-dir: x\n"), 16, "move it out of the block, to the start of a line"),
+        ["Latin-1"] = (
+            Encoding.Latin1.GetBytes,
+            3,
+            "data-dir: \"FOLDER/M\uFFFDller\" has a character that is not UTF-8"
+        ),
+        ["a key outside its block"] = (
+            static text => Utf8(text + "client-cert-auth: true\n"),
+            16,
+            "move it to the indented lines below client-transport-security"
+        ),
+        ["a key inside a block"] = (
+            static text => Utf8(text + "  data-dir: x\n"),
+            16,
+            "move it out of the block, to the start of a line"
+        ),
         ["the name of a variable"] = (static text => Utf8(text + "ETCD_DATA_DIR: x\n"), 16, "use the key data-dir"),
         ["a path that was damaged before"] = (Replaced("ü", "\uFFFD"), 3, "lost when the file was converted"),
-        ["an accent of its own"] = (Replaced("ü", "u\u0308"), 3, "an accent as a separate character (U+0308), as macOS writes it, and this directory does not exist"),
-        ["a long dash in a path"] = (Replaced("Müller", "etcd–1"), 3, "a long dash (U+2013), and this directory does not exist"),
+        ["an accent of its own"] = (
+            Replaced("ü", "u\u0308"),
+            3,
+            "an accent as a separate character (U+0308), as macOS writes it, and this directory does not exist"
+        ),
+        ["a long dash in a path"] = (
+            Replaced("Müller", "etcd–1"),
+            3,
+            "a long dash (U+2013), and this directory does not exist"
+        ),
         ["a no-break space after a key"] = (Replaced("name: m1", "name:\u00A0m1"), 2, "a special space (U+00A0)"),
-        ["a no-break space that makes a text of the first lines"] = (static text => Utf8(text.Replace("name: m1", "name:\u00A0'm1'\n\n# where the data is", StringComparison.Ordinal)), 2, "a special space (U+00A0)"),
-        ["a no-break space in a value"] = (Replaced("m1", "m\u00A01"), 2, "name: \"m\u00A01\" has a special space (U+00A0)"),
-        ["a no-break space as indent"] = (Replaced("  allowed-cn", "\u00A0\u00A0allowed-cn"), 13, "a special space (U+00A0)"),
+        ["a no-break space that makes a text of the first lines"] = (
+            static text =>
+                Utf8(text.Replace("name: m1", "name:\u00A0'm1'\n\n# where the data is", StringComparison.Ordinal)),
+            2,
+            "a special space (U+00A0)"
+        ),
+        ["a no-break space in a value"] = (
+            Replaced("m1", "m\u00A01"),
+            2,
+            "name: \"m\u00A01\" has a special space (U+00A0)"
+        ),
+        ["a no-break space as indent"] = (
+            Replaced("  allowed-cn", "\u00A0\u00A0allowed-cn"),
+            13,
+            "a special space (U+00A0)"
+        ),
         ["an invisible character"] = (Replaced("m1", "m1\u200B"), 2, "an invisible character (U+200B)"),
         ["typographic quotation marks"] = (Replaced("m1", "“m1”"), 2, "name: “m1” has typographic quotation marks"),
         ["a tab as indent"] = (Replaced("  allowed-cn", "\tallowed-cn"), 13, "indent with spaces, not with a tab"),
-        ["a block of code from a page"] = (static text => Utf8("```yaml\n" + text + "```\n"), 1, "remove the marks of a code block (```)"),
+        ["a block of code from a page"] = (
+            static text => Utf8("```yaml\n" + text + "```\n"),
+            1,
+            "remove the marks of a code block (```)"
+        ),
         ["a period after a word"] = (Replaced("warn", "warn."), 8, "--log-level: unknown value \"warn.\""),
-        ["digits in groups"] = (Replaced("8589934592", "8,589,934,592"), 6, "quota-backend-bytes: expected a whole number, not \"8,589,934,592\""),
-        ["digits in groups with points"] = (Replaced(": 200\n", ": 2.000\n"), 4, "heartbeat-interval: expected a whole number that is not negative, not \"2.000\""),
+        ["digits in groups"] = (
+            Replaced("8589934592", "8,589,934,592"),
+            6,
+            "quota-backend-bytes: expected a whole number, not \"8,589,934,592\""
+        ),
+        ["digits in groups with points"] = (
+            Replaced(": 200\n", ": 2.000\n"),
+            4,
+            "heartbeat-interval: expected a whole number that is not negative, not \"2.000\""
+        ),
         ["a zero before a number"] = (Replaced(": 200\n", ": 0200\n"), 4, "not \"0200\"; remove the leading zero"),
         ["a minus of a word processor"] = (Replaced("8589934592", "−1"), 6, "not \"−1\""),
         ["a number that a spreadsheet shortened"] = (Replaced("8589934592", "8.59E+09"), 6, "not \"8.59E+09\""),
         ["the commas of a spreadsheet"] = (Replaced("name: m1", "name: m1,"), 2, "name: \"m1,\" ends with a separator"),
-        ["the commas of a spreadsheet after a block's key"] = (static text => Utf8(text.Replace("\n", ",\n", StringComparison.Ordinal)), 12, "remove the separators at the end of the line"),
+        ["the commas of a spreadsheet after a block's key"] = (
+            static text => Utf8(text.Replace("\n", ",\n", StringComparison.Ordinal)),
+            12,
+            "remove the separators at the end of the line"
+        ),
         ["the semicolons of a spreadsheet"] = (Replaced("Müller", "Müller;"), 3, "Müller;\" ends with a separator"),
-        ["the quotation marks of a spreadsheet"] = (Replaced("listen-client-urls: http://127.0.0.1:1,http://127.0.0.1:2", "\"listen-client-urls: http://127.0.0.1:1,http://127.0.0.1:2\""), 9, "the whole line is in quotation marks"),
+        ["the quotation marks of a spreadsheet"] = (
+            Replaced(
+                "listen-client-urls: http://127.0.0.1:1,http://127.0.0.1:2",
+                "\"listen-client-urls: http://127.0.0.1:1,http://127.0.0.1:2\""
+            ),
+            9,
+            "the whole line is in quotation marks"
+        ),
         ["a number and its unit"] = (Replaced(": 200\n", ": 200 ms\n"), 4, "not \"200 ms\""),
         ["neither yes nor no"] = (Replaced("false", "maybe"), 7, "pre-vote: expected true or false, not \"maybe\""),
-        ["an underscore in a key"] = (Replaced("data-dir", "data_dir"), 3, "unknown key data_dir; did you mean data-dir?"),
-        ["a guessed key"] = (Replaced("data-dir", "data-directory"), 3, "unknown key data-directory; did you mean data-dir?"),
-        ["everything below a heading"] = (static text => Utf8(("etcd:\n" + text).Replace("\n", "\n  ", StringComparison.Ordinal)), 1, "the keys below etcd have no effect"),
-        ["a block in two parts"] = (static text => Utf8(text + "peer-transport-security:\n  auto-tls: true\n"), 16, "is also in line 12, with other keys; join the two blocks"),
+        ["an underscore in a key"] = (
+            Replaced("data-dir", "data_dir"),
+            3,
+            "unknown key data_dir; did you mean data-dir?"
+        ),
+        ["a guessed key"] = (
+            Replaced("data-dir", "data-directory"),
+            3,
+            "unknown key data-directory; did you mean data-dir?"
+        ),
+        ["everything below a heading"] = (
+            static text => Utf8(("etcd:\n" + text).Replace("\n", "\n  ", StringComparison.Ordinal)),
+            1,
+            "the keys below etcd have no effect"
+        ),
+        ["a block in two parts"] = (
+            static text => Utf8(text + "peer-transport-security:\n  auto-tls: true\n"),
+            16,
+            "is also in line 12, with other keys; join the two blocks"
+        ),
         ["a slip in a key"] = (Replaced("data-dir", "data-dri"), 3, "unknown key data-dri; did you mean data-dir?"),
-        ["a slip in the key of a block"] = (Replaced("allowed-cn", "alowed-cn"), 13, "unknown key peer-transport-security.alowed-cn; did you mean peer-transport-security.allowed-cn?"),
+        ["a slip in the key of a block"] = (
+            Replaced("allowed-cn", "alowed-cn"),
+            13,
+            "unknown key peer-transport-security.alowed-cn; did you mean peer-transport-security.allowed-cn?"
+        ),
         ["a long dash in a key"] = (Replaced("data-dir", "data–dir"), 3, "did you mean data-dir?"),
-        ["a key again, without its value"] = (static text => Utf8(text + "data-dir:\n"), 16, "data-dir has no value here, but has one in line 3"),
-        ["a key again, with an empty value"] = (static text => Utf8(text + "name: ''\n"), 16, "name has no value here, but has one in line 2"),
-        ["two spellings of a key"] = (static text => Utf8("Name: other\n" + text), 3, "name is also in line 1, as Name, with another value"),
-        ["a line of dashes between settings"] = (Replaced("log-level", "---\nlog-level"), 8, "starts a second document"),
-        ["a block that is none"] = (Replaced("peer-transport-security:\n  allowed-cn:\n    - a\n    - b", "peer-transport-security: yes"), 12, "expected keys and values in indented lines below it"),
+        ["a key again, without its value"] = (
+            static text => Utf8(text + "data-dir:\n"),
+            16,
+            "data-dir has no value here, but has one in line 3"
+        ),
+        ["a key again, with an empty value"] = (
+            static text => Utf8(text + "name: ''\n"),
+            16,
+            "name has no value here, but has one in line 2"
+        ),
+        ["two spellings of a key"] = (
+            static text => Utf8("Name: other\n" + text),
+            3,
+            "name is also in line 1, as Name, with another value"
+        ),
+        ["a line of dashes between settings"] = (
+            Replaced("log-level", "---\nlog-level"),
+            8,
+            "starts a second document"
+        ),
+        ["a block that is none"] = (
+            Replaced("peer-transport-security:\n  allowed-cn:\n    - a\n    - b", "peer-transport-security: yes"),
+            12,
+            "expected keys and values in indented lines below it"
+        ),
         ["zeros at the end, after a crash"] = (static text => Utf8(text + "\0\0\0"), 16, "a zero byte"),
         ["a quotation mark that stays open"] = (Replaced("m1", "\"m1"), 2, "double-quoted scalar"),
-        ["a bracket that stays open"] = (Replaced("http://127.0.0.1:1,", "[http://127.0.0.1:1,"), 9, "this bracket is not closed"),
+        ["a bracket that stays open"] = (
+            Replaced("http://127.0.0.1:1,", "[http://127.0.0.1:1,"),
+            9,
+            "this bracket is not closed"
+        ),
         ["a colon without its space"] = (Replaced("name: m1", "name:m1"), 2, "write a space after \"name:\""),
-        ["times that do not fit each other"] = (Replaced("2000", "300"), 4, "--election-timeout[300ms] should be at least as 5 times as --heartbeat-interval[200ms]"),
+        ["times that do not fit each other"] = (
+            Replaced("2000", "300"),
+            4,
+            "--election-timeout[300ms] should be at least as 5 times as --heartbeat-interval[200ms]"
+        ),
         ["an address that is none"] = (Replaced("http://127.0.0.1:1,", "127.0.0.1:1,"), 9, "--listen-client-urls: "),
     };
 
@@ -131,9 +285,14 @@ public sealed class SavedConfigFileTests : IDisposable
     {
         var options = Read(_same[how]);
         (options.Name, options.DataDirectory).Should().Be(("m1", _folder.Combine("Müller")));
-        (options.HeartbeatInterval, options.ElectionTimeout).Should().Be((TimeSpan.FromMilliseconds(200), TimeSpan.FromSeconds(2)));
+        (options.HeartbeatInterval, options.ElectionTimeout)
+            .Should()
+            .Be((TimeSpan.FromMilliseconds(200), TimeSpan.FromSeconds(2)));
         (options.QuotaBytes, options.PreVote, options.LogLevel).Should().Be((8589934592, false, "warn"));
-        options.ListenClient.Select(static endpoint => endpoint.Url).Should().Equal("http://127.0.0.1:1", "http://127.0.0.1:2");
+        options
+            .ListenClient.Select(static endpoint => endpoint.Url)
+            .Should()
+            .Equal("http://127.0.0.1:1", "http://127.0.0.1:2");
         options.AdvertiseClient.Should().Equal("http://127.0.0.1:1");
         options.WatchProgressInterval.Should().Be(TimeSpan.FromSeconds(5));
         options.PeerTls.AllowedCommonNames.Should().Equal("a", "b");
@@ -157,7 +316,9 @@ public sealed class SavedConfigFileTests : IDisposable
     public void DataDirectory_WithAnOddNameThatExists_IsThatOne()
     {
         var odd = Directory.CreateDirectory(_folder.Combine("“Mu\u0308ller” – 1")).FullName;
-        Read(text => Utf8(text.Replace(_folder.Combine("Müller"), odd, StringComparison.Ordinal))).DataDirectory.Should().Be(odd);
+        Read(text => Utf8(text.Replace(_folder.Combine("Müller"), odd, StringComparison.Ordinal)))
+            .DataDirectory.Should()
+            .Be(odd);
     }
 
     [Theory]
@@ -178,7 +339,9 @@ public sealed class SavedConfigFileTests : IDisposable
         Directory.CreateDirectory(_folder.Combine("m1.etcd/member"));
         var content = ConfigFile.Read(path);
         content.Values.Should().NotContainKey("data-dir");
-        content.Warnings.Should().Equal("the configuration file's key data-dir is in lines 2 and 3; using the last one");
+        content
+            .Warnings.Should()
+            .Equal("the configuration file's key data-dir is in lines 2 and 3; using the last one");
     }
 
     /// <summary>Packages install such files, and etcd starts with them.</summary>
@@ -196,15 +359,22 @@ public sealed class SavedConfigFileTests : IDisposable
 
     private static Func<string, byte[]> Replaced(string old, string with) => Replaced((old, with));
 
-    private static Func<string, byte[]> Replaced(params (string Old, string With)[] changes) => text =>
-        Utf8(changes.Aggregate(text, static (text, change) => text.Contains(change.Old, StringComparison.Ordinal)
-            ? text.Replace(change.Old, change.With, StringComparison.Ordinal)
-            : throw new InvalidOperationException($"there is no {change.Old} to change")));
+    private static Func<string, byte[]> Replaced(params (string Old, string With)[] changes) =>
+        text =>
+            Utf8(
+                changes.Aggregate(text, static (text, change) =>
+                    text.Contains(change.Old, StringComparison.Ordinal)
+                        ? text.Replace(change.Old, change.With, StringComparison.Ordinal)
+                        : throw new InvalidOperationException($"there is no {change.Old} to change")
+                )
+            );
 
     private ServerOptions Read(Func<string, byte[]> save)
     {
         var path = _folder.Combine("etcd.yml");
         File.WriteAllBytes(path, save(Clean.Replace("FOLDER", _folder.Path, StringComparison.Ordinal)));
-        return ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(["--config-file", path]), new Dictionary<string, string>()));
+        return ServerOptionsReader.Read(
+            Settings.Join(ServerCommandLine.Read(["--config-file", path]), new Dictionary<string, string>())
+        );
     }
 }

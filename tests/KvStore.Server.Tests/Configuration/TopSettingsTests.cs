@@ -14,7 +14,11 @@ public sealed class TopSettingsTests
     [InlineData("metrics-prefix-depth", "-1")]
     [InlineData("metrics-prefix-delimiter", "")]
     public void Value_OutsideItsLimits_IsRefused(string flag, string value) =>
-        Invoking(() => Read($"--{flag}={value}")).Should().ThrowExactly<ConfigurationException>().WithMessage($"*{flag}: must *");
+        Invoking(() => Read($"--{flag}={value}"))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .WithMessage($"*{flag}: must *");
 
-    private static TopOptions Read(params string[] words) => ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(words), new Dictionary<string, string>())).Top;
+    private static TopOptions Read(params string[] words) =>
+        ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(words), new Dictionary<string, string>())).Top;
 }

@@ -18,13 +18,37 @@ public sealed class TypedValueTests
     public void Word_InAnyLetterCase_IsKnown(params string[] arguments)
     {
         var (options, clean) = (Read(arguments), Read([]));
-        (options.LogLevel, options.LogsForPeople, options.MeasuresCalls, options.JoinsExistingCluster, options.TlsMinVersion).Should().Be((clean.LogLevel, clean.LogsForPeople, clean.MeasuresCalls, clean.JoinsExistingCluster, clean.TlsMinVersion));
-        (options.ListenClient.Should().ContainSingle().Which is var listen ? (listen.Scheme, listen.Host, listen.Port) : default).Should().Be(("http", "localhost", 2379));
+        (
+            options.LogLevel,
+            options.LogsForPeople,
+            options.MeasuresCalls,
+            options.JoinsExistingCluster,
+            options.TlsMinVersion
+        )
+            .Should()
+            .Be(
+                (
+                    clean.LogLevel,
+                    clean.LogsForPeople,
+                    clean.MeasuresCalls,
+                    clean.JoinsExistingCluster,
+                    clean.TlsMinVersion
+                )
+            );
+        (
+            options.ListenClient.Should().ContainSingle().Which is var listen
+                ? (listen.Scheme, listen.Host, listen.Port)
+                : default
+        )
+            .Should()
+            .Be(("http", "localhost", 2379));
     }
 
     [Fact]
     public void CipherSuite_InSmallLetters_IsKnown() =>
-        Read(["--cipher-suites=tls_ecdhe_rsa_with_aes_128_gcm_sha256"]).CipherSuites.Should().Equal(Read(["--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"]).CipherSuites);
+        Read(["--cipher-suites=tls_ecdhe_rsa_with_aes_128_gcm_sha256"])
+            .CipherSuites.Should()
+            .Equal(Read(["--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"]).CipherSuites);
 
     /// <summary>Two schemes may share a port, and each 0 is a port of its own.</summary>
     [Theory]
@@ -34,28 +58,35 @@ public sealed class TypedValueTests
     [InlineData("http://127.0.0.1:7,http://127.0.0.1:8", 2)]
     [InlineData("http://127.0.0.1:0,http://127.0.0.1:0", 2)]
     public void ListenUrl_ThatStandsTwice_CountsOnce(string urls, int count) =>
-        Read(["--listen-client-urls=" + urls, "--advertise-client-urls=http://127.0.0.1:7"]).ListenClient.Should().HaveCount(count);
+        Read(["--listen-client-urls=" + urls, "--advertise-client-urls=http://127.0.0.1:7"])
+            .ListenClient.Should()
+            .HaveCount(count);
 
     [Theory]
     [InlineData("\"m1\"")]
     [InlineData("'m1'")]
     [InlineData("m1\r")]
     [InlineData("\"m1\"\r")]
-    public void Variable_WithWhatDockerLeavesInIt_IsClean(string value) => Read([], ("ETCD_NAME", value)).Name.Should().Be("m1");
+    public void Variable_WithWhatDockerLeavesInIt_IsClean(string value) =>
+        Read([], ("ETCD_NAME", value)).Name.Should().Be("m1");
 
     [Fact]
-    public void Variable_OfNothingButQuotationMarks_IsNotSet() => Read([], ("ETCD_NAME", "\"\"")).Name.Should().Be("default");
+    public void Variable_OfNothingButQuotationMarks_IsNotSet() =>
+        Read([], ("ETCD_NAME", "\"\"")).Name.Should().Be("default");
 
     /// <summary>A member that was started with the marks has its data there.</summary>
     [Fact]
-    public void Variable_ThatNamesADirectoryWithTheMarks_IsThatDirectory() => AssertIsThatDirectory($"\"kvstore-test-{Guid.NewGuid()}\"");
+    public void Variable_ThatNamesADirectoryWithTheMarks_IsThatDirectory() =>
+        AssertIsThatDirectory($"\"kvstore-test-{Guid.NewGuid()}\"");
 
     [Fact]
-    public void Variable_ThatNamesADirectoryWithACarriageReturn_IsThatDirectory() => AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\r");
+    public void Variable_ThatNamesADirectoryWithACarriageReturn_IsThatDirectory() =>
+        AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\r");
 
     /// <summary>An earlier release has put the data there.</summary>
     [Fact]
-    public void Variable_ThatNamesADirectoryWithLostBytes_IsThatDirectory() => AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\uFFFD");
+    public void Variable_ThatNamesADirectoryWithLostBytes_IsThatDirectory() =>
+        AssertIsThatDirectory($"kvstore-test-{Guid.NewGuid()}\uFFFD");
 
     /// <summary>.NET gives the program this text for "Müller" in Latin-1.</summary>
     [Theory]
@@ -65,8 +96,14 @@ public sealed class TypedValueTests
     public void Directory_WithBytesThatAreNotUtf8_IsRefused(string flag, string variable)
     {
         const string Reason = "it has a character that is not UTF-8; write it in UTF-8";
-        Invoking(() => Read([$"--{flag}=M\uFFFDller"])).Should().ThrowExactly<ConfigurationException>().WithMessage($"* for flag -{flag}: {Reason}");
-        Invoking(() => Read([], (variable, "M\uFFFDller"))).Should().ThrowExactly<ConfigurationException>().WithMessage($"* for {variable}: {Reason}");
+        Invoking(() => Read([$"--{flag}=M\uFFFDller"]))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .WithMessage($"* for flag -{flag}: {Reason}");
+        Invoking(() => Read([], (variable, "M\uFFFDller")))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .WithMessage($"* for {variable}: {Reason}");
     }
 
     [Theory]
@@ -79,7 +116,9 @@ public sealed class TypedValueTests
     public void Word_ThatIsEmpty_IsTheDefault(params string[] arguments)
     {
         var (options, clean) = (Read(arguments), Read([]));
-        (options.LogLevel, options.LogsForPeople, options.MeasuresCalls, options.Maintenance).Should().Be((clean.LogLevel, clean.LogsForPeople, clean.MeasuresCalls, clean.Maintenance));
+        (options.LogLevel, options.LogsForPeople, options.MeasuresCalls, options.Maintenance)
+            .Should()
+            .Be((clean.LogLevel, clean.LogsForPeople, clean.MeasuresCalls, clean.Maintenance));
     }
 
     [Theory]
@@ -95,7 +134,8 @@ public sealed class TypedValueTests
     }
 
     [Fact]
-    public void DataDirectory_ThatIsEmpty_IsTheDefault() => Read(["--name=m1", "--data-dir="]).DataDirectory.Should().Be("m1.etcd");
+    public void DataDirectory_ThatIsEmpty_IsTheDefault() =>
+        Read(["--name=m1", "--data-dir="]).DataDirectory.Should().Be("m1.etcd");
 
     private static void AssertIsThatDirectory(string quoted)
     {
@@ -113,9 +153,16 @@ public sealed class TypedValueTests
     [Fact]
     public void V2Deprecation_ThatEtcdNoLongerKnows_IsRefused()
     {
-        var refusal = Invoking(() => Read(["--v2-deprecation=not-yet"])).Should().ThrowExactly<ConfigurationException>().Which;
-        (refusal.Message, refusal.ExitCode).Should().Be(("invalid value \"not-yet\" for flag -v2-deprecation: invalid value", 2));
-        Read(["--v2-deprecation=gone"]).Warnings.Should().Contain("--v2-deprecation has no effect: KvStore has no v2 store");
+        var refusal = Invoking(() => Read(["--v2-deprecation=not-yet"]))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
+        (refusal.Message, refusal.ExitCode)
+            .Should()
+            .Be(("invalid value \"not-yet\" for flag -v2-deprecation: invalid value", 2));
+        Read(["--v2-deprecation=gone"])
+            .Warnings.Should()
+            .Contain("--v2-deprecation has no effect: KvStore has no v2 store");
     }
 
     /// <summary>People write a thousand years for "never", and a nanosecond for "at once". Either is taken, or refused before anything starts.</summary>
@@ -128,16 +175,28 @@ public sealed class TypedValueTests
     public void Duration_OfAnyLength_IsWhatTimersCanWaitFor(string value)
     {
         foreach (var flag in ServerOptions.Flags.All.OfType<ServerFlag<TimeSpan>>())
-            Settings.Join(ServerCommandLine.Read([$"--{flag.Name}={value}"]), new Dictionary<string, string>()).Get(flag)
-                .Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(LongTimes.TimerMax);
-        var options = Read(
-        [
-            "--feature-gates=CompactHashCheck=true", "--corrupt-check-time=" + value, "--compact-hash-check-time=" + value, "--compaction-sleep-interval=" + value,
-            "--watch-progress-notify-interval=" + value, "--grpc-keepalive-interval=" + value, "--grpc-keepalive-timeout=" + value, "--grpc-keepalive-min-time=" + value,
+            Settings
+                .Join(ServerCommandLine.Read([$"--{flag.Name}={value}"]), new Dictionary<string, string>())
+                .Get(flag)
+                .Should()
+                .BeGreaterThanOrEqualTo(TimeSpan.Zero)
+                .And.BeLessThanOrEqualTo(LongTimes.TimerMax);
+        var options = Read([
+            "--feature-gates=CompactHashCheck=true",
+            "--corrupt-check-time=" + value,
+            "--compact-hash-check-time=" + value,
+            "--compaction-sleep-interval=" + value,
+            "--watch-progress-notify-interval=" + value,
+            "--grpc-keepalive-interval=" + value,
+            "--grpc-keepalive-timeout=" + value,
+            "--grpc-keepalive-min-time=" + value,
         ]);
         using var check = new PeriodicTimer(options.Maintenance.CheckInterval);
         using var compactions = new PeriodicTimer(options.Maintenance.CompactionCheckInterval);
-        (options.CompactionPause ?? TimeSpan.Zero).Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(LongTimes.TimerMax);
+        (options.CompactionPause ?? TimeSpan.Zero)
+            .Should()
+            .BeGreaterThanOrEqualTo(TimeSpan.Zero)
+            .And.BeLessThanOrEqualTo(LongTimes.TimerMax);
     }
 
     /// <summary>Without a number, the node decides by bytes how much of its log it keeps.</summary>
@@ -163,7 +222,11 @@ public sealed class TypedValueTests
 
     [Fact]
     public void Duration_LongerThanGoCounts_IsRefused() =>
-        Invoking(() => Read(["--corrupt-check-time=2562048h"])).Should().ThrowExactly<ConfigurationException>().Which.Message.Should().Be("invalid value \"2562048h\" for flag -corrupt-check-time: parse error");
+        Invoking(() => Read(["--corrupt-check-time=2562048h"]))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which.Message.Should()
+            .Be("invalid value \"2562048h\" for flag -corrupt-check-time: parse error");
 
     /// <summary>etcd reads the flags of a founding for a new member alone: after a change of address or name they are outdated.</summary>
     [Theory]
@@ -183,6 +246,10 @@ public sealed class TypedValueTests
     }
 
     private static ServerOptions Read(string[] arguments, params (string Name, string Value)[] environment) =>
-        ServerOptionsReader.Read(Settings.Join(
-            ServerCommandLine.Read(arguments), environment.ToDictionary(pair => pair.Name, pair => pair.Value, StringComparer.Ordinal)));
+        ServerOptionsReader.Read(
+            Settings.Join(
+                ServerCommandLine.Read(arguments),
+                environment.ToDictionary(pair => pair.Name, pair => pair.Value, StringComparer.Ordinal)
+            )
+        );
 }

@@ -8,7 +8,9 @@ namespace KvStore.Server.Tests;
 public sealed partial class AlertTests
 {
     private static readonly string Guide = File.ReadAllText(Path.Combine(Checkout.Root, "docs/troubleshoot/index.md"));
-    private static readonly string Rules = File.ReadAllText(Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml"));
+    private static readonly string Rules = File.ReadAllText(
+        Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml")
+    );
 
     [Fact]
     public void EveryAlert_NamesItsPartOfTheGuide()
@@ -25,41 +27,59 @@ public sealed partial class AlertTests
     [Fact]
     public void LinksOfReleases_StillLeadToTheirTopics()
     {
-        const string Alerts = "alarmraised archivebehind archivehasgap audittrailbehind certificateexpires filedescriptorslow keymemorylow "
+        const string Alerts =
+            "alarmraised archivebehind archivehasgap audittrailbehind certificateexpires filedescriptorslow keymemorylow "
             + "leaderchangesoften logsyncslow memberdown membermissing memberstalled noleader peersslow proposalsfail quorumatrisk requestsfail "
             + "spacelow spacerunsout storewriteslow";
-        var links = from Match part in MovedPart().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/OPERATIONS.md")))
-                    select $"{AnchorOf(part.Groups["heading"].Value)} {part.Groups["link"].Value}";
-        links.Should().Contain(
-        [
-            .. Alerts.Split(' ').Select(alert => $"{alert} troubleshoot/index.md#{alert}"),
-            "a-member-with-the-wrong-data troubleshoot/index.md#a-member-with-the-wrong-data", "a-slow-disk troubleshoot/index.md#a-slow-disk",
-            "add-and-remove-members operate/members.md", "auth operate/security.md#switch-authentication-on", "certificates operate/security.md",
-            "compaction operate/settings.md#compaction", "first-start start/cluster.md", "logs operate/monitor.md#logs",
-        ]);
+        var links =
+            from Match part in MovedPart().Matches(File.ReadAllText(Path.Combine(Checkout.Root, "docs/OPERATIONS.md")))
+            select $"{AnchorOf(part.Groups["heading"].Value)} {part.Groups["link"].Value}";
+        links
+            .Should()
+            .Contain([
+                .. Alerts.Split(' ').Select(alert => $"{alert} troubleshoot/index.md#{alert}"),
+                "a-member-with-the-wrong-data troubleshoot/index.md#a-member-with-the-wrong-data",
+                "a-slow-disk troubleshoot/index.md#a-slow-disk",
+                "add-and-remove-members operate/members.md",
+                "auth operate/security.md#switch-authentication-on",
+                "certificates operate/security.md",
+                "compaction operate/settings.md#compaction",
+                "first-start start/cluster.md",
+                "logs operate/monitor.md#logs",
+            ]);
     }
 
     [Fact]
     public async Task Rules_PassTheirTestsInPromtool()
     {
-        var result = await ChildProcess.RunAsync(Checkout.Promtool, ["test", "rules", Path.Combine(Checkout.Root, "deploy/monitoring/alerts.test.yml")]);
+        var result = await ChildProcess.RunAsync(
+            Checkout.Promtool,
+            ["test", "rules", Path.Combine(Checkout.Root, "deploy/monitoring/alerts.test.yml")]
+        );
         result.ExitCode.Should().Be(0, result.Output + result.Errors);
     }
 
     [Fact]
     public void LinksInsideTheGuide_LeadToHeadings()
     {
-        var anchors = Heading().Matches(Guide).Select(match => AnchorOf(match.Groups[1].Value)).ToHashSet(StringComparer.Ordinal);
+        var anchors = Heading()
+            .Matches(Guide)
+            .Select(match => AnchorOf(match.Groups[1].Value))
+            .ToHashSet(StringComparer.Ordinal);
         Link().Matches(Guide).Select(match => match.Groups[1].Value).Except(anchors).Should().BeEmpty();
     }
 
     // As GitHub makes them: lower case, spaces to hyphens, other signs gone.
-    private static string AnchorOf(string heading) => OtherSign().Replace(heading.ToLowerInvariant(), "").Replace(' ', '-');
+    private static string AnchorOf(string heading) =>
+        OtherSign().Replace(heading.ToLowerInvariant(), "").Replace(' ', '-');
 
     [GeneratedRegex(@"^\s+- alert: (\S+)$", RegexOptions.Multiline)]
     private static partial Regex Alert();
 
-    [GeneratedRegex(@"^\s+runbook_url: '\{\{ or \$externalLabels\.kvstore_runbook ""file:///usr/share/doc/kvstore/troubleshoot/index\.md"" \}\}#(\S+)'$", RegexOptions.Multiline)]
+    [GeneratedRegex(
+        @"^\s+runbook_url: '\{\{ or \$externalLabels\.kvstore_runbook ""file:///usr/share/doc/kvstore/troubleshoot/index\.md"" \}\}#(\S+)'$",
+        RegexOptions.Multiline
+    )]
     private static partial Regex Runbook();
 
     [GeneratedRegex(@"^### (.+)$", RegexOptions.Multiline)]

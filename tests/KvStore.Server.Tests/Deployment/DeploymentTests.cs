@@ -11,13 +11,17 @@ public sealed partial class DeploymentTests(SharedHttpMember shared)
     private static readonly string Folder = Path.Combine(Checkout.Root, "deploy");
 
     public static TheoryData<string> FilesOfSettings { get; } =
-        ["docker/Dockerfile", "compose/compose.yaml", "kubernetes/statefulset.yaml", "systemd/kvstore.env"];
+    ["docker/Dockerfile", "compose/compose.yaml", "kubernetes/statefulset.yaml", "systemd/kvstore.env"];
 
     [Theory]
     [MemberData(nameof(FilesOfSettings))]
     public void Settings_AreFlagsWithEffect(string file)
     {
-        var names = Variable().Matches(File.ReadAllText(Path.Combine(Folder, file))).Select(match => match.Groups[1].Value).Distinct().ToArray();
+        var names = Variable()
+            .Matches(File.ReadAllText(Path.Combine(Folder, file)))
+            .Select(match => match.Groups[1].Value)
+            .Distinct()
+            .ToArray();
         names.Should().NotBeEmpty();
         foreach (var name in names)
         {
@@ -36,7 +40,10 @@ public sealed partial class DeploymentTests(SharedHttpMember shared)
 
         var queries = Queries(await File.ReadAllTextAsync(Path.Combine(Folder, "monitoring", "dashboard.json")))
             .Append(await File.ReadAllTextAsync(Path.Combine(Folder, "monitoring", "alerts.yml")));
-        var named = queries.SelectMany(query => Metric().Matches(query).Select(match => Suffix().Replace(match.Value, ""))).Distinct().ToArray();
+        var named = queries
+            .SelectMany(query => Metric().Matches(query).Select(match => Suffix().Replace(match.Value, "")))
+            .Distinct()
+            .ToArray();
         named.Length.Should().BeGreaterThan(15, $"only {named.Length} metrics are named");
         named.Except(exposed).Should().BeEmpty();
     }

@@ -22,7 +22,12 @@ public sealed class FullMemberTests
     {
         using var folder = new TestFolder();
         var data = folder.Combine("data");
-        using var member = ServerProcess.OneMember(Checkout.Server, data, "--quota-backend-bytes", Quota.ToString(CultureInfo.InvariantCulture));
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            data,
+            "--quota-backend-bytes",
+            Quota.ToString(CultureInfo.InvariantCulture)
+        );
         member.Start();
         await member.UntilReadyAsync();
         using var http = new HttpClient();
@@ -34,11 +39,19 @@ public sealed class FullMemberTests
         var status = await AskAsync(http, member, "/v3/maintenance/status", "{}");
         full["etcd_mvcc_db_total_size_in_bytes"].Should().BeInRange(0.94 * Quota, Quota);
         full["etcd_server_quota_backend_bytes"].Should().Be(Quota);
-        Assert.Equal((full["etcd_mvcc_db_total_size_in_bytes"], full["etcd_mvcc_db_total_size_in_use_in_bytes"], Quota), (Number(status, "dbSize"), Number(status, "dbSizeInUse"), Number(status, "dbSizeQuota")));
+        Assert.Equal(
+            (full["etcd_mvcc_db_total_size_in_bytes"], full["etcd_mvcc_db_total_size_in_use_in_bytes"], Quota),
+            (Number(status, "dbSize"), Number(status, "dbSizeInUse"), Number(status, "dbSizeQuota"))
+        );
 
         await AskAsync(http, member, "/v3/kv/compaction", $$"""{"revision":"{{puts + 1}}"}""");
         await AskAsync(http, member, "/v3/maintenance/defragment", "{}");
-        await AskAsync(http, member, "/v3/maintenance/alarm", $$"""{"action":"DEACTIVATE","alarm":"NOSPACE","memberID":"{{Self(status)}}"}""");
+        await AskAsync(
+            http,
+            member,
+            "/v3/maintenance/alarm",
+            $$"""{"action":"DEACTIVATE","alarm":"NOSPACE","memberID":"{{Self(status)}}"}"""
+        );
         var freed = await MetricsPage.ReadAsync(http, member);
         freed["etcd_mvcc_db_total_size_in_bytes"].Should().BeInRange(1, 0.06 * Quota);
         await member.UntilLoggedAsync("finished defragmenting directory");
@@ -74,7 +87,12 @@ public sealed class FullMemberTests
         for (var i = 0; i < 10; i++)
         {
             random.NextBytes(value);
-            await AskAsync(http, member, "/v3/kv/put", $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(value)}}"}""");
+            await AskAsync(
+                http,
+                member,
+                "/v3/kv/put",
+                $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(value)}}"}"""
+            );
         }
 
         (await DefragmentedBytesAsync()).Should().BeGreaterThan(10 * value.Length);
@@ -123,22 +141,44 @@ public sealed class FullMemberTests
     }
 
     private static JsonElement Line(ServerProcess member, string word) =>
-        JsonSerializer.Deserialize<JsonElement>(member.Process.Errors.Split('\n').Single(line => line.Contains(word, StringComparison.Ordinal)));
+        JsonSerializer.Deserialize<JsonElement>(
+            member.Process.Errors.Split('\n').Single(line => line.Contains(word, StringComparison.Ordinal))
+        );
 
     /// <summary>Each page as Prometheus scrapes it from a cluster of one, one page after the other, and the only alerts that fire at the end of it.</summary>
     private static string AlertTest((MetricsPage Page, string[] Alerts)[] steps)
     {
-        var text = new StringBuilder($"rule_files: ['{RulesPath}']\nevaluation_interval: 1m\ntests:\n- interval: 1m\n  input_series:\n");
-        foreach (var sample in steps.SelectMany(step => step.Page.Samples).Append("up").Distinct().Where(sample => MattersTo(steps, sample)))
+        var text = new StringBuilder(
+            $"rule_files: ['{RulesPath}']\nevaluation_interval: 1m\ntests:\n- interval: 1m\n  input_series:\n"
+        );
+        foreach (
+            var sample in steps
+                .SelectMany(step => step.Page.Samples)
+                .Append("up")
+                .Distinct()
+                .Where(sample => MattersTo(steps, sample))
+        )
         {
-            var values = string.Join(' ', steps.Select(step => string.Create(CultureInfo.InvariantCulture, $"{(sample == "up" ? 1 : step.Page[sample]):F9}x{StepMinutes - 1}")));
-            text.Append($"  - series: '{Labelled(sample, "instance=\"m1\",job=\"kvstore\"").Replace("'", "''", StringComparison.Ordinal)}'\n    values: '{values}'\n");
+            var values = string.Join(
+                ' ',
+                steps.Select(step =>
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{(sample == "up" ? 1 : step.Page[sample]):F9}x{StepMinutes - 1}"
+                    )
+                )
+            );
+            text.Append(
+                $"  - series: '{Labelled(sample, "instance=\"m1\",job=\"kvstore\"").Replace("'", "''", StringComparison.Ordinal)}'\n    values: '{values}'\n"
+            );
         }
 
         text.Append("  promql_expr_test:\n");
         for (var i = 0; i < steps.Length; i++)
         {
-            text.Append($"  - expr: 'count by (alertname) (ALERTS{{alertstate=\"firing\"}})'\n    eval_time: {(i + 1) * StepMinutes - 1}m\n");
+            text.Append(
+                $"  - expr: 'count by (alertname) (ALERTS{{alertstate=\"firing\"}})'\n    eval_time: {(i + 1) * StepMinutes - 1}m\n"
+            );
             var samples = steps[i].Alerts.Select(alert => $"{{labels: '{{alertname=\"{alert}\"}}', value: 1}}");
             text.Append($"    exp_samples: [{string.Join(", ", samples)}]\n");
         }

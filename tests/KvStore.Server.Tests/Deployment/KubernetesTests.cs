@@ -13,10 +13,17 @@ public sealed class KubernetesTests(SharedHttpMember shared)
     [Fact]
     public void Manifests_AreThoseOfTheKustomization()
     {
-        var listed = ((YamlSequenceNode)Documents("kustomization.yaml").Single()["resources"]).Select(node => node.ToString()).Order(StringComparer.Ordinal);
-        var there = Directory.EnumerateFiles(Folder, "*.yaml").Select(file => Path.GetFileName(file)).Where(name => name != "kustomization.yaml");
+        var listed = ((YamlSequenceNode)Documents("kustomization.yaml").Single()["resources"])
+            .Select(node => node.ToString())
+            .Order(StringComparer.Ordinal);
+        var there = Directory
+            .EnumerateFiles(Folder, "*.yaml")
+            .Select(file => Path.GetFileName(file))
+            .Where(name => name != "kustomization.yaml");
         listed.Should().Equal(there.Order(StringComparer.Ordinal));
-        Assert.All(listed.SelectMany(Documents), document => (document["apiVersion"].ToString() + document["kind"] + document["metadata"]["name"]).Should().NotBeNull());
+        Assert.All(listed.SelectMany(Documents), document =>
+            (document["apiVersion"].ToString() + document["kind"] + document["metadata"]["name"]).Should().NotBeNull()
+        );
     }
 
     [Fact]
@@ -24,15 +31,27 @@ public sealed class KubernetesTests(SharedHttpMember shared)
     {
         var pod = StatefulSet()["spec"]["template"];
         var label = pod["metadata"]["labels"]["app.kubernetes.io/name"].ToString();
-        var ports = ((YamlSequenceNode)Container()["ports"]).ToDictionary(port => port["name"].ToString(), port => port["containerPort"].ToString());
+        var ports = ((YamlSequenceNode)Container()["ports"]).ToDictionary(
+            port => port["name"].ToString(),
+            port => port["containerPort"].ToString()
+        );
         foreach (var service in Documents("services.yaml"))
         {
             service["spec"]["selector"]["app.kubernetes.io/name"].ToString().Should().Be(label);
-            Assert.All((YamlSequenceNode)service["spec"]["ports"], port => port["port"].ToString().Should().Be(ports[port["name"].ToString()]));
+            Assert.All((YamlSequenceNode)service["spec"]["ports"], port =>
+                port["port"].ToString().Should().Be(ports[port["name"].ToString()])
+            );
         }
 
-        Documents("disruption-budget.yaml").Single()["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"].ToString().Should().Be(label);
-        Documents("services.yaml").Select(service => service["metadata"]["name"].ToString()).Should().Contain(StatefulSet()["spec"]["serviceName"].ToString());
+        Documents("disruption-budget.yaml")
+            .Single()["spec"]["selector"]["matchLabels"]["app.kubernetes.io/name"]
+            .ToString()
+            .Should()
+            .Be(label);
+        Documents("services.yaml")
+            .Select(service => service["metadata"]["name"].ToString())
+            .Should()
+            .Contain(StatefulSet()["spec"]["serviceName"].ToString());
     }
 
     /// <summary>Kubernetes refuses a change of these, so `kubectl apply` would fail on a cluster of an earlier release.</summary>
@@ -40,17 +59,28 @@ public sealed class KubernetesTests(SharedHttpMember shared)
     public void ImmutableFields_AreTheReleasedOnes()
     {
         var released = new YamlStream();
-        released.Load(new StringReader("""
-            serviceName: kvstore-peers
-            podManagementPolicy: Parallel
-            selector: {matchLabels: {app.kubernetes.io/name: kvstore}}
-            volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}]
-            """));
-        ((YamlMappingNode)StatefulSet()["spec"]).Where(field => field.Key.ToString() is not ("replicas" or "template" or "updateStrategy"))
-            .Select(field => field.ToString()).Should().Equal(((YamlMappingNode)released.Documents[0].RootNode).Select(field => field.ToString()));
+        released.Load(
+            new StringReader(
+                """
+                serviceName: kvstore-peers
+                podManagementPolicy: Parallel
+                selector: {matchLabels: {app.kubernetes.io/name: kvstore}}
+                volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}]
+                """
+            )
+        );
+        ((YamlMappingNode)StatefulSet()["spec"])
+            .Where(field => field.Key.ToString() is not ("replicas" or "template" or "updateStrategy"))
+            .Select(field => field.ToString())
+            .Should()
+            .Equal(((YamlMappingNode)released.Documents[0].RootNode).Select(field => field.ToString()));
         StatefulSet()["metadata"]["name"].ToString().Should().Be("kvstore");
-        Documents("services.yaml").Select(service => $"{service["metadata"]["name"]} {((YamlMappingNode)service["spec"]).Children.ContainsKey("clusterIP")}")
-            .Should().Equal("kvstore-peers True", "kvstore False");
+        Documents("services.yaml")
+            .Select(service =>
+                $"{service["metadata"]["name"]} {((YamlMappingNode)service["spec"]).Children.ContainsKey("clusterIP")}"
+            )
+            .Should()
+            .Equal("kvstore-peers True", "kvstore False");
     }
 
     /// <summary>The whole environment of pod 1, as the kubelet puts it together, makes the options of that member.</summary>
@@ -60,23 +90,40 @@ public sealed class KubernetesTests(SharedHttpMember shared)
         using var secret = new TestFolder();
         foreach (var arguments in new[] { new[] { "ca" }, ["member", "tls", "localhost"] })
             await TestCertificates.MakeAsync(secret.Path, arguments);
-        var environment = ((YamlMappingNode)Documents("settings.yaml").Single()["data"]).ToDictionary(pair => pair.Key.ToString(), pair => pair.Value.ToString());
+        var environment = ((YamlMappingNode)Documents("settings.yaml").Single()["data"]).ToDictionary(
+            pair => pair.Key.ToString(),
+            pair => pair.Value.ToString()
+        );
         foreach (var variable in ((YamlSequenceNode)Container()["env"]).Cast<YamlMappingNode>())
         {
-            var value = variable.Children.TryGetValue("value", out var given) ? given.ToString() : ValueFrom((YamlMappingNode)variable["valueFrom"]);
+            var value = variable.Children.TryGetValue("value", out var given)
+                ? given.ToString()
+                : ValueFrom((YamlMappingNode)variable["valueFrom"]);
             foreach (var (name, earlier) in environment)
                 value = value.Replace($"$({name})", earlier, StringComparison.Ordinal);
             value.Should().NotContain("$(");
-            environment[variable["name"].ToString()] = value.Replace("/certs/server", secret.Path, StringComparison.Ordinal);
+            environment[variable["name"].ToString()] = value.Replace(
+                "/certs/server",
+                secret.Path,
+                StringComparison.Ordinal
+            );
         }
 
-        var settings = Settings.Join(ServerCommandLine.Read([]), environment.Where(pair => pair.Key.StartsWith("ETCD_", StringComparison.Ordinal)).ToDictionary());
+        var settings = Settings.Join(
+            ServerCommandLine.Read([]),
+            environment.Where(pair => pair.Key.StartsWith("ETCD_", StringComparison.Ordinal)).ToDictionary()
+        );
         var options = ServerOptionsReader.Read(settings);
         settings.Warnings.Should().BeEmpty();
         options.Name.Should().Be("kvstore-1");
-        options.InitialCluster.Should().HaveCount(int.Parse(StatefulSet()["spec"]["replicas"].ToString(), CultureInfo.InvariantCulture));
+        options
+            .InitialCluster.Should()
+            .HaveCount(int.Parse(StatefulSet()["spec"]["replicas"].ToString(), CultureInfo.InvariantCulture));
         options.Memory.Should().Be(MemoryBudget.OfProcess(4L << 30));
-        options.AdvertiseClient.Select(url => url.ToString()).Should().Equal("https://kvstore-1.kvstore-peers.prod.svc:2379");
+        options
+            .AdvertiseClient.Select(url => url.ToString())
+            .Should()
+            .Equal("https://kvstore-1.kvstore-peers.prod.svc:2379");
     }
 
     [Fact]
@@ -92,9 +139,10 @@ public sealed class KubernetesTests(SharedHttpMember shared)
         }
     }
 
-    private static string ValueFrom(YamlMappingNode source) => source.Children.TryGetValue("fieldRef", out var field)
-        ? FieldOf(field["fieldPath"].ToString())
-        : ResourceOf(source["resourceFieldRef"]["resource"].ToString());
+    private static string ValueFrom(YamlMappingNode source) =>
+        source.Children.TryGetValue("fieldRef", out var field)
+            ? FieldOf(field["fieldPath"].ToString())
+            : ResourceOf(source["resourceFieldRef"]["resource"].ToString());
 
     /// <summary>As the kubelet tells it: a whole number of bytes.</summary>
     private static string ResourceOf(string path)
@@ -105,16 +153,18 @@ public sealed class KubernetesTests(SharedHttpMember shared)
         return (long.Parse(limit[..^2], CultureInfo.InvariantCulture) << 30).ToString(CultureInfo.InvariantCulture);
     }
 
-    private static string FieldOf(string path) => path switch
-    {
-        "metadata.name" => "kvstore-1",
-        "metadata.namespace" => "prod",
-        _ => throw new InvalidOperationException($"no field {path}"),
-    };
+    private static string FieldOf(string path) =>
+        path switch
+        {
+            "metadata.name" => "kvstore-1",
+            "metadata.namespace" => "prod",
+            _ => throw new InvalidOperationException($"no field {path}"),
+        };
 
     private static YamlNode StatefulSet() => Documents("statefulset.yaml").Single();
 
-    private static YamlNode Container() => ((YamlSequenceNode)StatefulSet()["spec"]["template"]["spec"]["containers"]).Single();
+    private static YamlNode Container() =>
+        ((YamlSequenceNode)StatefulSet()["spec"]["template"]["spec"]["containers"]).Single();
 
     private static IEnumerable<YamlNode> Documents(string file)
     {

@@ -7,12 +7,20 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class PeerPortTests
 {
-    private static readonly string[] FilesOfSettings = ["systemd/kvstore.env", "kubernetes/settings.yaml", "compose/compose.yaml", "certs/local-cluster.sh"];
+    private static readonly string[] FilesOfSettings =
+    [
+        "systemd/kvstore.env",
+        "kubernetes/settings.yaml",
+        "compose/compose.yaml",
+        "certs/local-cluster.sh",
+    ];
 
     [Fact]
     public async Task ShippedSettings_RefuseAClientsCertificate_AndMembersConnect()
     {
-        var names = FilesOfSettings.Select(file => AllowedName().Match(File.ReadAllText(Path.Combine(Checkout.Root, "deploy", file))).Groups[1].Value);
+        var names = FilesOfSettings.Select(file =>
+            AllowedName().Match(File.ReadAllText(Path.Combine(Checkout.Root, "deploy", file))).Groups[1].Value
+        );
         var name = names.Distinct().Should().ContainSingle().Which;
 
         // Members become ready only when they have reached each other.
@@ -30,7 +38,21 @@ public sealed partial class PeerPortTests
     private static Task<ProcessResult> AskAsync(TlsCluster cluster, string certificate, string url)
     {
         var tls = cluster.ClientTls(name: certificate);
-        return ChildProcess.RunAsync("curl", ["-sS", "--noproxy", "*", "--cacert", tls.CaFile!, "--cert", tls.CertificateFile!, "--key", tls.KeyFile!, url]);
+        return ChildProcess.RunAsync(
+            "curl",
+            [
+                "-sS",
+                "--noproxy",
+                "*",
+                "--cacert",
+                tls.CaFile!,
+                "--cert",
+                tls.CertificateFile!,
+                "--key",
+                tls.KeyFile!,
+                url,
+            ]
+        );
     }
 
     [GeneratedRegex(@"(?:ETCD_PEER_CERT_ALLOWED_HOSTNAME(?:=|: )|--peer-cert-allowed-hostname )([\w.-]+)")]

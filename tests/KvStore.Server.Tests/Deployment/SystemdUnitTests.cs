@@ -20,8 +20,17 @@ public sealed class SystemdUnitTests
         var lines = File.ReadAllLines(Unit);
         string[] needed =
         [
-            "Type=notify", "TimeoutStartSec=infinity", "User=kvstore", "EnvironmentFile=/etc/kvstore/kvstore.env", "ExecStart=kvstore",
-            "Restart=on-failure", "LimitNOFILE=65536", "StateDirectory=kvstore", "LogsDirectory=kvstore", "ProtectSystem=strict", "NoNewPrivileges=true",
+            "Type=notify",
+            "TimeoutStartSec=infinity",
+            "User=kvstore",
+            "EnvironmentFile=/etc/kvstore/kvstore.env",
+            "ExecStart=kvstore",
+            "Restart=on-failure",
+            "LimitNOFILE=65536",
+            "StateDirectory=kvstore",
+            "LogsDirectory=kvstore",
+            "ProtectSystem=strict",
+            "NoNewPrivileges=true",
         ];
         needed.Except(lines).Should().BeEmpty();
         // The runtime makes the code of callbacks as it runs: with this directive it does not start.
@@ -35,10 +44,26 @@ public sealed class SystemdUnitTests
         using var folder = new TestFolder();
         // Nothing is installed here: the program is the one of the checkout.
         var unit = folder.Combine("kvstore.service");
-        await File.WriteAllTextAsync(unit, (await File.ReadAllTextAsync(Unit)).Replace("ExecStart=kvstore", "ExecStart=" + Checkout.Server, StringComparison.Ordinal));
+        await File.WriteAllTextAsync(
+            unit,
+            (await File.ReadAllTextAsync(Unit)).Replace(
+                "ExecStart=kvstore",
+                "ExecStart=" + Checkout.Server,
+                StringComparison.Ordinal
+            )
+        );
         var verified = await ChildProcess.RunAsync(Analyzer, ["verify", "--man=no", unit]);
         (verified.ExitCode, verified.Output, verified.Errors).Should().Be((0, "", ""));
-        var security = await ChildProcess.RunAsync(Analyzer, ["security", "--no-pager", "--offline=true", "--threshold=" + ExposureMax.ToString(CultureInfo.InvariantCulture), unit]);
+        var security = await ChildProcess.RunAsync(
+            Analyzer,
+            [
+                "security",
+                "--no-pager",
+                "--offline=true",
+                "--threshold=" + ExposureMax.ToString(CultureInfo.InvariantCulture),
+                unit,
+            ]
+        );
         security.ExitCode.Should().Be(0, security.Output + security.Errors);
     }
 }

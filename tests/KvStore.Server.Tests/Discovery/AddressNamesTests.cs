@@ -28,7 +28,10 @@ public sealed class AddressNamesTests : IDisposable
     [Fact]
     public async Task Address_InTheHostsFile_HasTheNamesThere()
     {
-        await File.WriteAllTextAsync(_folder.Combine("hosts"), "10.1.2.3 one two # three\n10.1.2.4 four\n10.1.2.3\tfive\n");
+        await File.WriteAllTextAsync(
+            _folder.Combine("hosts"),
+            "10.1.2.3 one two # three\n10.1.2.4 four\n10.1.2.3\tfive\n"
+        );
         (await FindAsync("10.1.2.3")).Should().Equal("one", "two", "five");
         _dns.Asked.Should().Be(0);
     }
@@ -37,5 +40,7 @@ public sealed class AddressNamesTests : IDisposable
     public async Task Address_WithoutName_HasNone() => (await FindAsync("10.1.2.5")).Should().BeEmpty();
 
     private Task<IReadOnlyList<string>> FindAsync(string address) =>
-        new AddressNames(new DnsServiceLookup([_dns.Endpoint]), _folder.Combine("hosts")).FindAsync(IPAddress.Parse(address), CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(20));
+        new AddressNames(new DnsServiceLookup([_dns.Endpoint]), _folder.Combine("hosts"))
+            .FindAsync(IPAddress.Parse(address), CancellationToken.None)
+            .WaitAsync(TimeSpan.FromSeconds(20));
 }

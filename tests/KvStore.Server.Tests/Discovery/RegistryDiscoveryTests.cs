@@ -36,8 +36,14 @@ public sealed class RegistryDiscoveryTests
 
             // Each member registers in the same format as etcd's members.
             var written = await registry.Kv.GetRangeAsync(KeyRange.Prefix(Folder + "members/"));
-            written.Entries.Select(entry => $"{entry.Key} {entry.Value}").Order(StringComparer.Ordinal).Should().Equal(
-                list.Members.Select(member => $"{Folder}members/{member.ID:x} {member.Name}={member.PeerURLs[0]}").Order(StringComparer.Ordinal));
+            written
+                .Entries.Select(entry => $"{entry.Key} {entry.Value}")
+                .Order(StringComparer.Ordinal)
+                .Should()
+                .Equal(
+                    list.Members.Select(member => $"{Folder}members/{member.ID:x} {member.Name}={member.PeerURLs[0]}")
+                        .Order(StringComparer.Ordinal)
+                );
 
             members[3].Start();
             await members[3].Process.WaitForExitAsync(Patience);
@@ -66,7 +72,10 @@ public sealed class RegistryDiscoveryTests
         using var registry = new KvClient(service.Endpoint);
         (string? Size, string Reason)[] cases =
         [
-            (null, "discovery: size key not found"), ("many", "discovery: size key is bad"), ("-1", "discovery: size key is bad"), ("99999999999", "discovery: size key is bad"),
+            (null, "discovery: size key not found"),
+            ("many", "discovery: size key is bad"),
+            ("-1", "discovery: size key is bad"),
+            ("99999999999", "discovery: size key is bad"),
         ];
         foreach (var (size, reason) in cases)
         {
@@ -93,11 +102,18 @@ public sealed class RegistryDiscoveryTests
             await registry.Auth.UserAddAsync(new AuthUserAddRequest { Name = "finder", Password = "secret" });
             await registry.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "registry" });
             var keys = KeyRange.Prefix(Folder);
-            await registry.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest
-            {
-                Name = "registry",
-                Perm = new Permission { Key = keys.Key, RangeEnd = keys.End, PermType = Permission.Types.Type.Readwrite },
-            });
+            await registry.Auth.RoleGrantPermissionAsync(
+                new AuthRoleGrantPermissionRequest
+                {
+                    Name = "registry",
+                    Perm = new Permission
+                    {
+                        Key = keys.Key,
+                        RangeEnd = keys.End,
+                        PermType = Permission.Types.Type.Readwrite,
+                    },
+                }
+            );
             await registry.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "finder", Role = "registry" });
             await registry.Auth.EnableAsync(new AuthEnableRequest());
         }
@@ -120,13 +136,20 @@ public sealed class RegistryDiscoveryTests
         using var service = await TlsCluster.StartAsync(1);
         using var folder = new TestFolder();
         var tls = service.ClientTls();
-        using (var registry = new KvClient(new KvClientOptions { Endpoints = [TlsCluster.Url(service.Members[0])], Tls = tls }))
+        using (
+            var registry = new KvClient(
+                new KvClientOptions { Endpoints = [TlsCluster.Url(service.Members[0])], Tls = tls }
+            )
+        )
             await registry.Kv.PutAsync(Folder + "_config/size", "1");
         using var plain = Member(folder, "m1", service.Members[0]);
 
-        using var member = plain.With(
-        [
-            "--discovery-insecure-transport=false", "--discovery-cert", tls.CertificateFile!, "--discovery-key", tls.KeyFile!,
+        using var member = plain.With([
+            "--discovery-insecure-transport=false",
+            "--discovery-cert",
+            tls.CertificateFile!,
+            "--discovery-key",
+            tls.KeyFile!,
             .. isVerified ? new[] { "--discovery-cacert", tls.CaFile! } : ["--discovery-insecure-skip-tls-verify"],
         ]);
 
@@ -151,7 +174,10 @@ public sealed class RegistryDiscoveryTests
 
     private static async Task<ServerProcess> StartServiceAsync(string which, TestFolder folder)
     {
-        var service = ServerProcess.OneMember(which == "ours" ? Checkout.Server : Checkout.Etcd, folder.Combine("service"));
+        var service = ServerProcess.OneMember(
+            which == "ours" ? Checkout.Server : Checkout.Etcd,
+            folder.Combine("service")
+        );
         service.Start();
         await service.UntilReadyAsync();
         return service;
@@ -162,13 +188,30 @@ public sealed class RegistryDiscoveryTests
     {
         var ports = FreePorts.Take(2);
         var (client, peer) = ($"http://127.0.0.1:{ports[0]}", $"http://127.0.0.1:{ports[1]}");
-        return new ServerProcess(Checkout.Server, name, ports[0], ports[1],
-        [
-            "--name", name, "--data-dir", folder.Combine(name),
-            "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-            "--discovery-token", "the-token", "--discovery-endpoints", service.Endpoint,
-        ]);
+        return new ServerProcess(
+            Checkout.Server,
+            name,
+            ports[0],
+            ports[1],
+            [
+                "--name",
+                name,
+                "--data-dir",
+                folder.Combine(name),
+                "--listen-client-urls",
+                client,
+                "--advertise-client-urls",
+                client,
+                "--listen-peer-urls",
+                peer,
+                "--initial-advertise-peer-urls",
+                peer,
+                "--discovery-token",
+                "the-token",
+                "--discovery-endpoints",
+                service.Endpoint,
+            ]
+        );
     }
 
     private static async Task UntilSaidAsync(ServerProcess member, string words)

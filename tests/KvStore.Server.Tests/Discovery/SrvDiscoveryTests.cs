@@ -11,7 +11,8 @@ public sealed class SrvDiscoveryTests : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    private const string Refused = "no name server answers for _etcd-server._tcp.example.com: the name server answered with code 2";
+    private const string Refused =
+        "no name server answers for _etcd-server._tcp.example.com: the name server answered with code 2";
 
     private readonly NameServer _names = new();
     private readonly Lines _lines = new();
@@ -27,7 +28,12 @@ public sealed class SrvDiscoveryTests : IDisposable
     public async Task Records_ByUdp_AreRead()
     {
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 2380), ("b.example.com", 7));
-        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1), new SrvRecord("b.example.com", 7, Priority: 1, Weight: 1));
+        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience))
+            .Should()
+            .Equal(
+                new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1),
+                new SrvRecord("b.example.com", 7, Priority: 1, Weight: 1)
+            );
     }
 
     [Fact]
@@ -35,12 +41,16 @@ public sealed class SrvDiscoveryTests : IDisposable
     {
         _names.CutsDatagrams = true;
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 2380));
-        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1));
+        (await Lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience))
+            .Should()
+            .Equal(new SrvRecord("a.example.com", 2380, Priority: 1, Weight: 1));
     }
 
     [Fact]
     public async Task Name_ThatDoesNotExist_HasNoRecords() =>
-        (await Lookup.FindAsync("_etcd-server._tcp.nowhere", CancellationToken.None).WaitAsync(Patience)).Should().BeEmpty();
+        (await Lookup.FindAsync("_etcd-server._tcp.nowhere", CancellationToken.None).WaitAsync(Patience))
+            .Should()
+            .BeEmpty();
 
     [Fact]
     public void Answer_CutAnywhere_IsRefusedOrNotItsAnswer()
@@ -73,7 +83,10 @@ public sealed class SrvDiscoveryTests : IDisposable
     public async Task ClusterName_IsTheEndOfTheServicesName()
     {
         _names.Add("_etcd-server-ssl-blue._tcp.example.com", ("127.0.0.1", 2380));
-        var cluster = await FindAsync("--initial-advertise-peer-urls=https://127.0.0.1:2380", "--discovery-srv-name=blue");
+        var cluster = await FindAsync(
+            "--initial-advertise-peer-urls=https://127.0.0.1:2380",
+            "--discovery-srv-name=blue"
+        );
         cluster["m1"].Should().Equal("https://127.0.0.1:2380");
     }
 
@@ -81,7 +94,11 @@ public sealed class SrvDiscoveryTests : IDisposable
     public async Task MemberThatIsNotAmongThem_IsRefusedInEtcdsWords()
     {
         _names.Add("_etcd-server._tcp.example.com", ("127.0.0.2", 2380));
-        var exception = (await Awaiting(() => FindAsync("--initial-advertise-peer-urls=http://127.0.0.1:2380")).Should().ThrowExactlyAsync<StartException>()).Which;
+        var exception = (
+            await Awaiting(() => FindAsync("--initial-advertise-peer-urls=http://127.0.0.1:2380"))
+                .Should()
+                .ThrowExactlyAsync<StartException>()
+        ).Which;
         exception.Message.Should().Be("cannot find local etcd member \"m1\" in SRV records");
     }
 
@@ -98,7 +115,9 @@ public sealed class SrvDiscoveryTests : IDisposable
         using var refusing = new NameServer { RefusedFirst = int.MaxValue };
         _names.Add("_etcd-server._tcp.example.com", ("a.example.com", 1));
         var lookup = new DnsServiceLookup([refusing.Endpoint, _names.Endpoint]);
-        (await lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience)).Should().Equal(new SrvRecord("a.example.com", 1, Priority: 1, Weight: 1));
+        (await lookup.FindAsync("_etcd-server._tcp.example.com", CancellationToken.None).WaitAsync(Patience))
+            .Should()
+            .Equal(new SrvRecord("a.example.com", 1, Priority: 1, Weight: 1));
         (refusing.Asked, _names.Asked).Should().Be((1, 1));
     }
 
@@ -127,9 +146,15 @@ public sealed class SrvDiscoveryTests : IDisposable
 
     private Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> FindAsync(params string[] further)
     {
-        var options = ServerOptionsReader.Read(Settings.Join(
-            ServerCommandLine.Read(["--name=m1", "--discovery-srv=example.com", .. further]), new Dictionary<string, string>()));
-        return new SrvDiscovery(Lookup, _logger, new HastyTime()).FindAsync(options, options.DiscoveryDomain!, CancellationToken.None).WaitAsync(Patience);
+        var options = ServerOptionsReader.Read(
+            Settings.Join(
+                ServerCommandLine.Read(["--name=m1", "--discovery-srv=example.com", .. further]),
+                new Dictionary<string, string>()
+            )
+        );
+        return new SrvDiscovery(Lookup, _logger, new HastyTime())
+            .FindAsync(options, options.DiscoveryDomain!, CancellationToken.None)
+            .WaitAsync(Patience);
     }
 
     private sealed class Lines : ILogEventSink
@@ -137,7 +162,9 @@ public sealed class SrvDiscoveryTests : IDisposable
         public List<string> Written { get; } = [];
 
         public void Emit(LogEvent logEvent) =>
-            Written.Add($"{logEvent.MessageTemplate.Text}: {logEvent.Properties["error"]} {logEvent.Properties["backoff"]}");
+            Written.Add(
+                $"{logEvent.MessageTemplate.Text}: {logEvent.Properties["error"]} {logEvent.Properties["backoff"]}"
+            );
     }
 
     /// <summary>Time passes in pauses alone, and those are over at once.</summary>

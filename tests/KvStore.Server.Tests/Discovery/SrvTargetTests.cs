@@ -14,12 +14,28 @@ public sealed class SrvTargetTests
     public async Task Record_ThatCannotBeDialled_IsNoMember(string advertised, string own)
     {
         using var names = new NameServer();
-        names.Add("_etcd-server._tcp.example.com", ("", 2380), ("a b", 2380), ("a,b", 2380), ("127.0.0.2", 0), (own, 2380));
-        var options = ServerOptionsReader.Read(Settings.Join(
-            ServerCommandLine.Read(["--name=m1", "--discovery-srv=example.com", "--initial-advertise-peer-urls=" + advertised]), new Dictionary<string, string>()));
+        names.Add(
+            "_etcd-server._tcp.example.com",
+            ("", 2380),
+            ("a b", 2380),
+            ("a,b", 2380),
+            ("127.0.0.2", 0),
+            (own, 2380)
+        );
+        var options = ServerOptionsReader.Read(
+            Settings.Join(
+                ServerCommandLine.Read([
+                    "--name=m1",
+                    "--discovery-srv=example.com",
+                    "--initial-advertise-peer-urls=" + advertised,
+                ]),
+                new Dictionary<string, string>()
+            )
+        );
         using var logger = new LoggerConfiguration().CreateLogger();
         var cluster = await new SrvDiscovery(new DnsServiceLookup([names.Endpoint]), logger, TimeProvider.System)
-            .FindAsync(options, options.DiscoveryDomain!, CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(20));
+            .FindAsync(options, options.DiscoveryDomain!, CancellationToken.None)
+            .WaitAsync(TimeSpan.FromSeconds(20));
         cluster.Should().ContainSingle().Which.Value.Should().Equal(advertised);
     }
 }

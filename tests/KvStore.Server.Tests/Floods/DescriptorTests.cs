@@ -35,12 +35,18 @@ public sealed class DescriptorTests(ITestOutputHelper output)
                     wires.Add(wire);
             }
 
-            output.WriteLine($"{Limit - refused} of {Limit} connections were let in; {ProcessFigures.Of(member.Process.Id).Descriptors} descriptors in use");
+            output.WriteLine(
+                $"{Limit - refused} of {Limit} connections were let in; {ProcessFigures.Of(member.Process.Id).Descriptors} descriptors in use"
+            );
             (Limit - refused).Should().BeInRange(64, Limit - 400);
             await CallAsync(first, 3);
             // The alert FileDescriptorsLow needs these two, because less than 80 % of the descriptors are open.
             var page = await http.GetStringAsync(new Uri($"{metrics}/metrics"));
-            page.Should().ContainAll($"\nkvstore_client_connections_max {Limit - refused + 1}\n", $"\nkvstore_client_connections {Limit - refused + 1}\n");
+            page.Should()
+                .ContainAll(
+                    $"\nkvstore_client_connections_max {Limit - refused + 1}\n",
+                    $"\nkvstore_client_connections {Limit - refused + 1}\n"
+                );
         }
         finally
         {
@@ -49,7 +55,11 @@ public sealed class DescriptorTests(ITestOutputHelper output)
         }
 
         await member.UntilLoggedAsync("too many connections; new ones are closed");
-        var line = member.Process.Errors.Split('\n').Should().ContainSingle(line => line.Contains("too many connections; new ones are closed", StringComparison.Ordinal)).Which;
+        var line = member
+            .Process.Errors.Split('\n')
+            .Should()
+            .ContainSingle(line => line.Contains("too many connections; new ones are closed", StringComparison.Ordinal))
+            .Which;
         line.Should().Contain("\"open-files-limit\":1024");
 
         // The closed connections freed file descriptors for new clients.
@@ -77,11 +87,20 @@ public sealed class DescriptorTests(ITestOutputHelper output)
     private static ServerProcess Limited(TestFolder folder, int soft, int hard)
     {
         var member = ServerProcess.OneMember("/bin/sh", folder.Combine("data"));
-        return member.Behind("-c", string.Create(CultureInfo.InvariantCulture, $"ulimit -Sn {soft}; ulimit -Hn {hard}; exec \"$0\" \"$@\""), Checkout.Server);
+        return member.Behind(
+            "-c",
+            string.Create(CultureInfo.InvariantCulture, $"ulimit -Sn {soft}; ulimit -Hn {hard}; exec \"$0\" \"$@\""),
+            Checkout.Server
+        );
     }
 
     private static async Task<bool> IsServedAsync(Http2Wire? wire) =>
-        wire is not null && await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, FloodedMember.Range, FloodedMember.RangeOfKey)]) && await wire.ReadAsync() is not null;
+        wire is not null
+        && await wire.SendAsync([
+            .. Http2Wire.Hello,
+            .. Http2Wire.Call(1, FloodedMember.Range, FloodedMember.RangeOfKey),
+        ])
+        && await wire.ReadAsync() is not null;
 
     private static async Task CallAsync(Http2Wire wire, int stream)
     {

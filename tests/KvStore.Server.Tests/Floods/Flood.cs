@@ -8,8 +8,10 @@ namespace KvStore.Server.Tests;
 internal sealed record Flood(int Frames, double MicrosPerFrameMax, Func<int, byte[]> Say, bool Fills = false)
 {
     /// <summary>The same frame for ever.</summary>
-    public static Flood Of(int frames, double microsPerFrameMax, byte[] frame) => new(frames, microsPerFrameMax, _ => frame);
+    public static Flood Of(int frames, double microsPerFrameMax, byte[] frame) =>
+        new(frames, microsPerFrameMax, _ => frame);
 
     /// <summary>One frame first, then another for ever.</summary>
-    public static Flood Of(int frames, double microsPerFrameMax, byte[] first, byte[] then) => new(frames, microsPerFrameMax, turn => turn == 0 ? first : then);
+    public static Flood Of(int frames, double microsPerFrameMax, byte[] first, byte[] then) =>
+        new(frames, microsPerFrameMax, turn => turn == 0 ? first : then);
 }

@@ -10,7 +10,8 @@ namespace KvStore.Server.Tests;
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
-public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember shared) : IClassFixture<SharedFloodedMember>
+public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember shared)
+    : IClassFixture<SharedFloodedMember>
 {
     private const int Connections = 30;
 
@@ -45,7 +46,11 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
         var wires = new List<Http2Wire?>();
         var toll = await member.MeasureAsync(output, name, async () =>
         {
-            var results = await Task.WhenAll(Enumerable.Range(0, Connections).Select(_ => Task.Run(() => FloodAsync(member.Server.ClientPort, flood))));
+            var results = await Task.WhenAll(
+                Enumerable
+                    .Range(0, Connections)
+                    .Select(_ => Task.Run(() => FloodAsync(member.Server.ClientPort, flood)))
+            );
             wires.AddRange(results.Select(result => result.Last));
             return results.Sum(result => result.Sent);
         });
@@ -88,7 +93,11 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     private static async Task PutLargeAsync(FloodedMember member)
     {
         using var wire = await Http2Wire.ConnectAsync(member.Server.ClientPort);
-        var put = new PutRequest { Key = FloodedMember.Bytes("large"), Value = ByteString.CopyFrom(new byte[16_000]) }.ToByteArray();
+        var put = new PutRequest
+        {
+            Key = FloodedMember.Bytes("large"),
+            Value = ByteString.CopyFrom(new byte[16_000]),
+        }.ToByteArray();
         await wire.SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, FloodedMember.Put, put)]);
         await wire.UntilAnsweredAsync(1);
     }
@@ -105,7 +114,9 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
             used = member.Figures.Processor - before;
         }
 
-        output.WriteLine($"afterwards {used.TotalMilliseconds:0} ms of processor in a quarter of a second, {member.Figures.Descriptors} descriptors, {member.Figures.ResidentBytes >> 20} MiB");
+        output.WriteLine(
+            $"afterwards {used.TotalMilliseconds:0} ms of processor in a quarter of a second, {member.Figures.Descriptors} descriptors, {member.Figures.ResidentBytes >> 20} MiB"
+        );
         used.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(IdleMax);
     }
 }

@@ -30,7 +30,9 @@ internal sealed class FloodedMember : IDisposable
         await wire.SendAsync(Http2Wire.Hello);
         for (var stream = 1; stream < 1000; stream += 2)
         {
-            await wire.SendAsync(Http2Wire.Call(stream, Put, new PutRequest { Key = Bytes("key"), Value = Bytes("value") }.ToByteArray()));
+            await wire.SendAsync(
+                Http2Wire.Call(stream, Put, new PutRequest { Key = Bytes("key"), Value = Bytes("value") }.ToByteArray())
+            );
             await wire.UntilAnsweredAsync(stream);
         }
 
@@ -56,7 +58,14 @@ internal sealed class FloodedMember : IDisposable
         honest.Stop();
         var after = Figures;
         var peak = Math.Max(honest.PeakBytes, after.ResidentBytes);
-        var toll = new Toll(frames, peak - before.ResidentBytes, after.Processor - before.Processor, started.Elapsed, honest.SlowestCall, honest.Calls);
+        var toll = new Toll(
+            frames,
+            peak - before.ResidentBytes,
+            after.Processor - before.Processor,
+            started.Elapsed,
+            honest.SlowestCall,
+            honest.Calls
+        );
         output.WriteLine($"{name}: {toll}; {before.ResidentBytes >> 20} MiB before");
         return toll;
     }

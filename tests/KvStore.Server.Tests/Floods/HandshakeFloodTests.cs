@@ -46,7 +46,12 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
                     connections.Add(socket);
                     var noise = new byte[1 + prng.Next(500)];
                     prng.NextBytes(noise);
-                    byte[] said = (i % 3) switch { 0 => [], 1 => Begun, _ => noise };
+                    byte[] said = (i % 3) switch
+                    {
+                        0 => [],
+                        1 => Begun,
+                        _ => noise,
+                    };
                     try
                     {
                         await socket.ConnectAsync(IPAddress.Loopback, port);
@@ -62,15 +67,24 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
                 var now = ProcessFigures.Of(member.Process.Id);
                 await PutAsync(cluster);
                 // The kernel completes connections before the member accepts them. The put's connection was accepted after those of the flood.
-                during = new[] { during, now, ProcessFigures.Of(member.Process.Id) }.MaxBy(figures => figures.Descriptors);
+                during = new[] { during, now, ProcessFigures.Of(member.Process.Id) }.MaxBy(figures =>
+                    figures.Descriptors
+                );
             }
 
-            during.Descriptors.Should().BeGreaterThan(before.Descriptors + (OnEachPort / 2), $"{during.Descriptors} descriptors: the flood was none");
+            during
+                .Descriptors.Should()
+                .BeGreaterThan(
+                    before.Descriptors + (OnEachPort / 2),
+                    $"{during.Descriptors} descriptors: the flood was none"
+                );
             await UntilClosedAsync(member, before.Descriptors + OtherDescriptors);
             await PutAsync(cluster);
             var after = ProcessFigures.Of(member.Process.Id);
             output.WriteLine($"{before} {during} {after}");
-            (Math.Max(during.ResidentBytes, after.ResidentBytes) - before.ResidentBytes).Should().BeInRange(long.MinValue, GrownBytesMax);
+            (Math.Max(during.ResidentBytes, after.ResidentBytes) - before.ResidentBytes)
+                .Should()
+                .BeInRange(long.MinValue, GrownBytesMax);
         }
         finally
         {
@@ -81,7 +95,9 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
     private static async Task PutAsync(TlsCluster cluster)
     {
         using var limit = new CancellationTokenSource(Patience);
-        using var client = new KvClient(new KvClientOptions { Endpoints = [TlsCluster.Url(cluster.Members[0])], Tls = cluster.ClientTls() });
+        using var client = new KvClient(
+            new KvClientOptions { Endpoints = [TlsCluster.Url(cluster.Members[0])], Tls = cluster.ClientTls() }
+        );
         await client.Kv.PutAsync("k", "v", cancellationToken: limit.Token);
     }
 

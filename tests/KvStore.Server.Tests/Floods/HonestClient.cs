@@ -63,7 +63,11 @@ internal sealed class HonestClient : IDisposable
     {
         try
         {
-            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true, ReceiveTimeout = 30_000 };
+            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)
+            {
+                NoDelay = true,
+                ReceiveTimeout = 30_000,
+            };
             socket.Connect(new IPEndPoint(IPAddress.Loopback, _port));
             socket.Send(Http2Wire.Hello);
             for (var stream = 1; !_stop.IsSet; stream += 2)
@@ -90,7 +94,11 @@ internal sealed class HonestClient : IDisposable
         {
             var head = Exactly(socket, 9);
             Exactly(socket, (head[0] << 16) | (head[1] << 8) | head[2]);
-            if (head[3] <= Http2Frame.Headers && (head[4] & Http2Frame.EndStream) != 0 && ((head[7] << 8) | head[8]) == (stream & 0xffff))
+            if (
+                head[3] <= Http2Frame.Headers
+                && (head[4] & Http2Frame.EndStream) != 0
+                && ((head[7] << 8) | head[8]) == (stream & 0xffff)
+            )
                 return;
         }
     }
@@ -98,7 +106,7 @@ internal sealed class HonestClient : IDisposable
     private static byte[] Exactly(Socket socket, int length)
     {
         var bytes = new byte[length];
-        for (var at = 0; at < length;)
+        for (var at = 0; at < length; )
         {
             var read = socket.Receive(bytes.AsSpan(at));
             at += read > 0 ? read : throw new EndOfStreamException("the server hung up");

@@ -36,15 +36,28 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
         var slowest = await OpenAsync(member, wires);
         await WatchAsync(wires);
         var open = member.Figures;
-        output.WriteLine($"{wires.Length} connections: {before.ResidentBytes >> 20} MiB before, {open.ResidentBytes >> 20} MiB open, "
-            + $"{(open.ResidentBytes - before.ResidentBytes) / wires.Length} bytes each; {(open.Processor - before.Processor).TotalSeconds:0.0} s of processor; slowest first answer {slowest.TotalMilliseconds:0} ms");
+        output.WriteLine(
+            $"{wires.Length} connections: {before.ResidentBytes >> 20} MiB before, {open.ResidentBytes >> 20} MiB open, "
+                + $"{(open.ResidentBytes - before.ResidentBytes) / wires.Length} bytes each; {(open.Processor - before.Processor).TotalSeconds:0.0} s of processor; slowest first answer {slowest.TotalMilliseconds:0} ms"
+        );
         open.Descriptors.Should().BeGreaterThanOrEqualTo(wires.Length, $"{open.Descriptors} descriptors");
         (open.ResidentBytes - before.ResidentBytes).Should().BeInRange(0, wires.Length * BytesPerConnection);
         slowest.Should().BeGreaterThanOrEqualTo(TimeSpan.Zero).And.BeLessThanOrEqualTo(TimeSpan.FromSeconds(5));
 
         // One put reaches a thousand watchers.
         var put = Stopwatch.StartNew();
-        await wires[^1].SendAsync(Http2Wire.Call(3, FloodedMember.Put, new PutRequest { Key = FloodedMember.Bytes("key"), Value = FloodedMember.Bytes("new") }.ToByteArray()));
+        await wires[^1]
+            .SendAsync(
+                Http2Wire.Call(
+                    3,
+                    FloodedMember.Put,
+                    new PutRequest
+                    {
+                        Key = FloodedMember.Bytes("key"),
+                        Value = FloodedMember.Bytes("new"),
+                    }.ToByteArray()
+                )
+            );
         await wires[^1].UntilAnsweredAsync(3);
         await Task.WhenAll(wires.Take(Watchers).Select(wire => wire.UntilAsync(Http2Frame.Data)));
         output.WriteLine($"a put and its {Watchers} events: {put.ElapsedMilliseconds} ms");
@@ -60,14 +73,22 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
         var slowest = TimeSpan.Zero;
         for (var from = 0; from < wires.Length; from += AtOnce)
         {
-            var times = await Task.WhenAll(Enumerable.Range(from, Math.Min(AtOnce, wires.Length - from)).Select(async i =>
-            {
-                var call = Stopwatch.StartNew();
-                wires[i] = await Http2Wire.ConnectAsync(member.Server.ClientPort);
-                await wires[i].SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, FloodedMember.Range, FloodedMember.RangeOfKey)]);
-                await wires[i].UntilAnsweredAsync(1);
-                return call.Elapsed;
-            }));
+            var times = await Task.WhenAll(
+                Enumerable
+                    .Range(from, Math.Min(AtOnce, wires.Length - from))
+                    .Select(async i =>
+                    {
+                        var call = Stopwatch.StartNew();
+                        wires[i] = await Http2Wire.ConnectAsync(member.Server.ClientPort);
+                        await wires[i]
+                            .SendAsync([
+                                .. Http2Wire.Hello,
+                                .. Http2Wire.Call(1, FloodedMember.Range, FloodedMember.RangeOfKey),
+                            ]);
+                        await wires[i].UntilAnsweredAsync(1);
+                        return call.Elapsed;
+                    })
+            );
             slowest = times.Append(slowest).Max();
         }
 
@@ -76,17 +97,29 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
 
     private static async Task WatchAsync(Http2Wire[] wires)
     {
-        var request = new WatchRequest { CreateRequest = new WatchCreateRequest { Key = FloodedMember.Bytes("key") } }.ToByteArray();
-        await Task.WhenAll(wires.Take(Watchers).Select(async wire =>
+        var request = new WatchRequest
         {
-            await wire.SendAsync(Http2Wire.Call(3, FloodedMember.Watch, request, isLast: false));
-            var created = await wire.UntilAsync(Http2Frame.Data);
-            WatchResponse.Parser.ParseFrom(created.Payload.AsSpan(5)).Created.Should().BeTrue();
-        }));
+            CreateRequest = new WatchCreateRequest { Key = FloodedMember.Bytes("key") },
+        }.ToByteArray();
+        await Task.WhenAll(
+            wires
+                .Take(Watchers)
+                .Select(async wire =>
+                {
+                    await wire.SendAsync(Http2Wire.Call(3, FloodedMember.Watch, request, isLast: false));
+                    var created = await wire.UntilAsync(Http2Frame.Data);
+                    WatchResponse.Parser.ParseFrom(created.Payload.AsSpan(5)).Created.Should().BeTrue();
+                })
+        );
     }
 
     /// <summary>Nobody calls meanwhile: what a member under load holds is not what connections cost.</summary>
-    private async Task UntilGivenBackAsync(FloodedMember member, ProcessFigures before, ProcessFigures open, int connections)
+    private async Task UntilGivenBackAsync(
+        FloodedMember member,
+        ProcessFigures before,
+        ProcessFigures open,
+        int connections
+    )
     {
         var waited = Stopwatch.StartNew();
         var goal = before.ResidentBytes + (open.ResidentBytes - before.ResidentBytes) / 4;
@@ -96,13 +129,26 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
             var now = member.Figures;
             if (now.Descriptors < open.Descriptors - connections + 100 && now.ResidentBytes <= goal)
             {
-                output.WriteLine($"{now.ResidentBytes >> 20} MiB {waited.Elapsed.TotalSeconds:0.0} s after the last was closed");
+                output.WriteLine(
+                    $"{now.ResidentBytes >> 20} MiB {waited.Elapsed.TotalSeconds:0.0} s after the last was closed"
+                );
                 return;
             }
 
-            waited.Elapsed.Should().BeLessThan(Patience, $"still {now.ResidentBytes >> 20} MiB and {now.Descriptors} descriptors; {before.ResidentBytes >> 20} MiB before, {open.ResidentBytes >> 20} MiB open; it said: {Said(member)}");
+            waited
+                .Elapsed.Should()
+                .BeLessThan(
+                    Patience,
+                    $"still {now.ResidentBytes >> 20} MiB and {now.Descriptors} descriptors; {before.ResidentBytes >> 20} MiB before, {open.ResidentBytes >> 20} MiB open; it said: {Said(member)}"
+                );
         }
     }
+
     private static string Said(FloodedMember member) =>
-        string.Join('\n', member.Server.Process.Errors.Split('\n').Where(line => line.Contains("freed memory", StringComparison.Ordinal)));
+        string.Join(
+            '\n',
+            member
+                .Server.Process.Errors.Split('\n')
+                .Where(line => line.Contains("freed memory", StringComparison.Ordinal))
+        );
 }

@@ -13,21 +13,52 @@ public sealed class SettingsTarget : FuzzTarget, IDisposable
     private readonly TestFolder _folder = new();
 
     public override IEnumerable<string> Words =>
-        ServerOptions.Flags.All.Select(static flag => $"{flag.Name}: ").Concat(["<<: ", "&a ", "*a", "!!str ", "? ", "---\n", "0x", "1e3", "GiB", "\\U0010FFFF", "unix://", "[::1%25a]"]);
+        ServerOptions
+            .Flags.All.Select(static flag => $"{flag.Name}: ")
+            .Concat([
+                "<<: ",
+                "&a ",
+                "*a",
+                "!!str ",
+                "? ",
+                "---\n",
+                "0x",
+                "1e3",
+                "GiB",
+                "\\U0010FFFF",
+                "unix://",
+                "[::1%25a]",
+            ]);
 
     public override IEnumerable<byte[]> StartingInputs() =>
-    [
-        Parts.Join("config", "name: 'm1' # first\nheartbeat-interval: 0x64\npre-vote: off\nquota-backend-bytes: 2GiB\ngrpc-keepalive-timeout: 1m2.5s\n"),
-        Parts.Join("config", "client-transport-security: &tls\n  auto-tls: true\n  allowed-hostname: [a, b]\npeer-transport-security:\n  <<: *tls\n"),
-        Parts.Join("config", """{"listen-peer-urls": "http://[::1]:2380", "feature-gates": "InitialCorruptCheck=true", "archive-url": "s3://a/b?region=c"}"""),
-        Parts.Join("audit", "reads:\n  - /secrets/\n  - \"\"\n"),
-        Parts.Join("variables", "# a comment\nETCD_NAME=\"m\\\"1\"\nETCD_DATA_DIR = '/a b' \\\nc\r\nETCD_NAME=m2"),
-        Parts.Join("keys", $"# new\n{new string('7', 64)}\n{Convert.ToBase64String(new byte[32])}\n"),
-    ];
+        [
+            Parts.Join(
+                "config",
+                "name: 'm1' # first\nheartbeat-interval: 0x64\npre-vote: off\nquota-backend-bytes: 2GiB\ngrpc-keepalive-timeout: 1m2.5s\n"
+            ),
+            Parts.Join(
+                "config",
+                "client-transport-security: &tls\n  auto-tls: true\n  allowed-hostname: [a, b]\npeer-transport-security:\n  <<: *tls\n"
+            ),
+            Parts.Join(
+                "config",
+                """{"listen-peer-urls": "http://[::1]:2380", "feature-gates": "InitialCorruptCheck=true", "archive-url": "s3://a/b?region=c"}"""
+            ),
+            Parts.Join("audit", "reads:\n  - /secrets/\n  - \"\"\n"),
+            Parts.Join("variables", "# a comment\nETCD_NAME=\"m\\\"1\"\nETCD_DATA_DIR = '/a b' \\\nc\r\nETCD_NAME=m2"),
+            Parts.Join("keys", $"# new\n{new string('7', 64)}\n{Convert.ToBase64String(new byte[32])}\n"),
+        ];
 
     [Fact]
     public void Aliases_ThatStandForGigabytes_AreRefused() =>
-        Run(Parts.Join("config", $"name: &a {new string('a', 30_000)}\nlog-outputs: [{string.Concat(Enumerable.Repeat("*a ,", 10_000))}]")).Should().BeFalse();
+        Run(
+                Parts.Join(
+                    "config",
+                    $"name: &a {new string('a', 30_000)}\nlog-outputs: [{string.Concat(Enumerable.Repeat("*a ,", 10_000))}]"
+                )
+            )
+            .Should()
+            .BeFalse();
 
     public void Dispose() => _folder.Dispose();
 

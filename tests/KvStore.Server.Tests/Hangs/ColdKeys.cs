@@ -12,11 +12,21 @@ internal static class ColdKeys
     /// <summary>Writes them through the first channel. Then every member moves them from memory to its files.</summary>
     public static async Task WriteAsync(int count, params GrpcChannel[] members)
     {
-        await Task.WhenAll(Enumerable.Range(0, count).Select(i => members[0].PutAsync(Name(i), Convert.ToBase64String(RandomNumberGenerator.GetBytes(24_000)))));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, count)
+                .Select(i =>
+                    members[0].PutAsync(Name(i), Convert.ToBase64String(RandomNumberGenerator.GetBytes(24_000)))
+                )
+        );
         foreach (var member in members)
         {
             await member.GetAsync("absent");
-            await member.UnaryAsync("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser);
+            await member.UnaryAsync(
+                "/etcdserverpb.Maintenance/Defragment",
+                new DefragmentRequest(),
+                DefragmentResponse.Parser
+            );
         }
     }
 }

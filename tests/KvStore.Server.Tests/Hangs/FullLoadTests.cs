@@ -28,9 +28,13 @@ public sealed class FullLoadTests(ITestOutputHelper output)
         using var cluster = new HangingCluster();
         await cluster.StartAsync(3);
         var before = await cluster.UntilSoundAsync();
-        using var over = new CancellationTokenSource(TimeSpan.FromMinutes(double.Parse(Minutes!, CultureInfo.InvariantCulture)));
+        using var over = new CancellationTokenSource(
+            TimeSpan.FromMinutes(double.Parse(Minutes!, CultureInfo.InvariantCulture))
+        );
 
-        var callers = cluster.Members.SelectMany(member => Enumerable.Range(0, CallersOfAMember).Select(_ => CallAsync(member.Channel, over.Token)));
+        var callers = cluster.Members.SelectMany(member =>
+            Enumerable.Range(0, CallersOfAMember).Select(_ => CallAsync(member.Channel, over.Token))
+        );
         await Task.WhenAll([.. callers, CompactAsync(cluster.Members[0].Channel, over.Token)]);
 
         output.WriteLine($"{_answers} calls were answered");
@@ -45,10 +49,19 @@ public sealed class FullLoadTests(ITestOutputHelper output)
         while (!until.IsCancellationRequested)
         {
             var key = FormattableString.Invariant($"load/{Random.Shared.Next(Keys):d6}");
-            var thousand = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8(key[..^3]), RangeEnd = ByteString.CopyFromUtf8(key[..^3] + ":") };
+            var thousand = new DeleteRangeRequest
+            {
+                Key = ByteString.CopyFromUtf8(key[..^3]),
+                RangeEnd = ByteString.CopyFromUtf8(key[..^3] + ":"),
+            };
             Task call = Random.Shared.Next(10_000) switch
             {
-                < 2 => channel.UnaryAsync("/etcdserverpb.KV/DeleteRange", thousand, DeleteRangeResponse.Parser, cancellationToken: CancellationToken.None),
+                < 2 => channel.UnaryAsync(
+                    "/etcdserverpb.KV/DeleteRange",
+                    thousand,
+                    DeleteRangeResponse.Parser,
+                    cancellationToken: CancellationToken.None
+                ),
                 < 12 => channel.PutAsync(key, new string('v', 200_000)),
                 < 2_000 => channel.GetAsync(key),
                 _ => channel.PutAsync(key, new string('v', 256)),
@@ -65,7 +78,12 @@ public sealed class FullLoadTests(ITestOutputHelper output)
         while (await pace.WaitForNextTickAsync(CancellationToken.None))
         {
             var request = new CompactionRequest { Revision = (await channel.GetAsync("absent")).Header.Revision };
-            await channel.UnaryAsync("/etcdserverpb.KV/Compact", request, CompactionResponse.Parser, cancellationToken: CancellationToken.None);
+            await channel.UnaryAsync(
+                "/etcdserverpb.KV/Compact",
+                request,
+                CompactionResponse.Parser,
+                cancellationToken: CancellationToken.None
+            );
         }
     }
 }

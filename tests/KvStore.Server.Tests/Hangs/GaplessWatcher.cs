@@ -32,7 +32,17 @@ internal sealed class GaplessWatcher : IDisposable
     private async Task ReadAsync()
     {
         var all = ByteString.CopyFrom(0);
-        await _call.WriteAsync(new WatchRequest { CreateRequest = new() { Key = all, RangeEnd = all, StartRevision = _revision + 1 } });
+        await _call.WriteAsync(
+            new WatchRequest
+            {
+                CreateRequest = new()
+                {
+                    Key = all,
+                    RangeEnd = all,
+                    StartRevision = _revision + 1,
+                },
+            }
+        );
         while (await _call.MoveNextAsync())
         {
             _call.Current.Canceled.Should().BeFalse(_call.Current.CancelReason);

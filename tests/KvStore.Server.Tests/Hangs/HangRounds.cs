@@ -31,14 +31,27 @@ internal sealed class HangRounds(ITestOutputHelper output)
         await cluster.StartAsync(members);
         await ColdKeys.WriteAsync(2 * members + 2, [.. cluster.Members.Select(static member => member.Channel)]);
         var first = (await cluster.Members[0].Channel.GetAsync("absent")).Header.Revision;
-        var watchers = cluster.Members.ToDictionary(static member => member, member => new GaplessWatcher(member.Channel, first, Grpc.Client.CallOptions.None));
+        var watchers = cluster.Members.ToDictionary(
+            static member => member,
+            member => new GaplessWatcher(member.Channel, first, Grpc.Client.CallOptions.None)
+        );
         try
         {
             foreach (var part in Enum.GetValues<Part>())
             {
                 var (leader, _) = await cluster.UntilSoundAsync();
-                foreach (var victim in isEveryMember ? cluster.Members.OrderBy(member => member != leader).ToList() : [leader])
-                    await HangAsync(cluster, [.. watchers.Select(static one => new MemberClient(one.Key, one.Value))], victim, part, hang);
+                foreach (
+                    var victim in isEveryMember
+                        ? cluster.Members.OrderBy(member => member != leader).ToList()
+                        : [leader]
+                )
+                    await HangAsync(
+                        cluster,
+                        [.. watchers.Select(static one => new MemberClient(one.Key, one.Value))],
+                        victim,
+                        part,
+                        hang
+                    );
             }
 
             var last = await cluster.AssertAgreeAsync();
@@ -55,7 +68,13 @@ internal sealed class HangRounds(ITestOutputHelper output)
         await AssertStoredAsync(cluster.Members[0]);
     }
 
-    private async Task HangAsync(HangingCluster cluster, MemberClient[] clients, HangingMember victim, Part part, TimeSpan hang)
+    private async Task HangAsync(
+        HangingCluster cluster,
+        MemberClient[] clients,
+        HangingMember victim,
+        Part part,
+        TimeSpan hang
+    )
     {
         var role = (await cluster.UntilSoundAsync()).Leader == victim ? "leader" : "follower";
         await Task.WhenAll(clients.Select(static client => client.GrantAsync()));
@@ -94,8 +113,19 @@ internal sealed class HangRounds(ITestOutputHelper output)
                 var cold = ByteString.CopyFromUtf8(ColdKeys.Name(++_coldKey));
                 var txn = new TxnRequest
                 {
-                    Compare = { new Compare { Key = cold, Target = Compare.Types.CompareTarget.Value, Value = ByteString.CopyFromUtf8("other") } },
-                    Failure = { new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("compared") } } },
+                    Compare =
+                    {
+                        new Compare
+                        {
+                            Key = cold,
+                            Target = Compare.Types.CompareTarget.Value,
+                            Value = ByteString.CopyFromUtf8("other"),
+                        },
+                    },
+                    Failure =
+                    {
+                        new RequestOp { RequestPut = new PutRequest { Key = ByteString.CopyFromUtf8("compared") } },
+                    },
                 };
                 return Task.WhenAny(sound.Channel.UnaryAsync("/etcdserverpb.KV/Txn", txn, TxnResponse.Parser));
             default:
@@ -108,8 +138,11 @@ internal sealed class HangRounds(ITestOutputHelper output)
     {
         foreach (var client in clients)
         {
-            var waits = client.Longest.OrderBy(static wait => wait.Key, StringComparer.Ordinal).Select(static wait => $"{wait.Key} {wait.Value.TotalMilliseconds:f0} ms");
-            var line = $"{round}: at {client.Member.Name}, {string.Join(", ", waits)}; refused: {string.Join(", ", client.Refusals)}";
+            var waits = client
+                .Longest.OrderBy(static wait => wait.Key, StringComparer.Ordinal)
+                .Select(static wait => $"{wait.Key} {wait.Value.TotalMilliseconds:f0} ms");
+            var line =
+                $"{round}: at {client.Member.Name}, {string.Join(", ", waits)}; refused: {string.Join(", ", client.Refusals)}";
             output.WriteLine(line);
             if (client.Longest.Values.Max() > WaitMax)
                 _faults.Add(line);
@@ -120,9 +153,19 @@ internal sealed class HangRounds(ITestOutputHelper output)
 
     private async Task AssertStoredAsync(HangingMember member)
     {
-        var request = new RangeRequest { Key = ByteString.CopyFromUtf8("writer/"), RangeEnd = ByteString.CopyFromUtf8("writer0"), KeysOnly = true };
-        var stored = (await member.Channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser)).Kvs
-            .ToDictionary(static pair => pair.Key.ToStringUtf8(), static pair => pair.ModRevision, StringComparer.Ordinal);
+        var request = new RangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("writer/"),
+            RangeEnd = ByteString.CopyFromUtf8("writer0"),
+            KeysOnly = true,
+        };
+        var stored = (
+            await member.Channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser)
+        ).Kvs.ToDictionary(
+            static pair => pair.Key.ToStringUtf8(),
+            static pair => pair.ModRevision,
+            StringComparer.Ordinal
+        );
         // A put that was refused with an unknown outcome may have been applied after its repetition.
         _acknowledged.Where(put => stored.GetValueOrDefault(put.Key) < put.Value).Should().BeEmpty();
     }

@@ -36,10 +36,25 @@ internal sealed class HangingCluster : IDisposable
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
         while (true)
         {
-            var all = await Task.WhenAll(_members.Select(static member =>
-                member.Channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, Patient)));
-            if (all.All(status => status.Errors.Count == 0 && (status.Leader, status.RaftTerm) == (all[0].Leader, all[0].RaftTerm)))
-                return (_members[Array.FindIndex(all, static status => status.Header.MemberId == status.Leader)], all[0].RaftTerm);
+            var all = await Task.WhenAll(
+                _members.Select(static member =>
+                    member.Channel.UnaryAsync(
+                        "/etcdserverpb.Maintenance/Status",
+                        new StatusRequest(),
+                        StatusResponse.Parser,
+                        Patient
+                    )
+                )
+            );
+            if (
+                all.All(status =>
+                    status.Errors.Count == 0 && (status.Leader, status.RaftTerm) == (all[0].Leader, all[0].RaftTerm)
+                )
+            )
+                return (
+                    _members[Array.FindIndex(all, static status => status.Header.MemberId == status.Leader)],
+                    all[0].RaftTerm
+                );
             await poll.WaitForNextTickAsync(timeout.Token);
         }
     }
@@ -49,8 +64,11 @@ internal sealed class HangingCluster : IDisposable
     {
         var revisions = await Task.WhenAll(_members.Select(static member => member.Channel.GetAsync("absent")));
         var request = new HashKVRequest { Revision = revisions.Min(static answer => answer.Header.Revision) };
-        var hashes = await Task.WhenAll(_members.Select(member =>
-            member.Channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", request, HashKVResponse.Parser, Patient)));
+        var hashes = await Task.WhenAll(
+            _members.Select(member =>
+                member.Channel.UnaryAsync("/etcdserverpb.Maintenance/HashKV", request, HashKVResponse.Parser, Patient)
+            )
+        );
         hashes.Select(static hash => (hash.Hash, hash.CompactRevision)).Distinct().Should().ContainSingle();
         return request.Revision;
     }

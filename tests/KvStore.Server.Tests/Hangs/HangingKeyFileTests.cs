@@ -31,10 +31,16 @@ public sealed class HangingKeyFileTests : IDisposable
         await HangingDisk.HangOpeningAsync(own);
 
         // More handshakes than the thread pool can get threads for.
-        var shown = await Task.WhenAll(Enumerable.Range(0, Environment.ProcessorCount + 100).Select(_ => ShownCertificateAsync()));
+        var shown = await Task.WhenAll(
+            Enumerable.Range(0, Environment.ProcessorCount + 100).Select(_ => ShownCertificateAsync())
+        );
         shown.Should().AllBe(first);
         using var http = new HttpClient { Timeout = Patience };
-        (await MetricsPage.ReadAsync(http, member))[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"].Should().BePositive();
+        (await MetricsPage.ReadAsync(http, member))[
+            $"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"
+        ]
+            .Should()
+            .BePositive();
         (await member.IsHealthyAsync()).Should().BeTrue();
         await member.UntilLoggedAsync($"reading {own} hangs");
         var second = WriteCertificate(own);
@@ -47,8 +53,26 @@ public sealed class HangingKeyFileTests : IDisposable
         var (own, list) = (_folder.Combine("own.pem"), _folder.Combine("revoked.pem"));
         WriteCertificate(own);
         await File.WriteAllTextAsync(list, RevocationLists.Empty);
-        using var member = await StartAsync("--cert-file", own, "--key-file", own, "--trusted-ca-file", own, "--client-crl-file", list);
-        var tls = new GrpcChannelOptions { Tls = new TlsClientOptions { CaFile = own, CertificateFile = own, KeyFile = own }, ConnectTimeout = Patience };
+        using var member = await StartAsync(
+            "--cert-file",
+            own,
+            "--key-file",
+            own,
+            "--trusted-ca-file",
+            own,
+            "--client-crl-file",
+            list
+        );
+        var tls = new GrpcChannelOptions
+        {
+            Tls = new TlsClientOptions
+            {
+                CaFile = own,
+                CertificateFile = own,
+                KeyFile = own,
+            },
+            ConnectTimeout = Patience,
+        };
         using var connected = new GrpcChannel(TlsUrl, tls);
         await connected.PutAsync("k", "before");
 
@@ -85,8 +109,26 @@ public sealed class HangingKeyFileTests : IDisposable
         WriteCertificate(ofProxy);
         using var member = await StartAsync("--cert-file", own, "--key-file", own);
         var port = FreePorts.Take(1)[0];
-        using var proxy = new ServerProcess(Checkout.Server, "proxy", port, 0,
-            ["grpc-proxy", "start", "--endpoints", TlsUrl, "--listen-addr", $"127.0.0.1:{port}", "--cacert", own, "--cert", ofProxy, "--key", ofProxy]);
+        using var proxy = new ServerProcess(
+            Checkout.Server,
+            "proxy",
+            port,
+            0,
+            [
+                "grpc-proxy",
+                "start",
+                "--endpoints",
+                TlsUrl,
+                "--listen-addr",
+                $"127.0.0.1:{port}",
+                "--cacert",
+                own,
+                "--cert",
+                ofProxy,
+                "--key",
+                ofProxy,
+            ]
+        );
         proxy.Start();
         await proxy.UntilLoggedAsync("started gRPC proxy");
         using var channel = new GrpcChannel("http://" + proxy.Endpoint);
@@ -94,7 +136,9 @@ public sealed class HangingKeyFileTests : IDisposable
 
         await HangingDisk.HangOpeningAsync(ofProxy);
 
-        var puts = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => channel.PutAsync("k", "meanwhile", Patience)));
+        var puts = await Task.WhenAll(
+            Enumerable.Range(0, 100).Select(_ => channel.PutAsync("k", "meanwhile", Patience))
+        );
         puts.Max(static put => put.Header.Revision).Should().Be(102);
     }
 
@@ -103,7 +147,12 @@ public sealed class HangingKeyFileTests : IDisposable
     {
         var key = _folder.Combine("jwt.key");
         await File.WriteAllTextAsync(key, "the first secret of thirty-two bytes");
-        using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"), "--auth-token", $"jwt,sign-method=HS256,priv-key={key}");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            _folder.Combine("data"),
+            "--auth-token",
+            $"jwt,sign-method=HS256,priv-key={key}"
+        );
         member.Start();
         await member.UntilReadyAsync();
 
@@ -172,7 +221,10 @@ public sealed class HangingKeyFileTests : IDisposable
         var names = new SubjectAlternativeNameBuilder();
         names.AddIpAddress(System.Net.IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
-        using var certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(365));
+        using var certificate = request.CreateSelfSigned(
+            DateTimeOffset.UtcNow.AddDays(-1),
+            DateTimeOffset.UtcNow.AddDays(365)
+        );
         File.WriteAllLines(path + ".new", [key.ExportECPrivateKeyPem(), certificate.ExportCertificatePem()]);
         File.Move(path + ".new", path, overwrite: true);
         return certificate.GetSerialNumberString();

@@ -13,7 +13,8 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
     private static readonly TimeSpan ShortHang = TimeSpan.FromSeconds(3.5);
 
     [Fact]
-    public Task Leader_Hangs_ClientsOfTheOthersGoOn() => new HangRounds(output).RunAsync(members: 3, ShortHang, isEveryMember: false);
+    public Task Leader_Hangs_ClientsOfTheOthersGoOn() =>
+        new HangRounds(output).RunAsync(members: 3, ShortHang, isEveryMember: false);
 
     [Theory]
     [InlineData(1)]
@@ -23,7 +24,11 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
         using var cluster = new HangingCluster();
         await cluster.StartAsync(members);
         var (leader, _) = await cluster.UntilSoundAsync();
-        var marked = new CallOptions { Headers = new Metadata { { "hasleader", "true" } }, Timeout = TimeSpan.FromMinutes(1) };
+        var marked = new CallOptions
+        {
+            Headers = new Metadata { { "hasleader", "true" } },
+            Timeout = TimeSpan.FromMinutes(1),
+        };
         var revision = await cluster.AssertAgreeAsync();
         var watchers = cluster.Members.Select(member => new GaplessWatcher(member.Channel, revision, marked)).ToList();
         foreach (var member in cluster.Members)
@@ -32,14 +37,27 @@ public sealed class HangingMemberTests(ITestOutputHelper output)
 
         // A member that sent its clients away would end its watches within three seconds.
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        while (!(await leader.Channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Any(static error => error.EndsWith(" 4s", StringComparison.Ordinal)))
+        while (
+            !(
+                await leader.Channel.UnaryAsync(
+                    "/etcdserverpb.Maintenance/Status",
+                    new StatusRequest(),
+                    StatusResponse.Parser
+                )
+            ).Errors.Any(static error => error.EndsWith(" 4s", StringComparison.Ordinal))
+        )
         {
             put.IsCompleted.Should().BeFalse();
             await poll.WaitForNextTickAsync();
         }
 
         foreach (var member in cluster.Members)
-            await member.Channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") }, RangeResponse.Parser, marked);
+            await member.Channel.UnaryAsync(
+                "/etcdserverpb.KV/Range",
+                new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") },
+                RangeResponse.Parser,
+                marked
+            );
         foreach (var member in cluster.Members)
             member.Disk.Release();
         using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));

@@ -19,35 +19,73 @@ public sealed class HangingStoreTests
         const int Keys = 20;
         using var folder = new TestFolder();
         using var disk = await HangingDisk.CreateAsync();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--unsafe-no-fsync").In(disk.Environment);
+        using var member = ServerProcess
+            .OneMember(Checkout.Server, folder.Combine("data"), "--unsafe-no-fsync")
+            .In(disk.Environment);
         member.Start();
         await member.UntilReadyAsync();
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
         using var http = new HttpClient { Timeout = Patience };
         var patient = new CallOptions { Timeout = Patience };
         await ColdKeys.WriteAsync(Keys, channel);
-        var lease = await channel.UnaryAsync("/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600 }, LeaseGrantResponse.Parser);
+        var lease = await channel.UnaryAsync(
+            "/etcdserverpb.Lease/LeaseGrant",
+            new LeaseGrantRequest { TTL = 600 },
+            LeaseGrantResponse.Parser
+        );
 
         disk.HangStore();
-        var reads = Enumerable.Range(0, Environment.ProcessorCount + 400).Select(i => ReadAsync(channel, ColdKeys.Name(i % Keys), isStream: i % 4 == 0)).ToArray();
+        var reads = Enumerable
+            .Range(0, Environment.ProcessorCount + 400)
+            .Select(i => ReadAsync(channel, ColdKeys.Name(i % Keys), isStream: i % 4 == 0))
+            .ToArray();
         await disk.UntilHeldAsync(Environment.ProcessorCount + 48);
 
         await channel.PutAsync("fresh", "in memory", Patience);
         (await channel.GetAsync("fresh", Patience)).Kvs.Single().Value.ToStringUtf8().Should().Be("in memory");
-        var all = new RangeRequest { Key = ByteString.CopyFromUtf8("cold/"), RangeEnd = ByteString.CopyFromUtf8("cold0"), CountOnly = true };
-        (await channel.UnaryAsync("/etcdserverpb.KV/Range", all, RangeResponse.Parser, patient)).Count.Should().Be(Keys);
+        var all = new RangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("cold/"),
+            RangeEnd = ByteString.CopyFromUtf8("cold0"),
+            CountOnly = true,
+        };
+        (await channel.UnaryAsync("/etcdserverpb.KV/Range", all, RangeResponse.Parser, patient))
+            .Count.Should()
+            .Be(Keys);
         var renewal = new LeaseKeepAliveRequest { ID = lease.ID };
-        (await channel.UnaryAsync("/etcdserverpb.Lease/LeaseKeepAlive", renewal, LeaseKeepAliveResponse.Parser, patient)).TTL.Should().Be(600);
-        (await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, patient)).Leader.Should().NotBe(0);
+        (
+            await channel.UnaryAsync(
+                "/etcdserverpb.Lease/LeaseKeepAlive",
+                renewal,
+                LeaseKeepAliveResponse.Parser,
+                patient
+            )
+        )
+            .TTL.Should()
+            .Be(600);
+        (
+            await channel.UnaryAsync(
+                "/etcdserverpb.Maintenance/Status",
+                new StatusRequest(),
+                StatusResponse.Parser,
+                patient
+            )
+        )
+            .Leader.Should()
+            .NotBe(0);
         (await MetricsPage.ReadAsync(http, member))["kvstore_store_files_size_in_bytes"].Should().BePositive();
         // A check reads one pair at random. Those that meet the fresh one pass.
         using var timeout = new CancellationTokenSource(Patience);
         while (await ReadinessAsync(http, member) == HttpStatusCode.OK)
             timeout.Token.ThrowIfCancellationRequested();
-        (await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => ReadinessAsync(http, member)))).Should().Contain(HttpStatusCode.ServiceUnavailable);
+        (await Task.WhenAll(Enumerable.Range(0, 200).Select(_ => ReadinessAsync(http, member))))
+            .Should()
+            .Contain(HttpStatusCode.ServiceUnavailable);
 
         disk.Release();
-        (await Task.WhenAll(reads)).Should().OnlyContain(static outcome => outcome == "read" || outcome == "Unavailable: etcdserver: request timed out")
+        (await Task.WhenAll(reads))
+            .Should()
+            .OnlyContain(static outcome => outcome == "read" || outcome == "Unavailable: etcdserver: request timed out")
             .And.Contain("read");
     }
 
@@ -63,7 +101,9 @@ public sealed class HangingStoreTests
         try
         {
             var answer = isStream
-                ? (await channel.UnaryAsync("/etcdserverpb.KV/RangeStream", request, RangeStreamResponse.Parser)).RangeResponse
+                ? (
+                    await channel.UnaryAsync("/etcdserverpb.KV/RangeStream", request, RangeStreamResponse.Parser)
+                ).RangeResponse
                 : await channel.UnaryAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser);
             return answer.Kvs is [{ Value.Length: 32_000 }] ? "read" : "a wrong answer";
         }

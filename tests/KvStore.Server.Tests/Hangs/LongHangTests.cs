@@ -15,5 +15,9 @@ public sealed class LongHangTests(ITestOutputHelper output)
     [InlineData(3)]
     [InlineData(5)]
     public Task EveryMember_HangsInTurn_ClientsOfTheOthersGoOn(int members) =>
-        new HangRounds(output).RunAsync(members, TimeSpan.FromSeconds(double.Parse(Seconds!, CultureInfo.InvariantCulture)), isEveryMember: true);
+        new HangRounds(output).RunAsync(
+            members,
+            TimeSpan.FromSeconds(double.Parse(Seconds!, CultureInfo.InvariantCulture)),
+            isEveryMember: true
+        );
 }

@@ -37,14 +37,24 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
 
     public async Task GrantAsync()
     {
-        _lease = (await member.Channel.UnaryAsync("/etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = LeaseSeconds }, LeaseGrantResponse.Parser)).ID;
+        _lease = (
+            await member.Channel.UnaryAsync(
+                "/etcdserverpb.Lease/LeaseGrant",
+                new LeaseGrantRequest { TTL = LeaseSeconds },
+                LeaseGrantResponse.Parser
+            )
+        ).ID;
         var put = new PutRequest { Key = ByteString.CopyFromUtf8($"lock/{_lease}"), Lease = _lease };
         await member.Channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser);
     }
 
     /// <summary>Calls that have begun are finished after <paramref name="until"/>, so that every wait counts in full.</summary>
-    public Task RunAsync(CancellationToken until) => Task.WhenAll(
-        RepeatAsync(RenewInterval, RenewAsync, until), RepeatAsync(CallInterval, WriteAsync, until), RepeatAsync(CallInterval, ReadAsync, until));
+    public Task RunAsync(CancellationToken until) =>
+        Task.WhenAll(
+            RepeatAsync(RenewInterval, RenewAsync, until),
+            RepeatAsync(CallInterval, WriteAsync, until),
+            RepeatAsync(CallInterval, ReadAsync, until)
+        );
 
     private static async Task RepeatAsync(TimeSpan interval, Func<Task> work, CancellationToken until)
     {
@@ -58,7 +68,9 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
     private async Task RenewAsync()
     {
         var request = new LeaseKeepAliveRequest { ID = _lease };
-        var renewed = await TimeAsync("renewal", () => member.Channel.UnaryAsync("/etcdserverpb.Lease/LeaseKeepAlive", request, LeaseKeepAliveResponse.Parser));
+        var renewed = await TimeAsync("renewal", () =>
+            member.Channel.UnaryAsync("/etcdserverpb.Lease/LeaseKeepAlive", request, LeaseKeepAliveResponse.Parser)
+        );
         if (renewed.TTL != LeaseSeconds)
             HasLostLease = true;
     }
@@ -95,7 +107,12 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
                 _longest.AddOrUpdate(kind, waited, (_, before) => waited > before ? waited : before);
                 return answer;
             }
-            catch (GrpcException refused) when (refused.Code is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.ResourceExhausted)
+            catch (GrpcException refused)
+                when (refused.Code
+                        is StatusCode.Unavailable
+                            or StatusCode.DeadlineExceeded
+                            or StatusCode.ResourceExhausted
+                )
             {
                 Refusals.AddOrUpdate($"{kind}: {refused.Status.Message}", 1, static (_, count) => count + 1);
             }

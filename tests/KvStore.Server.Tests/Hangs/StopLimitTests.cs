@@ -18,17 +18,24 @@ public sealed class StopLimitTests
 
     // One test, so that all wait for the limit at the same time.
     [Fact]
-    public Task Process_WhileAFileHangs_EndsAtTheLimit() => Task.WhenAll(
-        MemberWithHangingLogAsync(),
-        StartingAsync(static (data, file) => ServerProcess.OneMember(Checkout.Server, data, "--peer-cert-file", file, "--peer-key-file", file)),
-        StartingAsync(static (_, file) => Proxy(file)));
+    public Task Process_WhileAFileHangs_EndsAtTheLimit() =>
+        Task.WhenAll(
+            MemberWithHangingLogAsync(),
+            StartingAsync(
+                static (data, file) =>
+                    ServerProcess.OneMember(Checkout.Server, data, "--peer-cert-file", file, "--peer-key-file", file)
+            ),
+            StartingAsync(static (_, file) => Proxy(file))
+        );
 
     [Fact]
     public async Task Member_WhileItsConfigurationHangs_EndsAtOnce()
     {
         using var folder = new TestFolder();
         using var disk = await HangingDisk.CreateAsync();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--config-file", Hanging(disk, folder)).In(disk.Environment);
+        using var member = ServerProcess
+            .OneMember(Checkout.Server, folder.Combine("data"), "--config-file", Hanging(disk, folder))
+            .In(disk.Environment);
         member.Start();
         await disk.UntilHeldAsync();
 
@@ -44,9 +51,11 @@ public sealed class StopLimitTests
         using var disk = await HangingDisk.CreateAsync();
         var lines = folder.Combine("lines.log");
         // Every call is slow by this measure, and is logged.
-        using var member = ServerProcess.OneMember("sh", folder.Combine("data"), "--log-level", "debug", "--warning-unary-request-duration", "1ns")
+        using var member = ServerProcess
+            .OneMember("sh", folder.Combine("data"), "--log-level", "debug", "--warning-unary-request-duration", "1ns")
             .With(output == "file" ? ["--log-outputs", lines] : [])
-            .Behind("-c", """lines=$0; exec "$@" 2>>"$lines" """, lines, Checkout.Server).In(disk.Environment);
+            .Behind("-c", """lines=$0; exec "$@" 2>>"$lines" """, lines, Checkout.Server)
+            .In(disk.Environment);
         disk.Hang(DiskCall.Write, lines);
         member.Start();
         await disk.UntilHeldAsync();
@@ -117,8 +126,22 @@ public sealed class StopLimitTests
     private static ServerProcess Proxy(string certificate)
     {
         var ports = FreePorts.Take(2);
-        return new ServerProcess(Checkout.Server, "proxy", ports[0], 0,
-            ["grpc-proxy", "start", "--listen-addr", $"127.0.0.1:{ports[0]}", "--endpoints", $"https://127.0.0.1:{ports[1]}", "--cacert", certificate]);
+        return new ServerProcess(
+            Checkout.Server,
+            "proxy",
+            ports[0],
+            0,
+            [
+                "grpc-proxy",
+                "start",
+                "--listen-addr",
+                $"127.0.0.1:{ports[0]}",
+                "--endpoints",
+                $"https://127.0.0.1:{ports[1]}",
+                "--cacert",
+                certificate,
+            ]
+        );
     }
 
     private static async Task<int> TerminateAsync(ServerProcess process)

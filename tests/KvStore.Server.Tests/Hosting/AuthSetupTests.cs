@@ -15,7 +15,9 @@ public sealed class AuthSetupTests
     [Fact]
     public void RefusedLogIns_AreToldAtAPace()
     {
-        var options = ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read([]), new Dictionary<string, string>()));
+        var options = ServerOptionsReader.Read(
+            Settings.Join(ServerCommandLine.Read([]), new Dictionary<string, string>())
+        );
         using var auth = new AuthSetup(options, new LoggerConfiguration().WriteTo.Sink(_lines).CreateLogger(), _clock);
         for (var i = 0; i < 1000; i++)
             auth.Security.OnRefused!("guest", AuthRefusalReason.UnknownUser);
@@ -31,7 +33,9 @@ public sealed class AuthSetupTests
         public void Emit(LogEvent logEvent)
         {
             if (logEvent.MessageTemplate.Text == "invalid authentication was requested")
-                Written.Add($"{logEvent.Properties["user"]} {logEvent.Properties["reason"]} {logEvent.Properties["refused"]}");
+                Written.Add(
+                    $"{logEvent.Properties["user"]} {logEvent.Properties["reason"]} {logEvent.Properties["refused"]}"
+                );
         }
     }
 

@@ -17,12 +17,21 @@ public sealed class CertificateExpiryTests
         var file = Write(folder.Combine("own.pem"), Now.AddDays(31));
         var (lines, time) = (new LoggedLines(), new SteppedTime());
         using var logger = lines.CreateLogger();
-        var expiry = new CertificateExpiry([(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))], logger, time);
+        var expiry = new CertificateExpiry(
+            [(file, new TlsMaterialSource(new TlsFiles(file, file, null, null)))],
+            logger,
+            time
+        );
         using var checks = expiry.StartLogging();
         lines.Take().Should().BeEmpty();
         time.FireOnDay(2);
         await expiry.Logged;
-        lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"warn\"", "expires within 30 days", file, "CN=own.pem");
+        lines
+            .Take()
+            .Should()
+            .ContainSingle()
+            .Which.Should()
+            .ContainAll("\"warn\"", "expires within 30 days", file, "CN=own.pem");
         time.FireOnDay(32);
         await expiry.Logged;
         lines.Take().Should().ContainSingle().Which.Should().ContainAll("\"error\"", "has expired", file);
@@ -36,40 +45,92 @@ public sealed class CertificateExpiryTests
     public async Task Member_LogsAndPublishesItsCertificatesAndCAs()
     {
         using var folder = new TestFolder();
-        var (own, authorities) = (Write(folder.Combine("own.pem"), Now.AddDays(-1)), Write(folder.Combine("ca.pem"), Now.AddDays(365), Now.AddDays(10)));
+        var (own, authorities) = (
+            Write(folder.Combine("own.pem"), Now.AddDays(-1)),
+            Write(folder.Combine("ca.pem"), Now.AddDays(365), Now.AddDays(10))
+        );
         using var member = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("data"), "--cert-file", own, "--key-file", own, "--peer-cert-file", own, "--peer-key-file", own, "--peer-trusted-ca-file", authorities);
+            Checkout.Server,
+            folder.Combine("data"),
+            "--cert-file",
+            own,
+            "--key-file",
+            own,
+            "--peer-cert-file",
+            own,
+            "--peer-key-file",
+            own,
+            "--peer-trusted-ca-file",
+            authorities
+        );
         member.Start();
         await member.UntilReadyAsync();
         var lines = member.Process.Errors.Split('\n');
-        lines.Should().ContainSingle(line => line.Contains("has expired", StringComparison.Ordinal)).Which.Should().Contain(own);
-        lines.Should().ContainSingle(line => line.Contains("expires within", StringComparison.Ordinal)).Which.Should().Contain(authorities);
+        lines
+            .Should()
+            .ContainSingle(line => line.Contains("has expired", StringComparison.Ordinal))
+            .Which.Should()
+            .Contain(own);
+        lines
+            .Should()
+            .ContainSingle(line => line.Contains("expires within", StringComparison.Ordinal))
+            .Which.Should()
+            .Contain(authorities);
         using var http = new HttpClient();
         var page = await MetricsPage.ReadAsync(http, member);
-        page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"].Should().Be(Now.AddDays(-1).ToUnixTimeSeconds());
-        page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{authorities}\"}}"].Should().Be(Now.AddDays(10).ToUnixTimeSeconds());
+        page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{own}\"}}"]
+            .Should()
+            .Be(Now.AddDays(-1).ToUnixTimeSeconds());
+        page[$"kvstore_certificate_expiration_timestamp_seconds{{file=\"{authorities}\"}}"]
+            .Should()
+            .Be(Now.AddDays(10).ToUnixTimeSeconds());
     }
 
     [Fact]
     public void Listener_ThatReloadsItsFiles_LogsTheirEndAtOnce()
     {
         using var folder = new TestFolder();
-        var (own, authorities) = (Write(folder.Combine("own.pem"), Now.AddDays(365)), Write(folder.Combine("ca.pem"), Now.AddDays(365)));
+        var (own, authorities) = (
+            Write(folder.Combine("own.pem"), Now.AddDays(365)),
+            Write(folder.Combine("ca.pem"), Now.AddDays(365))
+        );
         var lines = new LoggedLines();
         using var logger = lines.CreateLogger();
         const string Url = "https://127.0.0.1:2379";
-        string[] flags = ["--listen-client-urls", Url, "--advertise-client-urls", Url, "--cert-file", own, "--key-file", own, "--trusted-ca-file", authorities];
-        var options = ServerOptionsReader.Read(Settings.Join(ServerCommandLine.Read(flags), new Dictionary<string, string>()));
+        string[] flags =
+        [
+            "--listen-client-urls",
+            Url,
+            "--advertise-client-urls",
+            Url,
+            "--cert-file",
+            own,
+            "--key-file",
+            own,
+            "--trusted-ca-file",
+            authorities,
+        ];
+        var options = ServerOptionsReader.Read(
+            Settings.Join(ServerCommandLine.Read(flags), new Dictionary<string, string>())
+        );
         var listener = TlsSetup.ForListener(options, options.ClientTls, "client", logger)!;
-        var source = new TlsMaterialSource(new TlsFiles(own, own, authorities, null), listener.OnUnreadable, listener.OnReplaced);
+        var source = new TlsMaterialSource(
+            new TlsFiles(own, own, authorities, null),
+            listener.OnUnreadable,
+            listener.OnReplaced
+        );
         source.Current();
         File.SetLastWriteTimeUtc(Write(own, Now.AddDays(-1)), Now.AddDays(1).UtcDateTime);
         Write(authorities, Now.AddDays(365), Now.AddDays(10));
         source.Current();
-        lines.Take().Should().SatisfyRespectively(
-            line => line.Should().Contain("reloaded the certificate files"),
-            line => line.Should().ContainAll("\"error\"", "has expired", own),
-            line => line.Should().ContainAll("\"warn\"", "expires within 30 days", authorities));
+        lines
+            .Take()
+            .Should()
+            .SatisfyRespectively(
+                line => line.Should().Contain("reloaded the certificate files"),
+                line => line.Should().ContainAll("\"error\"", "has expired", own),
+                line => line.Should().ContainAll("\"warn\"", "expires within 30 days", authorities)
+            );
     }
 
     /// <summary>Writes a key, and a self-signed certificate for each end.</summary>
@@ -79,7 +140,11 @@ public sealed class CertificateExpiryTests
         File.WriteAllLines(path, [key.ExportECPrivateKeyPem()]);
         foreach (var end in ends)
         {
-            using var certificate = new CertificateRequest($"CN={Path.GetFileName(path)}", key, HashAlgorithmName.SHA256).CreateSelfSigned(Now.AddDays(-2), end);
+            using var certificate = new CertificateRequest(
+                $"CN={Path.GetFileName(path)}",
+                key,
+                HashAlgorithmName.SHA256
+            ).CreateSelfSigned(Now.AddDays(-2), end);
             File.AppendAllLines(path, [certificate.ExportCertificatePem()]);
         }
 

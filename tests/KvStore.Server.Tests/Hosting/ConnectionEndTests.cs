@@ -13,7 +13,10 @@ public sealed class ConnectionEndTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    private readonly ListenSockets _sockets = new(sharesPorts: false, new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None));
+    private readonly ListenSockets _sockets = new(
+        sharesPorts: false,
+        new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
+    );
     private readonly TaskCompletionSource<Socket> _begun = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private WebApplication _listener = null!;
 
@@ -23,16 +26,23 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         _sockets.Bind("listen-client-urls", endpoints);
         // A call that stays open, as a watch does.
         _listener = await Listeners.StartAsync(
-            _sockets, endpoints, "listen-client-urls", new GrpcKestrelOptions(), _ => null, Serilog.Core.Logger.None,
-            pipeline => pipeline.Run(async http =>
-            {
-                await http.Response.StartAsync();
-                _begun.TrySetResult(http.Features.Get<IConnectionSocketFeature>()!.Socket);
-                var aborted = new TaskCompletionSource();
-                await using var registration = http.RequestAborted.Register(aborted.SetResult);
-                await aborted.Task;
-            }),
-            new ConnectionLimit(10, TimeProvider.System));
+            _sockets,
+            endpoints,
+            "listen-client-urls",
+            new GrpcKestrelOptions(),
+            _ => null,
+            Serilog.Core.Logger.None,
+            pipeline =>
+                pipeline.Run(async http =>
+                {
+                    await http.Response.StartAsync();
+                    _begun.TrySetResult(http.Features.Get<IConnectionSocketFeature>()!.Socket);
+                    var aborted = new TaskCompletionSource();
+                    await using var registration = http.RequestAborted.Register(aborted.SetResult);
+                    await aborted.Task;
+                }),
+            new ConnectionLimit(10, TimeProvider.System)
+        );
     }
 
     public async ValueTask DisposeAsync()
@@ -77,7 +87,9 @@ public sealed class ConnectionEndTests : IAsyncLifetime
     {
         var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, new Uri(_listener.Urls.Single()).Port);
-        await client.GetStream().WriteAsync((byte[])[.. Http2Wire.Hello, .. Http2Wire.Call(1, "/watch", [], isLast: false)]);
+        await client
+            .GetStream()
+            .WriteAsync((byte[])[.. Http2Wire.Hello, .. Http2Wire.Call(1, "/watch", [], isLast: false)]);
         await _begun.Task.WaitAsync(Patience);
         return client;
     }

@@ -20,7 +20,10 @@ public sealed class DescriptorBudgetTests
     [Fact]
     public void Share_OfTooLowALimit_IsRefused()
     {
-        var refusal = Invoking(() => DescriptorBudget.Share(512, Logger.None)).Should().ThrowExactly<StartException>().Which;
+        var refusal = Invoking(() => DescriptorBudget.Share(512, Logger.None))
+            .Should()
+            .ThrowExactly<StartException>()
+            .Which;
         refusal.Message.Should().Contain("limit of 512 is too low");
     }
 }

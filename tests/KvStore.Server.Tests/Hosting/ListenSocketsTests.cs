@@ -8,7 +8,10 @@ public sealed class ListenSocketsTests
     [Fact]
     public void PortZero_OfTwoListeners_IsAPortForEach()
     {
-        using var sockets = new ListenSockets(sharesPorts: false, new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None));
+        using var sockets = new ListenSockets(
+            sharesPorts: false,
+            new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
+        );
         sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", "http://127.0.0.1:0")]);
         sockets.Bind("listen-peer-urls", [ServerUrl.Parse("listen-peer-urls", "http://127.0.0.1:0")]);
         var any = new IPEndPoint(IPAddress.Loopback, 0);
@@ -20,7 +23,10 @@ public sealed class ListenSocketsTests
     [Fact]
     public void SharedPort_MayBeBoundTwiceByOneMember()
     {
-        using var sockets = new ListenSockets(sharesPorts: true, new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None));
+        using var sockets = new ListenSockets(
+            sharesPorts: true,
+            new AnyAddress(isIpv4Only: false, Serilog.Core.Logger.None)
+        );
         var address = new IPEndPoint(IPAddress.Loopback, Testing.FreePorts.Take(1)[0]);
         sockets.Bind("listen-client-urls", [ServerUrl.Parse("listen-client-urls", $"http://{address}")]);
         sockets.Bind("listen-metrics-urls", [ServerUrl.Parse("listen-metrics-urls", $"http://{address}")]);

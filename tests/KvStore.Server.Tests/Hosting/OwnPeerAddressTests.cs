@@ -8,7 +8,12 @@ public sealed class OwnPeerAddressTests
     [InlineData(null, "http://0.0.0.0:2380")]
     [InlineData(null, "http://[::]:2380", "http://127.0.0.1:2380", "http://[::1]:2380")]
     [InlineData("192.168.100.110", "http://192.168.100.110:2380")]
-    [InlineData("192.168.100.110", "https://member.example:2380", "https://192.168.100.110:2380", "https://[2001:db8::1]:2380")]
+    [InlineData(
+        "192.168.100.110",
+        "https://member.example:2380",
+        "https://192.168.100.110:2380",
+        "https://[2001:db8::1]:2380"
+    )]
     [InlineData("2001:db8::1", "https://[2001:db8::1]:2380", "https://192.168.100.110:2380")]
     public void Address_IsTheFirstThatOthersCanReach(string? expected, params string[] advertised) =>
         (OwnPeerAddress.Of(advertised)?.ToString()).Should().Be(expected);
@@ -29,7 +34,11 @@ public sealed class OwnPeerAddressTests
     [InlineData("false", null)]
     public void Gate_DecidesTheAddressOfThePeerTransport(string gate, string? expected)
     {
-        var line = ServerCommandLine.Read(["--set-member-localaddr=" + gate, "--initial-advertise-peer-urls=http://192.0.2.1:2380", "--initial-cluster=default=http://192.0.2.1:2380"]);
+        var line = ServerCommandLine.Read([
+            "--set-member-localaddr=" + gate,
+            "--initial-advertise-peer-urls=http://192.0.2.1:2380",
+            "--initial-cluster=default=http://192.0.2.1:2380",
+        ]);
         var options = ServerOptionsReader.Read(Settings.Join(line, new Dictionary<string, string>()));
         (KvServer.PeerOptions(options, cluster: default, self: default).LocalAddress?.ToString()).Should().Be(expected);
     }

@@ -9,13 +9,21 @@ namespace KvStore.Server.Tests;
 public sealed class ReadinessTests
 {
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(20);
-    private static readonly NodeStatus _published = new() { Cluster = new ClusterId(1), Self = new MemberId(1), Leader = new MemberId(2), IsPublished = true };
+    private static readonly NodeStatus _published = new()
+    {
+        Cluster = new ClusterId(1),
+        Self = new MemberId(1),
+        Leader = new MemberId(2),
+        IsPublished = true,
+    };
 
     [Fact]
     public async Task Member_ThatIsBehind_IsReadyWhenItHasAppliedWhatWasCommitted()
     {
         var applied = new TaskCompletionSource<Reply>(TaskCreationOptions.RunContinuationsAsynchronously);
-        var ready = new Readiness(() => _published, () => new ValueTask<Reply>(applied.Task)).WaitAsync(CancellationToken.None);
+        var ready = new Readiness(() => _published, () => new ValueTask<Reply>(applied.Task)).WaitAsync(
+            CancellationToken.None
+        );
         ready.IsCompleted.Should().BeFalse();
         applied.SetResult(new Reply());
         await ready.WaitAsync(_patience);
@@ -25,7 +33,12 @@ public sealed class ReadinessTests
     public async Task Read_ThatFails_IsBegunAgain()
     {
         var reads = 0;
-        await new Readiness(() => _published, () => new ValueTask<Reply>(++reads < 3 ? new Reply { Error = EtcdErrors.Timeout } : new Reply())).WaitAsync(CancellationToken.None).WaitAsync(_patience);
+        await new Readiness(
+            () => _published,
+            () => new ValueTask<Reply>(++reads < 3 ? new Reply { Error = EtcdErrors.Timeout } : new Reply())
+        )
+            .WaitAsync(CancellationToken.None)
+            .WaitAsync(_patience);
         reads.Should().Be(3);
     }
 
@@ -33,12 +46,13 @@ public sealed class ReadinessTests
     public async Task Member_WithoutALeaderOrAName_AsksForNoRead()
     {
         var looks = 0;
-        NodeStatus Status() => ++looks switch
-        {
-            1 => _published with { Leader = MemberId.None },
-            2 => _published with { IsPublished = false },
-            _ => _published,
-        };
+        NodeStatus Status() =>
+            ++looks switch
+            {
+                1 => _published with { Leader = MemberId.None },
+                2 => _published with { IsPublished = false },
+                _ => _published,
+            };
         var looksAtRead = 0;
         await new Readiness(Status, () =>
         {
@@ -53,14 +67,20 @@ public sealed class ReadinessTests
     public async Task Member_IsStrandedOnlyWithoutALeaderAndWithItsLogApplied()
     {
         var looks = 0;
-        NodeStatus Status() => ++looks switch
-        {
-            <= 15 => _published,
-            <= 30 => _published with { Leader = MemberId.None, CommitIndex = new LogIndex(9) },
-            _ => _published with { Leader = MemberId.None },
-        };
+        NodeStatus Status() =>
+            ++looks switch
+            {
+                <= 15 => _published,
+                <= 30 => _published with { Leader = MemberId.None, CommitIndex = new LogIndex(9) },
+                _ => _published with { Leader = MemberId.None },
+            };
         await new Readiness(Status, () => default)
-            .UntilReadyOrStrandedAsync(new TaskCompletionSource().Task, () => true, TimeSpan.FromMilliseconds(20), TimeProvider.System)
+            .UntilReadyOrStrandedAsync(
+                new TaskCompletionSource().Task,
+                () => true,
+                TimeSpan.FromMilliseconds(20),
+                TimeProvider.System
+            )
             .WaitAsync(_patience);
         looks.Should().BeGreaterThan(30);
     }
@@ -69,7 +89,10 @@ public sealed class ReadinessTests
     public async Task Stop_EndsTheWaiting()
     {
         using var stopping = new CancellationTokenSource();
-        var ready = new Readiness(() => _published, () => new ValueTask<Reply>(new TaskCompletionSource<Reply>().Task)).WaitAsync(stopping.Token);
+        var ready = new Readiness(
+            () => _published,
+            () => new ValueTask<Reply>(new TaskCompletionSource<Reply>().Task)
+        ).WaitAsync(stopping.Token);
         await stopping.CancelAsync();
         await Awaiting(() => ready.WaitAsync(_patience)).Should().ThrowAsync<OperationCanceledException>();
     }

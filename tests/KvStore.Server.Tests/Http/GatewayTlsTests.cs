@@ -21,19 +21,36 @@ public sealed class GatewayTlsTests
         await PostAsync(http, member, "/v3/auth/role/add", """{"name":"root"}""");
         foreach (var user in new[] { "root", "client" })
         {
-            await PostAsync(http, member, "/v3/auth/user/add", $$$"""{"name":"{{{user}}}","options":{"no_password":true}}""");
+            await PostAsync(
+                http,
+                member,
+                "/v3/auth/user/add",
+                $$$"""{"name":"{{{user}}}","options":{"no_password":true}}"""
+            );
             await PostAsync(http, member, "/v3/auth/user/grant", $$"""{"user":"{{user}}","role":"root"}""");
         }
 
         (await PostAsync(http, member, "/v3/auth/enable", "{}")).Status.Should().Be(HttpStatusCode.OK);
         // The same certificate is the user "client" over gRPC, and nobody over JSON.
         using var channel = cluster.Connect(member);
-        var list = await channel.UnaryAsync("/etcdserverpb.Auth/UserList", new AuthUserListRequest(), AuthUserListResponse.Parser, new CallOptions());
+        var list = await channel.UnaryAsync(
+            "/etcdserverpb.Auth/UserList",
+            new AuthUserListRequest(),
+            AuthUserListResponse.Parser,
+            new CallOptions()
+        );
         list.Users.Should().Equal("client", "root");
         foreach (var path in new[] { "/v3/auth/user/list", "/v3beta/auth/user/list", "/v3/kv/range" })
         {
             var (status, body) = await PostAsync(http, member, path, "{}");
-            (status, body).Should().Be((HttpStatusCode.BadRequest, "CommonName of client sending a request against gateway will be ignored and not used as expected\n"));
+            (status, body)
+                .Should()
+                .Be(
+                    (
+                        HttpStatusCode.BadRequest,
+                        "CommonName of client sending a request against gateway will be ignored and not used as expected\n"
+                    )
+                );
         }
 
         using var health = await http.GetAsync(new Uri($"https://{member.Endpoint}/health"));
@@ -61,7 +78,12 @@ public sealed class GatewayTlsTests
         return new HttpClient(handler);
     }
 
-    internal static async Task<(HttpStatusCode Status, string Body)> PostAsync(HttpClient http, ServerProcess member, string path, string body)
+    internal static async Task<(HttpStatusCode Status, string Body)> PostAsync(
+        HttpClient http,
+        ServerProcess member,
+        string path,
+        string body
+    )
     {
         using var content = new StringContent(body);
         using var response = await http.PostAsync(new Uri($"https://{member.Endpoint}{path}"), content);

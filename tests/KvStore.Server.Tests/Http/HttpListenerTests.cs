@@ -19,19 +19,39 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
         using var folder = new TestFolder();
         var port = FreePorts.Take(1)[0];
         var plain = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}");
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--listen-client-http-urls", plain);
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--listen-client-http-urls",
+            plain
+        );
         member.Start();
         await member.UntilReadyAsync();
         using var http = new HttpClient();
         (await http.GetAsync(new Uri(plain + "/health"))).StatusCode.Should().Be(HttpStatusCode.OK);
         (await PostAsync(http, plain + "/v3/maintenance/status")).StatusCode.Should().Be(HttpStatusCode.OK);
         // The gRPC port closes HTTP/1.1 connections, and the HTTP port does not serve gRPC.
-        await Awaiting(() => http.GetAsync(new Uri($"http://{member.Endpoint}/health"))).Should().ThrowExactlyAsync<HttpRequestException>();
+        await Awaiting(() => http.GetAsync(new Uri($"http://{member.Endpoint}/health")))
+            .Should()
+            .ThrowExactlyAsync<HttpRequestException>();
         using var channel = new GrpcChannel("http://" + member.Endpoint, new GrpcChannelOptions { RepeatsMax = 0 });
-        await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions());
+        await channel.UnaryAsync(
+            "/etcdserverpb.Maintenance/Status",
+            new StatusRequest(),
+            StatusResponse.Parser,
+            new CallOptions()
+        );
         using var wrong = new GrpcChannel(plain, new GrpcChannelOptions { RepeatsMax = 0 });
-        await Awaiting(() => wrong.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions()))
-            .Should().ThrowExactlyAsync<GrpcException>();
+        await Awaiting(() =>
+                wrong.UnaryAsync(
+                    "/etcdserverpb.Maintenance/Status",
+                    new StatusRequest(),
+                    StatusResponse.Parser,
+                    new CallOptions()
+                )
+            )
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
     }
 
     /// <summary>CVE-2018-1099 and CVE-2018-5702: a name that is not ours is refused, but only over clear-text HTTP.</summary>
@@ -44,8 +64,16 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
         (await AskAsync(http, member, "store.example:2379")).Should().Be(HttpStatusCode.OK);
         (await AskAsync(http, member, "evil.example")).Should().Be(HttpStatusCode.MisdirectedRequest);
         (await AskAsync(http, member, "localhost")).Should().Be(HttpStatusCode.MisdirectedRequest);
-        using var channel = new GrpcChannel("http://localhost:" + member.ClientPort.ToString(CultureInfo.InvariantCulture), new GrpcChannelOptions());
-        await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions());
+        using var channel = new GrpcChannel(
+            "http://localhost:" + member.ClientPort.ToString(CultureInfo.InvariantCulture),
+            new GrpcChannelOptions()
+        );
+        await channel.UnaryAsync(
+            "/etcdserverpb.Maintenance/Status",
+            new StatusRequest(),
+            StatusResponse.Parser,
+            new CallOptions()
+        );
     }
 
     [Fact]
@@ -53,13 +81,22 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     {
         var member = shared.Server;
         using var http = new HttpClient();
-        foreach (var (origin, allowed) in new[] { ("http://two.example", "http://two.example"), ("http://evil.example", null), (null, null) })
+        foreach (
+            var (origin, allowed) in new[]
+            {
+                ("http://two.example", "http://two.example"),
+                ("http://evil.example", null),
+                (null, null),
+            }
+        )
         {
             using var request = new HttpRequestMessage(HttpMethod.Get, new Uri($"http://{member.Endpoint}/health"));
             if (origin is not null)
                 request.Headers.Add("Origin", origin);
             using var response = await http.SendAsync(request);
-            (response.Headers.TryGetValues("Access-Control-Allow-Origin", out var values) ? values.Single() : null).Should().Be(allowed);
+            (response.Headers.TryGetValues("Access-Control-Allow-Origin", out var values) ? values.Single() : null)
+                .Should()
+                .Be(allowed);
         }
     }
 
@@ -69,10 +106,16 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
         var member = shared.Server;
         using var http = new HttpClient();
         foreach (var path in new[] { "/metrics", "/health", "/livez", "/readyz", "/readyz/non_learner" })
-            (path, (await http.GetAsync(new Uri(shared.Metrics + path))).StatusCode).Should().Be((path, HttpStatusCode.OK));
+            (path, (await http.GetAsync(new Uri(shared.Metrics + path))).StatusCode)
+                .Should()
+                .Be((path, HttpStatusCode.OK));
         foreach (var path in new[] { "/version", "/debug/vars", "/v3/kv/range", "/" })
-            (path, (await http.GetAsync(new Uri(shared.Metrics + path))).StatusCode).Should().Be((path, HttpStatusCode.NotFound));
-        (await PostAsync(http, $"http://{member.Endpoint}/v3/maintenance/status")).StatusCode.Should().Be(HttpStatusCode.NotFound);
+            (path, (await http.GetAsync(new Uri(shared.Metrics + path))).StatusCode)
+                .Should()
+                .Be((path, HttpStatusCode.NotFound));
+        (await PostAsync(http, $"http://{member.Endpoint}/v3/maintenance/status"))
+            .StatusCode.Should()
+            .Be(HttpStatusCode.NotFound);
     }
 
     [Fact]
@@ -80,7 +123,15 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     {
         var member = shared.Server;
         using var http = new HttpClient();
-        foreach (var (accepted, encoding) in new[] { (null, null), ("identity", null), ("gzip", "gzip"), ("deflate, gzip;q=1.0", "gzip") })
+        foreach (
+            var (accepted, encoding) in new[]
+            {
+                (null, null),
+                ("identity", null),
+                ("gzip", "gzip"),
+                ("deflate, gzip;q=1.0", "gzip"),
+            }
+        )
         {
             using var request = new HttpRequestMessage(HttpMethod.Get, new Uri($"http://{member.Endpoint}/metrics"));
             if (accepted is not null)
@@ -88,7 +139,9 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
             using var answer = await http.SendAsync(request);
             (accepted, answer.Content.Headers.ContentEncoding.SingleOrDefault()).Should().Be((accepted, encoding));
             using var body = await answer.Content.ReadAsStreamAsync();
-            using var plain = new StreamReader(encoding is null ? body : new GZipStream(body, CompressionMode.Decompress));
+            using var plain = new StreamReader(
+                encoding is null ? body : new GZipStream(body, CompressionMode.Decompress)
+            );
             (await plain.ReadToEndAsync()).Should().Contain("\netcd_server_has_leader 1\n");
         }
     }
@@ -98,7 +151,12 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     public async Task ManyRequestsOnOneHttp2Connection_WithoutCalls_AreAnsweredWithoutAPause()
     {
         var member = shared.Server;
-        using var http = new HttpClient { DefaultRequestVersion = HttpVersion.Version20, DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact, Timeout = TimeSpan.FromSeconds(4) };
+        using var http = new HttpClient
+        {
+            DefaultRequestVersion = HttpVersion.Version20,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            Timeout = TimeSpan.FromSeconds(4),
+        };
         for (var i = 0; i < 600; i++)
             (await http.GetAsync(new Uri(shared.Metrics + "/livez"))).StatusCode.Should().Be(HttpStatusCode.OK);
     }
@@ -110,13 +168,20 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
         using var http = new HttpClient();
         // TOB-012, CVE-2021-28235: nothing under /debug shows a password.
         (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/debug/vars"))).Should().NotContain("canary");
-        using var variables = JsonDocument.Parse(await http.GetStringAsync(new Uri($"http://{member.Endpoint}/debug/vars")));
+        using var variables = JsonDocument.Parse(
+            await http.GetStringAsync(new Uri($"http://{member.Endpoint}/debug/vars"))
+        );
         var root = variables.RootElement;
-        root.EnumerateObject().Select(field => field.Name).Should().Equal("cmdline", "file_descriptor_limit", "memstats", "raft.status");
+        root.EnumerateObject()
+            .Select(field => field.Name)
+            .Should()
+            .Equal("cmdline", "file_descriptor_limit", "memstats", "raft.status");
         var raft = root.GetProperty("raft.status");
         raft.GetProperty("raftState").GetString().Should().Be("StateLeader");
         raft.GetProperty("lead").GetString().Should().Be(raft.GetProperty("id").GetString());
-        (raft.GetProperty("commit").GetUInt64() > 0 && root.GetProperty("memstats").GetProperty("Alloc").GetInt64() > 0).Should().BeTrue();
+        (raft.GetProperty("commit").GetUInt64() > 0 && root.GetProperty("memstats").GetProperty("Alloc").GetInt64() > 0)
+            .Should()
+            .BeTrue();
     }
 
     private static async Task<HttpStatusCode> AskAsync(HttpClient http, ServerProcess member, string host)
@@ -143,9 +208,19 @@ public sealed class SharedHttpMember : IAsyncLifetime
     {
         Metrics = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{FreePorts.Take(1)[0]}");
         Server = ServerProcess.OneMember(
-            Checkout.Server, _folder.Combine("data"), "--listen-metrics-urls", Metrics, "--enable-grpc-gateway=false",
-            "--host-whitelist", "127.0.0.1,store.example", "--cors", "http://one.example,http://two.example",
-            "--discovery-password=canary1", "--discovery-user", "somebody:canary2");
+            Checkout.Server,
+            _folder.Combine("data"),
+            "--listen-metrics-urls",
+            Metrics,
+            "--enable-grpc-gateway=false",
+            "--host-whitelist",
+            "127.0.0.1,store.example",
+            "--cors",
+            "http://one.example,http://two.example",
+            "--discovery-password=canary1",
+            "--discovery-user",
+            "somebody:canary2"
+        );
     }
 
     public ServerProcess Server { get; }

@@ -42,8 +42,16 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
         var tls = cluster.ClientTls() with { CaFile = null, InsecureSkipVerify = true };
         for (var i = 0; i < times; i++)
         {
-            using var channel = new GrpcChannel(TlsCluster.Url(cluster.Members[0]), new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience });
-            await channel.UnaryAsync("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, new CallOptions { Repeat = RepeatRule.IfUnavailable });
+            using var channel = new GrpcChannel(
+                TlsCluster.Url(cluster.Members[0]),
+                new GrpcChannelOptions { Tls = tls, ConnectTimeout = Patience }
+            );
+            await channel.UnaryAsync(
+                "/etcdserverpb.Maintenance/Status",
+                new StatusRequest(),
+                StatusResponse.Parser,
+                new CallOptions { Repeat = RepeatRule.IfUnavailable }
+            );
         }
     }
 
@@ -53,13 +61,24 @@ public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
         const string Name = "authority-0000";
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=" + Name, key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: false, 0, critical: true));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(
+                certificateAuthority: true,
+                hasPathLengthConstraint: false,
+                0,
+                critical: true
+            )
+        );
         using var one = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
         var text = Encoding.Latin1.GetString(one.RawData);
         var all = new StringBuilder();
         for (var i = 1; i <= Authorities; i++)
         {
-            var other = text.Replace(Name, string.Create(CultureInfo.InvariantCulture, $"authority-{i:0000}"), StringComparison.Ordinal);
+            var other = text.Replace(
+                Name,
+                string.Create(CultureInfo.InvariantCulture, $"authority-{i:0000}"),
+                StringComparison.Ordinal
+            );
             all.Append(PemEncoding.WriteString("CERTIFICATE", Encoding.Latin1.GetBytes(other))).Append('\n');
         }
 

@@ -15,7 +15,10 @@ internal sealed class MetricsPage
             if (line.StartsWith("# TYPE ", StringComparison.Ordinal))
                 Families.Add(line.Split(' ')[2], line.Split(' ')[3]);
             else if (line[0] != '#')
-                _samples.Add(line[..line.LastIndexOf(' ')], double.Parse(line.AsSpan(line.LastIndexOf(' ') + 1), CultureInfo.InvariantCulture));
+                _samples.Add(
+                    line[..line.LastIndexOf(' ')],
+                    double.Parse(line.AsSpan(line.LastIndexOf(' ') + 1), CultureInfo.InvariantCulture)
+                );
         }
     }
 

@@ -15,29 +15,55 @@ public sealed class WebPageTests
     public async Task Page_OfAnotherOriginOrHost_NeitherWritesNorReads()
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--cors", Listed, "--host-whitelist", "127.0.0.1");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--cors",
+            Listed,
+            "--host-whitelist",
+            "127.0.0.1"
+        );
         member.Start();
         await member.UntilReadyAsync();
 
         // A sandboxed frame has the origin "null". After DNS rebinding, a page has the server's own origin.
-        foreach (var origin in new[] { "http://other.example", "null", "http://listed.example", Listed + ".other.example", $"http://{member.Endpoint}" })
+        foreach (
+            var origin in new[]
+            {
+                "http://other.example",
+                "null",
+                "http://listed.example",
+                Listed + ".other.example",
+                $"http://{member.Endpoint}",
+            }
+        )
         {
             (await PutAsync(member, "v3", origin)).Status.Should().Be(HttpStatusCode.Forbidden, origin);
             (await PutAsync(member, "v3beta", origin)).Status.Should().Be(HttpStatusCode.Forbidden, origin);
             (await OpenSocketAsync(member, origin)).Should().Be(HttpStatusCode.Forbidden, origin);
         }
 
-        (await PutAsync(member, "v3", origin: null, host: "rebound.example")).Status.Should().Be(HttpStatusCode.MisdirectedRequest);
+        (await PutAsync(member, "v3", origin: null, host: "rebound.example"))
+            .Status.Should()
+            .Be(HttpStatusCode.MisdirectedRequest);
 
         (await PutAsync(member, "v3", Listed)).Body.Should().Contain("\"revision\":\"2\"", "it is the first write");
         (await PutAsync(member, "v3", origin: null)).Body.Should().Contain("\"revision\":\"3\"");
         (await OpenSocketAsync(member, Listed)).Should().Be(HttpStatusCode.SwitchingProtocols);
     }
 
-    private static async Task<(HttpStatusCode Status, string Body)> PutAsync(ServerProcess member, string version, string? origin, string? host = null)
+    private static async Task<(HttpStatusCode Status, string Body)> PutAsync(
+        ServerProcess member,
+        string version,
+        string? origin,
+        string? host = null
+    )
     {
         using var http = new HttpClient();
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri($"http://{member.Endpoint}/{version}/kv/put"));
+        using var request = new HttpRequestMessage(
+            HttpMethod.Post,
+            new Uri($"http://{member.Endpoint}/{version}/kv/put")
+        );
         request.Content = new StringContent("""{"key":"aw=="}""", Encoding.UTF8, "text/plain");
         request.Headers.Host = host;
         if (origin is not null)
@@ -51,8 +77,9 @@ public sealed class WebPageTests
         using var socket = new ClientWebSocket();
         socket.Options.CollectHttpResponseDetails = true;
         socket.Options.SetRequestHeader("Origin", origin);
-        await socket.ConnectAsync(new Uri($"ws://{member.Endpoint}/v3/watch"), CancellationToken.None).ConfigureAwait(
-            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await socket
+            .ConnectAsync(new Uri($"ws://{member.Endpoint}/v3/watch"), CancellationToken.None)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         return socket.HttpStatusCode;
     }
 }

@@ -15,16 +15,30 @@ public sealed class ClusterLogTests
     public async Task Members_Alarms_Authentication_AndALostQuorum_AreInTheLogs()
     {
         using var folder = new TestFolder();
-        var both = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", static _ => ["--strict-reconfig-check=false"]);
+        var both = ServerProcess.Cluster(Checkout.Server, folder.Path, 2, "http", static _ =>
+            ["--strict-reconfig-check=false"]
+        );
         using var first = both[0].With("--initial-cluster", $"m1=http://127.0.0.1:{both[0].PeerPort}");
         using var second = both[1].With("--initial-cluster-state", "existing");
         var url = $"http://127.0.0.1:{second.PeerPort}";
         first.Start();
         await first.UntilReadyAsync();
-        using var client = new KvClient(new KvClientOptions { Endpoints = [first.Endpoint], User = "root", Password = "secret", ConnectTimeout = TimeSpan.FromMinutes(1) });
-        var id = (await client.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { url }, IsLearner = true })).Member.ID;
+        using var client = new KvClient(
+            new KvClientOptions
+            {
+                Endpoints = [first.Endpoint],
+                User = "root",
+                Password = "secret",
+                ConnectTimeout = TimeSpan.FromMinutes(1),
+            }
+        );
+        var id = (await client.Cluster.AddAsync(new MemberAddRequest { PeerURLs = { url }, IsLearner = true }))
+            .Member
+            .ID;
         await first.UntilLoggedAsync($"\"added-peer-id\":\"{id:x}\"");
-        (await LineAsync(first, "added member", url)).Should().ContainAll($"\"added-peer-peer-urls\":[\"{url}\"]", "\"added-peer-is-learner\":true");
+        (await LineAsync(first, "added member", url))
+            .Should()
+            .ContainAll($"\"added-peer-peer-urls\":[\"{url}\"]", "\"added-peer-is-learner\":true");
         second.Start();
         await second.UntilReadyAsync();
 
@@ -40,7 +54,9 @@ public sealed class ClusterLogTests
         {
             (await LineAsync(member, "promote member")).Should().ContainAll("\"name\":\"m2\"", url);
             (await LineAsync(member, "a member has started and published its name", "m2")).Should().Contain(url);
-            (await LineAsync(member, "alarm raised")).Should().ContainAll("\"alarm\":\"NOSPACE\"", $"\"from\":\"{id:x}\"", "\"name\":\"m2\"", "the quota is full");
+            (await LineAsync(member, "alarm raised"))
+                .Should()
+                .ContainAll("\"alarm\":\"NOSPACE\"", $"\"from\":\"{id:x}\"", "\"name\":\"m2\"", "the quota is full");
             (await LineAsync(member, "alarm disarmed")).Should().Contain("\"alarm\":\"NOSPACE\"");
             member.Process.Errors.Should().MatchRegex("(?s)\"enabled authentication\".*\"disabled authentication\"");
             await ExpectUsersAndRolesAsync(member);
@@ -54,19 +70,41 @@ public sealed class ClusterLogTests
         await second.UntilReadyAsync();
         await second.UntilLoggedAsync("alarm raised");
         await RepeatAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }));
-        (await LineAsync(first, "removed member")).Should().ContainAll("\"name\":\"m2\"", $"\"removed-remote-peer-urls\":[\"{url}\"]");
+        (await LineAsync(first, "removed member"))
+            .Should()
+            .ContainAll("\"name\":\"m2\"", $"\"removed-remote-peer-urls\":[\"{url}\"]");
     }
 
     private static async Task ChangeUsersAndRolesAsync(KvClient client)
     {
         var (key, end) = (ByteString.CopyFromUtf8("a"), ByteString.CopyFromUtf8("b"));
         await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "anna", Password = "secret" });
-        await client.Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "anna", Password = "secret too" });
+        await client.Auth.UserChangePasswordAsync(
+            new AuthUserChangePasswordRequest { Name = "anna", Password = "secret too" }
+        );
         await client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "app" });
         await client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "anna", Role = "app" });
         foreach (var type in new[] { Permission.Types.Type.Read, Permission.Types.Type.Readwrite })
-            await client.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "app", Perm = new Permission { PermType = type, Key = key, RangeEnd = end } });
-        await client.Auth.RoleRevokePermissionAsync(new AuthRoleRevokePermissionRequest { Role = "app", Key = key, RangeEnd = end });
+            await client.Auth.RoleGrantPermissionAsync(
+                new AuthRoleGrantPermissionRequest
+                {
+                    Name = "app",
+                    Perm = new Permission
+                    {
+                        PermType = type,
+                        Key = key,
+                        RangeEnd = end,
+                    },
+                }
+            );
+        await client.Auth.RoleRevokePermissionAsync(
+            new AuthRoleRevokePermissionRequest
+            {
+                Role = "app",
+                Key = key,
+                RangeEnd = end,
+            }
+        );
         await client.Auth.UserRevokeRoleAsync(new AuthUserRevokeRoleRequest { Name = "anna", Role = "app" });
         await client.Auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = "app" });
         await client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = "anna" });
@@ -74,16 +112,25 @@ public sealed class ClusterLogTests
 
     private static async Task ExpectUsersAndRolesAsync(ServerProcess member)
     {
-        const string Anna = "\"user-name\":\"anna\"", App = "\"role-name\":\"app\"";
+        const string Anna = "\"user-name\":\"anna\"",
+            App = "\"role-name\":\"app\"";
         foreach (var message in new[] { "added a user", "changed a password of a user", "deleted a user" })
             await LineAsync(member, message, Anna);
         foreach (var message in new[] { "created a role", "deleted a role" })
             await LineAsync(member, message, App);
-        (await LineAsync(member, "granted a role to a user", Anna)).Should().ContainAll("\"added-role-name\":\"app\"", "\"user-roles\":[\"app\"]");
-        (await LineAsync(member, "revoked a role from a user", Anna)).Should().ContainAll("\"revoked-role-name\":\"app\"", "\"new-user-roles\":[]");
+        (await LineAsync(member, "granted a role to a user", Anna))
+            .Should()
+            .ContainAll("\"added-role-name\":\"app\"", "\"user-roles\":[\"app\"]");
+        (await LineAsync(member, "revoked a role from a user", Anna))
+            .Should()
+            .ContainAll("\"revoked-role-name\":\"app\"", "\"new-user-roles\":[]");
         foreach (var type in new[] { "READ", "READWRITE" })
-            (await LineAsync(member, "granted/updated a permission to a user", $"\"permission-name\":\"{type}\"")).Should().Contain("\"user-name\":\"app\"");
-        (await LineAsync(member, "revoked a permission on range")).Should().ContainAll(App, "\"key\":\"a\"", "\"range-end\":\"b\"");
+            (await LineAsync(member, "granted/updated a permission to a user", $"\"permission-name\":\"{type}\""))
+                .Should()
+                .Contain("\"user-name\":\"app\"");
+        (await LineAsync(member, "revoked a permission on range"))
+            .Should()
+            .ContainAll(App, "\"key\":\"a\"", "\"range-end\":\"b\"");
         // Every bcrypt hash begins with $2.
         member.Process.Errors.Should().NotContainAny("secret", "$2");
     }
@@ -92,8 +139,14 @@ public sealed class ClusterLogTests
     private static async Task<string> LineAsync(ServerProcess member, string message, string detail = "")
     {
         await member.UntilLoggedAsync($"\"msg\":\"{message}\"");
-        return member.Process.Errors.Split('\n').Should().ContainSingle(
-            line => line.Contains($"\"msg\":\"{message}\"", StringComparison.Ordinal) && line.Contains(detail, StringComparison.Ordinal)).Which;
+        return member
+            .Process.Errors.Split('\n')
+            .Should()
+            .ContainSingle(line =>
+                line.Contains($"\"msg\":\"{message}\"", StringComparison.Ordinal)
+                && line.Contains(detail, StringComparison.Ordinal)
+            )
+            .Which;
     }
 
     private static async Task AlarmAsync(ServerProcess member, string action, ulong id)
@@ -116,12 +169,17 @@ public sealed class ClusterLogTests
                 await change();
                 return;
             }
-            catch (GrpcException done) when (done.Status.Message is "etcdserver: member not found" or "etcdserver: can only promote a learner member")
+            catch (GrpcException done)
+                when (done.Status.Message
+                        is "etcdserver: member not found"
+                            or "etcdserver: can only promote a learner member"
+                )
             {
                 // An earlier attempt was applied, but not answered.
                 return;
             }
-            catch (Exception failed) when (failed is GrpcException or HttpRequestException && !limit.IsCancellationRequested)
+            catch (Exception failed)
+                when (failed is GrpcException or HttpRequestException && !limit.IsCancellationRequested)
             {
                 await poll.WaitForNextTickAsync();
             }

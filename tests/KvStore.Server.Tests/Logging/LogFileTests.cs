@@ -60,7 +60,9 @@ public sealed class LogFileTests : IDisposable
 
         using (var file = Open(new LogRotation { FileBytesMax = 4, BackupsMax = 2 }))
             Write(file, "three", "four", "five");
-        Names().Should().Equal("a-2026-01-02T03-04-07.006.log", "a-2026-01-02T03-04-08.006.log", "a-notes.log", "a.log");
+        Names()
+            .Should()
+            .Equal("a-2026-01-02T03-04-07.006.log", "a-2026-01-02T03-04-08.006.log", "a-notes.log", "a.log");
     }
 
     [Fact]
@@ -69,10 +71,17 @@ public sealed class LogFileTests : IDisposable
         using (var file = Open(new LogRotation { FileBytesMax = 4, Compresses = true }))
             Write(file, "one", "two");
         Names().Should().Equal("a-2026-01-02T03-04-05.006.log.gz", "a.log");
-        using var reader = new StreamReader(new GZipStream(File.OpenRead(_folder.Combine("a-2026-01-02T03-04-05.006.log.gz")), CompressionMode.Decompress));
+        using var reader = new StreamReader(
+            new GZipStream(
+                File.OpenRead(_folder.Combine("a-2026-01-02T03-04-05.006.log.gz")),
+                CompressionMode.Decompress
+            )
+        );
         reader.ReadToEnd().Should().Be("one\n");
         if (!OperatingSystem.IsWindows())
-            File.GetUnixFileMode(_folder.Combine("a-2026-01-02T03-04-05.006.log.gz")).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            File.GetUnixFileMode(_folder.Combine("a-2026-01-02T03-04-05.006.log.gz"))
+                .Should()
+                .Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
     /// <summary>Something stands where the full file is to go: it goes on, and tries again when it has grown by as much.</summary>
@@ -89,7 +98,8 @@ public sealed class LogFileTests : IDisposable
 
     private LogFile Open(LogRotation? rotation) => new(_folder.Combine("a.log"), new MessageAlone(), rotation, _clock);
 
-    private string[] Names() => [.. Directory.GetFiles(_folder.Path).Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)];
+    private string[] Names() =>
+        [.. Directory.GetFiles(_folder.Path).Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal)];
 
     /// <summary>A second passes before each line.</summary>
     private void Write(LogFile file, params string[] messages)
@@ -97,7 +107,15 @@ public sealed class LogFileTests : IDisposable
         foreach (var message in messages)
         {
             _clock.Now = _clock.Now.AddSeconds(1);
-            file.Emit(new LogEvent(_clock.Now, LogEventLevel.Information, null, new MessageTemplateParser().Parse(message), []));
+            file.Emit(
+                new LogEvent(
+                    _clock.Now,
+                    LogEventLevel.Information,
+                    null,
+                    new MessageTemplateParser().Parse(message),
+                    []
+                )
+            );
         }
     }
 

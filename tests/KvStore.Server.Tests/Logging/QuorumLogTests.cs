@@ -10,7 +10,16 @@ public sealed class QuorumLogTests
     {
         Cluster = new ClusterId(1),
         Self = new MemberId(1),
-        Members = [MemberOf(1, "a"), MemberOf(2, "b"), MemberOf(3, ""), MemberOf(4, "learner") with { IsLearner = true }],
+        Members =
+        [
+            MemberOf(1, "a"),
+            MemberOf(2, "b"),
+            MemberOf(3, ""),
+            MemberOf(4, "learner") with
+            {
+                IsLearner = true,
+            },
+        ],
     };
 
     private readonly LoggedLines _lines = new();
@@ -23,7 +32,10 @@ public sealed class QuorumLogTests
         var logged = new List<int>();
         for (var second = 0; second < 70; second++)
         {
-            log.OnTick(At(second), second is >= 40 and < 60 ? Leaderless with { Leader = new MemberId(2) } : Leaderless);
+            log.OnTick(
+                At(second),
+                second is >= 40 and < 60 ? Leaderless with { Leader = new MemberId(2) } : Leaderless
+            );
             logged.AddRange(Enumerable.Repeat(second, _lines.Take().Length));
         }
 
@@ -36,10 +48,17 @@ public sealed class QuorumLogTests
     public void Line_NamesTheMissingVoters(int connected, string message, string missing, int reachable)
     {
         using var logger = _lines.CreateLogger();
-        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), member => member.Value == (ulong)connected ? TimeSpan.Zero : null);
+        var log = new QuorumLog(logger, TimeSpan.FromSeconds(1), member =>
+            member.Value == (ulong)connected ? TimeSpan.Zero : null
+        );
         log.OnTick(At(0), Leaderless);
         log.OnTick(At(3), Leaderless);
-        _lines.Take().Should().ContainSingle().Which.Should().ContainAll(message, $"\"missing\":{missing}", $"\"reachable-voters\":{reachable}", "\"needed-voters\":2");
+        _lines
+            .Take()
+            .Should()
+            .ContainSingle()
+            .Which.Should()
+            .ContainAll(message, $"\"missing\":{missing}", $"\"reachable-voters\":{reachable}", "\"needed-voters\":2");
     }
 
     [Fact]
@@ -56,5 +75,11 @@ public sealed class QuorumLogTests
 
     private static Instant At(int second) => new(second * TimeSpan.TicksPerSecond);
 
-    private static Member MemberOf(ulong id, string name) => new() { Id = new MemberId(id), Name = name, PeerUrls = [$"http://m{id}:2380"] };
+    private static Member MemberOf(ulong id, string name) =>
+        new()
+        {
+            Id = new MemberId(id),
+            Name = name,
+            PeerUrls = [$"http://m{id}:2380"],
+        };
 }

@@ -34,11 +34,19 @@ public sealed class BudgetTests
         var keys = await FillAsync(large, keyBytes: 500);
 
         keys.Should().BeInRange(5_000, 12_000);
-        (await CallAsync(small, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Should().Contain(KvStoreErrors.KeysBeyondMemory);
-        (await CallAsync(large, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser)).Errors.Should().ContainSingle().Which.Should().Contain("NOSPACE");
+        (await CallAsync(small, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser))
+            .Errors.Should()
+            .Contain(KvStoreErrors.KeysBeyondMemory);
+        (await CallAsync(large, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser))
+            .Errors.Should()
+            .ContainSingle()
+            .Which.Should()
+            .Contain("NOSPACE");
         cluster.Members[1].Process.Errors.Should().Contain("the keys do not fit into this member's memory");
         foreach (var member in cluster.Members)
-            await member.UntilLoggedAsync("\"name\":\"m2\",\"hint\":\"the keys do not fit into the named member's memory");
+            await member.UntilLoggedAsync(
+                "\"name\":\"m2\",\"hint\":\"the keys do not fit into the named member's memory"
+            );
         await EmptyAsync(small, keys);
         cluster.AssertAllLive();
     }
@@ -62,12 +70,16 @@ public sealed class BudgetTests
 
         channel = cluster.Connect(0);
         var again = await RangeAsync(channel, All("k"));
-        (again.Header.Revision, again.Count, again.More, again.Kvs.Equals(whole.Kvs)).Should().Be((whole.Header.Revision, 50, false, true));
+        (again.Header.Revision, again.Count, again.More, again.Kvs.Equals(whole.Kvs))
+            .Should()
+            .Be((whole.Header.Revision, 50, false, true));
         var page = await RangeAsync(channel, new RangeRequest(All("k")) { Limit = 20, Revision = 31 });
         (page.Count, page.More, page.Kvs.SequenceEqual(whole.Kvs.Take(20))).Should().Be((30, true, true));
         var sorted = new RangeRequest(All("k")) { SortOrder = RangeRequest.Types.SortOrder.Descend };
         (await RangeAsync(channel, new RangeRequest(sorted) { Limit = 2 })).Kvs[0].Key.Should().Equal(Bytes("k59"));
-        (await Assert.ThrowsAsync<GrpcException>(() => RangeAsync(channel, sorted))).Status.Message.Should().Be(KvStoreErrors.ResponseBeyondMemory.Text);
+        (await Assert.ThrowsAsync<GrpcException>(() => RangeAsync(channel, sorted)))
+            .Status.Message.Should()
+            .Be(KvStoreErrors.ResponseBeyondMemory.Text);
         cluster.AssertAllLive();
     }
 
@@ -84,7 +96,12 @@ public sealed class BudgetTests
             var revision = (await PutAsync(channel, $"k{key}", value)).Header.Revision;
             var watch = channel.Duplex<WatchRequest, WatchResponse>(FloodedMember.Watch, WatchResponse.Parser);
             watches.Add(watch);
-            await watch.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes($"k{key}"), StartRevision = revision } });
+            await watch.WriteAsync(
+                new WatchRequest
+                {
+                    CreateRequest = new() { Key = Bytes($"k{key}"), StartRevision = revision },
+                }
+            );
             (await watch.MoveNextAsync() && await watch.MoveNextAsync()).Should().BeTrue();
             watch.Current.Events.Should().ContainSingle();
         }
@@ -114,7 +131,12 @@ public sealed class BudgetTests
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(keyBytes / 20));
         for (var keys = 0; keys < 1_000_000 && await pace.WaitForNextTickAsync(); keys += 100)
         {
-            var puts = Enumerable.Range(keys, 100).Select(key => new RequestOp { RequestPut = new() { Key = Bytes($"key/{key}".PadRight(keyBytes, '.')) } });
+            var puts = Enumerable
+                .Range(keys, 100)
+                .Select(key => new RequestOp
+                {
+                    RequestPut = new() { Key = Bytes($"key/{key}".PadRight(keyBytes, '.')) },
+                });
             try
             {
                 await CallAsync(channel, "KV/Txn", new TxnRequest { Success = { puts } }, TxnResponse.Parser);

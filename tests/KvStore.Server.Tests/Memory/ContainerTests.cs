@@ -34,26 +34,37 @@ public sealed class ContainerTests(ITestOutputHelper output)
         using var cluster = await StartAsync([128, 128, 128], inGroups: true, hasTls: true);
         var channels = Enumerable.Range(0, 99).Select(i => cluster.Connect(i % 3)).ToArray();
         await Parallel.ForAsync(0, Keys, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (key, _) =>
-            await PutAsync(channels[key % 3], KeyOf(key), Noise(4096, key)));
-        var watches = await Task.WhenAll(Enumerable.Range(0, Watches).Select(key => WatchAsync(channels[key % channels.Length], key)));
+            await PutAsync(channels[key % 3], KeyOf(key), Noise(4096, key))
+        );
+        var watches = await Task.WhenAll(
+            Enumerable.Range(0, Watches).Select(key => WatchAsync(channels[key % channels.Length], key))
+        );
         var reading = watches.Select(CountEventsAsync).ToArray();
 
         var time = Stopwatch.StartNew();
-        await Task.WhenAll(
-        [
-            .. Enumerable.Range(0, 50).Select(writer => WriteAsync(channels[writer], writer, writers: 50, time)),
-            .. Enumerable.Range(0, 3).Select(member => ListAsync(channels[member], time)),
-        ]).ContinueWith(
-            load =>
-            {
-                // The log of a member that has ended says more than the calls that failed.
-                cluster.AssertAllLive();
-                return load;
-            },
-            TaskScheduler.Default).Unwrap();
-        output.WriteLine($"{_puts} puts and {_lists} lists in {time.Elapsed}; at most {cluster.PeakBytes / Mebi} MiB of its own for a member");
+        await Task.WhenAll([
+                .. Enumerable.Range(0, 50).Select(writer => WriteAsync(channels[writer], writer, writers: 50, time)),
+                .. Enumerable.Range(0, 3).Select(member => ListAsync(channels[member], time)),
+            ])
+            .ContinueWith(
+                load =>
+                {
+                    // The log of a member that has ended says more than the calls that failed.
+                    cluster.AssertAllLive();
+                    return load;
+                },
+                TaskScheduler.Default
+            )
+            .Unwrap();
+        output.WriteLine(
+            $"{_puts} puts and {_lists} lists in {time.Elapsed}; at most {cluster.PeakBytes / Mebi} MiB of its own for a member"
+        );
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        while (Volatile.Read(ref _events) < _watchedPuts && !reading.Any(static task => task.IsCompleted) && time.Elapsed < 2 * Length)
+        while (
+            Volatile.Read(ref _events) < _watchedPuts
+            && !reading.Any(static task => task.IsCompleted)
+            && time.Elapsed < 2 * Length
+        )
             await poll.WaitForNextTickAsync();
 
         cluster.AssertAllLive();
@@ -78,11 +89,18 @@ public sealed class ContainerTests(ITestOutputHelper output)
         try
         {
             // Each round lasts long enough for stalled clients to be noticed.
-            await mix.RunAsync(seed, atOnce: 5, rounds: (int)Math.Ceiling(Length.TotalSeconds / 30), TimeSpan.FromSeconds(8));
+            await mix.RunAsync(
+                seed,
+                atOnce: 5,
+                rounds: (int)Math.Ceiling(Length.TotalSeconds / 30),
+                TimeSpan.FromSeconds(8)
+            );
         }
         finally
         {
-            output.WriteLine($"at most {cluster.PeakBytes / Mebi} MiB of its own for a member\n{string.Join('\n', mix.Outcomes.OrderBy(static pair => pair.Key))}");
+            output.WriteLine(
+                $"at most {cluster.PeakBytes / Mebi} MiB of its own for a member\n{string.Join('\n', mix.Outcomes.OrderBy(static pair => pair.Key))}"
+            );
         }
     }
 
@@ -91,7 +109,11 @@ public sealed class ContainerTests(ITestOutputHelper output)
     [InlineData(128)]
     public async Task FullMember_IsCopiedDefragmentedAndEmptied(long mebibytes)
     {
-        using var cluster = await StartAsync([mebibytes, mebibytes, mebibytes], inGroups: true, further: "--snapshot-catchup-entries=10");
+        using var cluster = await StartAsync(
+            [mebibytes, mebibytes, mebibytes],
+            inGroups: true,
+            further: "--snapshot-catchup-entries=10"
+        );
         var channel = cluster.Connect(0);
         await cluster.Members[2].KillAsync();
         // More than the log keeps with that flag, so that the member gets a snapshot.
@@ -105,7 +127,9 @@ public sealed class ContainerTests(ITestOutputHelper output)
         var late = cluster.Connect(2);
         await CallAsync(late, "Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser);
         var backup = await Testing.ChildProcess.RunAsync(
-            Testing.Checkout.Ctl, ["--endpoints", cluster.Members[2].Endpoint, "snapshot", "save", cluster.Folder("backup.db")]);
+            Testing.Checkout.Ctl,
+            ["--endpoints", cluster.Members[2].Endpoint, "snapshot", "save", cluster.Folder("backup.db")]
+        );
         backup.ExitCode.Should().Be(0, backup.Errors);
         await BudgetTests.EmptyAsync(late, keys);
         output.WriteLine($"{keys} keys; at most {cluster.PeakBytes / Mebi} MiB of its own for a member");
@@ -119,7 +143,15 @@ public sealed class ContainerTests(ITestOutputHelper output)
         var call = channel.Duplex<WatchRequest, WatchResponse>(FloodedMember.Watch, WatchResponse.Parser);
         // Each watch has one key, and ten have all.
         var all = All("/registry/");
-        var create = key < 10 ? new WatchCreateRequest { Key = all.Key, RangeEnd = all.RangeEnd, PrevKv = true } : new() { Key = Bytes(KeyOf(key)) };
+        var create =
+            key < 10
+                ? new WatchCreateRequest
+                {
+                    Key = all.Key,
+                    RangeEnd = all.RangeEnd,
+                    PrevKv = true,
+                }
+                : new() { Key = Bytes(KeyOf(key)) };
         await call.WriteAsync(new WatchRequest { CreateRequest = create });
         (await call.MoveNextAsync()).Should().BeTrue();
         call.Current.Canceled.Should().BeFalse(call.Current.CancelReason);

@@ -23,9 +23,14 @@ internal sealed class ControlGroup : IDisposable
     }
 
     /// <summary>The same member, which enters this group before its program starts.</summary>
-    public ServerProcess Hold(ServerProcess member) => new(
-        "/bin/sh", member.Name, member.ClientPort, member.PeerPort,
-        ["-c", $"echo $$ >{_path}/cgroup.procs && exec \"$@\"", "sh", Checkout.Server, .. member.Arguments]);
+    public ServerProcess Hold(ServerProcess member) =>
+        new(
+            "/bin/sh",
+            member.Name,
+            member.ClientPort,
+            member.PeerPort,
+            ["-c", $"echo $$ >{_path}/cgroup.procs && exec \"$@\"", "sh", Checkout.Server, .. member.Arguments]
+        );
 
     /// <summary>Call this after the member has ended.</summary>
     public void Dispose() => Directory.Delete(_path);

@@ -15,7 +15,13 @@ public sealed class FrozenClientTests
         using var cluster = await StartAsync([128]);
         await PutAsync(cluster.Connect(0), "a", Noise(400_000));
 
-        var range = await AskBehindUnreadAsync(cluster, "KV/Range", new RangeRequest { Key = Bytes("a") }, RangeResponse.Parser, isRepeated: false);
+        var range = await AskBehindUnreadAsync(
+            cluster,
+            "KV/Range",
+            new RangeRequest { Key = Bytes("a") },
+            RangeResponse.Parser,
+            isRepeated: false
+        );
 
         range.Kvs.Should().ContainSingle();
     }
@@ -32,18 +38,30 @@ public sealed class FrozenClientTests
 
         // The Apply lane builds all 300 lists, so on a slow machine another call may time out behind them.
         var list = await AskBehindUnreadAsync(
-            cluster, "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease, Keys = true }, LeaseTimeToLiveResponse.Parser, isRepeated: true);
+            cluster,
+            "Lease/LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = lease, Keys = true },
+            LeaseTimeToLiveResponse.Parser,
+            isRepeated: true
+        );
 
         list.Keys.Count.Should().Be(Keys);
     }
 
     private static async Task<TResponse> AskBehindUnreadAsync<TRequest, TResponse>(
-        SmallCluster cluster, string method, TRequest request, MessageParser<TResponse> parser, bool isRepeated)
+        SmallCluster cluster,
+        string method,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        bool isRepeated
+    )
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse>
     {
         using var wire = await Http2Wire.TryConnectAsync(cluster.Members[0].ClientPort);
-        var calls = Enumerable.Range(0, 300).SelectMany(call => Http2Wire.Call((2 * call) + 1, "/etcdserverpb." + method, request.ToByteArray()));
+        var calls = Enumerable
+            .Range(0, 300)
+            .SelectMany(call => Http2Wire.Call((2 * call) + 1, "/etcdserverpb." + method, request.ToByteArray()));
         (await wire!.SendAsync([.. Http2Wire.Hello, .. calls], CancellationToken.None)).Should().BeTrue();
         var channel = cluster.Connect(0);
         try
@@ -59,6 +77,9 @@ public sealed class FrozenClientTests
             cluster.AssertAllLive();
         }
 
-        Task<TResponse> AskAsync() => isRepeated ? EventuallyAsync(() => CallAsync(channel, method, request, parser)) : CallAsync(channel, method, request, parser);
+        Task<TResponse> AskAsync() =>
+            isRepeated
+                ? EventuallyAsync(() => CallAsync(channel, method, request, parser))
+                : CallAsync(channel, method, request, parser);
     }
 }

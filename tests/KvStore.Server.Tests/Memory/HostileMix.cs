@@ -24,7 +24,10 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
 
     private static readonly ByteString Value = Noise(Large);
 
-    private readonly GrpcChannel[] _channels = [.. Enumerable.Range(0, 4 * cluster.Members.Count).Select(i => cluster.Connect(i % cluster.Members.Count))];
+    private readonly GrpcChannel[] _channels =
+    [
+        .. Enumerable.Range(0, 4 * cluster.Members.Count).Select(i => cluster.Connect(i % cluster.Members.Count)),
+    ];
 
     private long _compacted = 1;
 
@@ -32,21 +35,40 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
     public ConcurrentDictionary<string, int> Outcomes { get; } = new(StringComparer.Ordinal);
 
     private Func<Round, Task>[] Kinds =>
-    [
-        WriteLargeAsync, ReadLargeAsync, ReadNothingAsync, WatchWithoutReadingAsync, ConnectAsync, OpenStreamsAsync, SendHalfAsync, UseJsonAsync,
-        WatchLongKeysAsync, DeleteWithValuesAsync, UseLargeTransactionsAsync, RewriteGrowingValuesAsync, EndLeasesAsync,
-        WatchThePastAsync, DeleteUnderManyWatchersAsync, LeaveStreamsOpenAsync, WriteManyAsync, AskForSnapshotsAsync,
-    ];
+        [
+            WriteLargeAsync,
+            ReadLargeAsync,
+            ReadNothingAsync,
+            WatchWithoutReadingAsync,
+            ConnectAsync,
+            OpenStreamsAsync,
+            SendHalfAsync,
+            UseJsonAsync,
+            WatchLongKeysAsync,
+            DeleteWithValuesAsync,
+            UseLargeTransactionsAsync,
+            RewriteGrowingValuesAsync,
+            EndLeasesAsync,
+            WatchThePastAsync,
+            DeleteUnderManyWatchersAsync,
+            LeaveStreamsOpenAsync,
+            WriteManyAsync,
+            AskForSnapshotsAsync,
+        ];
 
     public async Task FillAsync()
     {
         for (var key = 0; key < 24 * scale; key++)
             await PutAsync(_channels[0], $"large/{key}", Value);
-        await Task.WhenAll(Enumerable.Range(0, 20).Select(async writer =>
-        {
-            for (var key = writer; key < 500; key += 20)
-                await PutAsync(_channels[0], $"small/{key}", Noise(4096, key));
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 20)
+                .Select(async writer =>
+                {
+                    for (var key = writer; key < 500; key += 20)
+                        await PutAsync(_channels[0], $"small/{key}", Noise(4096, key));
+                })
+        );
     }
 
     /// <summary>Runs so many kinds at once, each for a round. Every kind has a turn before one is repeated.</summary>
@@ -95,145 +117,255 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
     }
 
     private static Task<DeleteRangeResponse> DeleteLeasedAsync(GrpcChannel channel) =>
-        CallAsync(channel, "KV/DeleteRange", new DeleteRangeRequest { Key = Bytes("leased/"), RangeEnd = Bytes("leased0") }, DeleteRangeResponse.Parser);
+        CallAsync(
+            channel,
+            "KV/DeleteRange",
+            new DeleteRangeRequest { Key = Bytes("leased/"), RangeEnd = Bytes("leased0") },
+            DeleteRangeResponse.Parser
+        );
 
-    private Task WriteLargeAsync(Round round) => RepeatAsync(round, "write", 40, (channel, chance) =>
-        PutAsync(channel, $"large/{chance.Next(24)}", UnsafeByteOperations.UnsafeWrap(Value.Memory[..chance.Next(20_000, Large)])));
+    private Task WriteLargeAsync(Round round) =>
+        RepeatAsync(round, "write", 40, (channel, chance) =>
+            PutAsync(
+                channel,
+                $"large/{chance.Next(24)}",
+                UnsafeByteOperations.UnsafeWrap(Value.Memory[..chance.Next(20_000, Large)])
+            )
+        );
 
     private Task ReadLargeAsync(Round round) => RepeatAsync(round, "read", 12, (channel, chance) =>
-    {
-        var range = All(chance.Next(2) == 0 ? "large/" : "small/");
-        range.Limit = chance.Next(3) == 0 ? 0 : chance.Next(1, 500 * scale) / (range.Key[0] == 'l' ? 50 : 1) + 1;
-        range.SortOrder = chance.Next(4) == 0 ? RangeRequest.Types.SortOrder.Descend : default;
-        return RangeAsync(channel, range);
-    });
+        {
+            var range = All(chance.Next(2) == 0 ? "large/" : "small/");
+            range.Limit = chance.Next(3) == 0 ? 0 : chance.Next(1, 500 * scale) / (range.Key[0] == 'l' ? 50 : 1) + 1;
+            range.SortOrder = chance.Next(4) == 0 ? RangeRequest.Types.SortOrder.Descend : default;
+            return RangeAsync(channel, range);
+        });
 
     private Task DeleteWithValuesAsync(Round round) => RepeatAsync(round, "delete", 2, async (channel, _) =>
-    {
-        for (var key = 0; key < 12 && !round.Over.IsCancellationRequested; key++)
-            await PutAsync(channel, $"large/x{key}", Value);
-        var delete = new DeleteRangeRequest { Key = Bytes("large/x"), RangeEnd = Bytes("large/y"), PrevKv = true };
-        await CallAsync(channel, "KV/DeleteRange", delete, DeleteRangeResponse.Parser);
-    });
+        {
+            for (var key = 0; key < 12 && !round.Over.IsCancellationRequested; key++)
+                await PutAsync(channel, $"large/x{key}", Value);
+            var delete = new DeleteRangeRequest
+            {
+                Key = Bytes("large/x"),
+                RangeEnd = Bytes("large/y"),
+                PrevKv = true,
+            };
+            await CallAsync(channel, "KV/DeleteRange", delete, DeleteRangeResponse.Parser);
+        });
 
     private Task UseLargeTransactionsAsync(Round round) => RepeatAsync(round, "txn", 4, static (channel, chance) =>
-    {
-        var sorted = new RangeRequest(All("")) { Key = Bytes("a"), SortOrder = RangeRequest.Types.SortOrder.Descend };
-        sorted.SortTarget = (RangeRequest.Types.SortTarget)chance.Next(5);
-        var txn = LargeEffectTests.Rewrite("large/", keys: 1 << chance.Next(5));
-        foreach (var op in txn.Success)
-            op.RequestPut.PrevKv = chance.Next(2) == 0;
-        txn.Success.Add(new RequestOp { RequestRange = chance.Next(2) == 0 ? sorted : All("small/") });
-        return LargeEffectTests.TxnAsync(channel, chance.Next(2) == 0 ? txn : new() { Success = { new RequestOp { RequestTxn = txn } } });
-    });
+        {
+            var sorted = new RangeRequest(All(""))
+            {
+                Key = Bytes("a"),
+                SortOrder = RangeRequest.Types.SortOrder.Descend,
+            };
+            sorted.SortTarget = (RangeRequest.Types.SortTarget)chance.Next(5);
+            var txn = LargeEffectTests.Rewrite("large/", keys: 1 << chance.Next(5));
+            foreach (var op in txn.Success)
+                op.RequestPut.PrevKv = chance.Next(2) == 0;
+            txn.Success.Add(new RequestOp { RequestRange = chance.Next(2) == 0 ? sorted : All("small/") });
+            return LargeEffectTests.TxnAsync(
+                channel,
+                chance.Next(2) == 0 ? txn : new() { Success = { new RequestOp { RequestTxn = txn } } }
+            );
+        });
 
     /// <summary>The transaction is sent while the puts that make its values large are on their way.</summary>
     private Task RewriteGrowingValuesAsync(Round round) => RepeatAsync(round, "rewrite", 1, async (channel, _) =>
-    {
-        await Task.WhenAll(Enumerable.Range(0, 24).Select(key => PutAsync(channel, $"large/g{key}", ByteString.Empty)));
-        await Task.WhenAll(
-        [
-            .. Enumerable.Range(0, 24).Select(key => PutAsync(_channels[key % _channels.Length], $"large/g{key}", Value)),
-            LargeEffectTests.TxnAsync(channel, LargeEffectTests.Rewrite("large/g", keys: 24)),
-        ]);
-    });
+        {
+            await Task.WhenAll(
+                Enumerable.Range(0, 24).Select(key => PutAsync(channel, $"large/g{key}", ByteString.Empty))
+            );
+            await Task.WhenAll([
+                .. Enumerable
+                    .Range(0, 24)
+                    .Select(key => PutAsync(_channels[key % _channels.Length], $"large/g{key}", Value)),
+                LargeEffectTests.TxnAsync(channel, LargeEffectTests.Rewrite("large/g", keys: 24)),
+            ]);
+        });
 
     /// <summary>Leases with many keys expire together, and a watcher wants the values that they had.</summary>
-    private Task EndLeasesAsync(Round round) => Task.WhenAll(
-        RepeatAsync(round, "lease", 4, static async (channel, chance) =>
-        {
-            var lease = await LargeEffectTests.GrantAsync(channel, seconds: 1);
-            var txn = LargeEffectTests.Attach(lease, first: 100 * chance.Next(40), keyBytes: 100);
-            txn.Success[0].RequestPut.Value = Value;
-            await LargeEffectTests.TxnAsync(channel, txn);
-        }),
-        HoldAsync(round, connections: 4, streams: 4, static (stream, _) =>
-            Watch(stream, new() { Key = Bytes("leased/"), RangeEnd = Bytes("leased0"), PrevKv = true })));
+    private Task EndLeasesAsync(Round round) =>
+        Task.WhenAll(RepeatAsync(round, "lease", 4, static async (channel, chance) =>
+            {
+                var lease = await LargeEffectTests.GrantAsync(channel, seconds: 1);
+                var txn = LargeEffectTests.Attach(lease, first: 100 * chance.Next(40), keyBytes: 100);
+                txn.Success[0].RequestPut.Value = Value;
+                await LargeEffectTests.TxnAsync(channel, txn);
+            }), HoldAsync(round, connections: 4, streams: 4, static (stream, _) => Watch(
+                    stream,
+                    new()
+                    {
+                        Key = Bytes("leased/"),
+                        RangeEnd = Bytes("leased0"),
+                        PrevKv = true,
+                    }
+                )));
 
-    private Task WatchThePastAsync(Round round) => HoldAsync(round, connections: 40, streams: 12, (stream, chance) => Watch(stream, new()
-    {
-        Key = Bytes($"large/{chance.Next(24)}"), RangeEnd = Bytes(chance.Next(2) == 0 ? "" : "z"), PrevKv = true, StartRevision = _compacted + chance.Next(9),
-    }));
+    private Task WatchThePastAsync(Round round) =>
+        HoldAsync(round, connections: 40, streams: 12, (stream, chance) => Watch(
+                stream,
+                new()
+                {
+                    Key = Bytes($"large/{chance.Next(24)}"),
+                    RangeEnd = Bytes(chance.Next(2) == 0 ? "" : "z"),
+                    PrevKv = true,
+                    StartRevision = _compacted + chance.Next(9),
+                }
+            ));
 
     /// <summary>No two ranges of a connection are the same, and each has all of the keys.</summary>
-    private Task DeleteUnderManyWatchersAsync(Round round) => Task.WhenAll(
-        HoldAsync(round, connections: 2, streams: 400, static (stream, _) => Watch(stream, new() { Key = Bytes("leased/"), RangeEnd = Bytes($"m{stream}") })),
-        RepeatAsync(round, "empty", 1, static async (channel, _) =>
-        {
-            await Task.WhenAll(Enumerable.Range(0, 100).Select(part => LargeEffectTests.TxnAsync(channel, LargeEffectTests.Attach(0, 100 * part, keyBytes: 20))));
-            await DeleteLeasedAsync(channel);
-        }));
+    private Task DeleteUnderManyWatchersAsync(Round round) =>
+        Task.WhenAll(
+            HoldAsync(round, connections: 2, streams: 400, static (stream, _) =>
+                Watch(stream, new() { Key = Bytes("leased/"), RangeEnd = Bytes($"m{stream}") })
+            ),
+            RepeatAsync(round, "empty", 1, static async (channel, _) =>
+            {
+                await Task.WhenAll(
+                    Enumerable
+                        .Range(0, 100)
+                        .Select(part =>
+                            LargeEffectTests.TxnAsync(channel, LargeEffectTests.Attach(0, 100 * part, keyBytes: 20))
+                        )
+                );
+                await DeleteLeasedAsync(channel);
+            })
+        );
 
     /// <summary>These calls end at once, but their requests never do.</summary>
-    private Task LeaveStreamsOpenAsync(Round round) => HoldAsync(round, connections: 8, streams: 4000, static (stream, chance) => chance.Next(2) == 0
-        ? Http2Wire.Headers(stream, Http2Wire.Head("/etcdserverpb.KV/Unknown"))
-        : Http2Wire.Call(stream, FloodedMember.Range, FloodedMember.RangeOfKey, isLast: false));
+    private Task LeaveStreamsOpenAsync(Round round) =>
+        HoldAsync(round, connections: 8, streams: 4000, static (stream, chance) =>
+            chance.Next(2) == 0
+                ? Http2Wire.Headers(stream, Http2Wire.Head("/etcdserverpb.KV/Unknown"))
+                : Http2Wire.Call(stream, FloodedMember.Range, FloodedMember.RangeOfKey, isLast: false)
+        );
 
     /// <summary>Just too small to wait for a turn.</summary>
-    private Task WriteManyAsync(Round round) => RepeatAsync(round, "many", 300, static (channel, chance) =>
-        PutAsync(channel, $"large/m{chance.Next(100)}", UnsafeByteOperations.UnsafeWrap(Value.Memory[..32_000])));
+    private Task WriteManyAsync(Round round) =>
+        RepeatAsync(round, "many", 300, static (channel, chance) =>
+            PutAsync(channel, $"large/m{chance.Next(100)}", UnsafeByteOperations.UnsafeWrap(Value.Memory[..32_000]))
+        );
 
-    private Task AskForSnapshotsAsync(Round round) => HoldAsync(round, connections: 10, streams: 20, static (stream, chance) =>
-        Http2Wire.Call(stream, "/etcdserverpb." + chance.GetItems(["Maintenance/Snapshot", "Maintenance/HashKV", "Lease/LeaseLeases"], 1)[0], []));
+    private Task AskForSnapshotsAsync(Round round) =>
+        HoldAsync(round, connections: 10, streams: 20, static (stream, chance) =>
+            Http2Wire.Call(
+                stream,
+                "/etcdserverpb."
+                    + chance.GetItems(["Maintenance/Snapshot", "Maintenance/HashKV", "Lease/LeaseLeases"], 1)[0],
+                []
+            )
+        );
 
     private static byte[] Watch(int stream, WatchCreateRequest watch) =>
-        Http2Wire.Call(stream, FloodedMember.Watch, new WatchRequest { CreateRequest = watch }.ToByteArray(), isLast: false);
+        Http2Wire.Call(
+            stream,
+            FloodedMember.Watch,
+            new WatchRequest { CreateRequest = watch }.ToByteArray(),
+            isLast: false
+        );
 
     private Task ReadNothingAsync(Round round) => HoldAsync(round, connections: 40, streams: 200, (stream, chance) =>
-    {
-        var range = All(chance.Next(4) == 0 ? "large/" : "small/");
-        range.Limit = (long)Math.Pow(2, chance.Next(10));
-        return Http2Wire.Call(stream, chance.Next(8) == 0 ? "/etcdserverpb.KV/RangeStream" : FloodedMember.Range, range.ToByteArray());
-    });
+        {
+            var range = All(chance.Next(4) == 0 ? "large/" : "small/");
+            range.Limit = (long)Math.Pow(2, chance.Next(10));
+            return Http2Wire.Call(
+                stream,
+                chance.Next(8) == 0 ? "/etcdserverpb.KV/RangeStream" : FloodedMember.Range,
+                range.ToByteArray()
+            );
+        });
 
-    private Task WatchWithoutReadingAsync(Round round) => Task.WhenAll(WriteLargeAsync(round), HoldAsync(round, connections: 40, streams: 12, (stream, chance) =>
-    {
-        var watch = new WatchCreateRequest { Key = Bytes($"large/{chance.Next(24)}"), PrevKv = chance.Next(2) == 0 };
-        if (chance.Next(4) == 0)
-            (watch.Key, watch.RangeEnd) = (Bytes("a"), Bytes("z"));
-        return Watch(stream, watch);
-    }));
+    private Task WatchWithoutReadingAsync(Round round) =>
+        Task.WhenAll(WriteLargeAsync(round), HoldAsync(round, connections: 40, streams: 12, (stream, chance) =>
+            {
+                var watch = new WatchCreateRequest
+                {
+                    Key = Bytes($"large/{chance.Next(24)}"),
+                    PrevKv = chance.Next(2) == 0,
+                };
+                if (chance.Next(4) == 0)
+                    (watch.Key, watch.RangeEnd) = (Bytes("a"), Bytes("z"));
+                return Watch(stream, watch);
+            }));
 
-    private Task WatchLongKeysAsync(Round round) => HoldAsync(round, connections: 30, streams: 100, static (stream, chance) =>
-        Watch(stream, new() { Key = Noise(16_000, chance.Next()) }));
+    private Task WatchLongKeysAsync(Round round) =>
+        HoldAsync(round, connections: 30, streams: 100, static (stream, chance) =>
+            Watch(stream, new() { Key = Noise(16_000, chance.Next()) })
+        );
 
     private Task ConnectAsync(Round round) =>
-        HoldAsync(round, connections: 1000, streams: 1, static (stream, _) => Http2Wire.Call(stream, FloodedMember.Range, FloodedMember.RangeOfKey));
+        HoldAsync(round, connections: 1000, streams: 1, static (stream, _) =>
+            Http2Wire.Call(stream, FloodedMember.Range, FloodedMember.RangeOfKey)
+        );
 
-    private Task OpenStreamsAsync(Round round) => HoldAsync(round, connections: 8, streams: 2000, static (stream, chance) => Http2Wire.Headers(
-        stream, [.. Http2Wire.Head(FloodedMember.Watch), .. Http2Wire.Literal("x-long", new string('x', chance.Next(20) == 0 ? 60_000 : 1))]));
+    private Task OpenStreamsAsync(Round round) =>
+        HoldAsync(round, connections: 8, streams: 2000, static (stream, chance) =>
+            Http2Wire.Headers(
+                stream,
+                [
+                    .. Http2Wire.Head(FloodedMember.Watch),
+                    .. Http2Wire.Literal("x-long", new string('x', chance.Next(20) == 0 ? 60_000 : 1)),
+                ]
+            )
+        );
 
     /// <summary>Each request announces a megabyte, and stops after a part of it.</summary>
     private Task SendHalfAsync(Round round) => HoldAsync(round, connections: 40, streams: 60, static (stream, chance) =>
-    {
-        var part = new byte[16_000];
-        part[2] = 0x10;
-        var frame = Http2Wire.Frame(Http2Frame.Data, 0, stream, part);
-        return [.. Http2Wire.Headers(stream, Http2Wire.Head(FloodedMember.Put)), .. Enumerable.Repeat(frame, chance.Next(1, 5)).SelectMany(static bytes => bytes)];
-    });
+        {
+            var part = new byte[16_000];
+            part[2] = 0x10;
+            var frame = Http2Wire.Frame(Http2Frame.Data, 0, stream, part);
+            return
+            [
+                .. Http2Wire.Headers(stream, Http2Wire.Head(FloodedMember.Put)),
+                .. Enumerable.Repeat(frame, chance.Next(1, 5)).SelectMany(static bytes => bytes),
+            ];
+        });
 
     /// <summary>Large puts, half puts, ranges and watches over HTTP/1.1, whose responses are not read.</summary>
     private Task UseJsonAsync(Round round)
     {
         const string Keys = """{"key":"bGFyZ2Uv","range_end":"bGFyZ2Uw"}""";
-        static byte[] Post(string path, string json) => Encoding.ASCII.GetBytes(string.Create(
-            CultureInfo.InvariantCulture, $"POST /v3/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {json.Length}\r\n\r\n{json}"));
+        static byte[] Post(string path, string json) =>
+            Encoding.ASCII.GetBytes(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"POST /v3/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {json.Length}\r\n\r\n{json}"
+                )
+            );
         var put = Post("kv/put", $$"""{"key":"bGFyZ2UvMQ==","value":"{{Value.ToBase64()}}"}""");
-        byte[][] requests = [put, put[..^1000], Post("kv/range", Keys[..^1] + ""","limit":1}"""), Post("watch", $$"""{"create_request":{{Keys}}}""")];
-        return Task.WhenAll(Enumerable.Range(0, 80 * scale).Select(async i =>
-        {
-            using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = 4096 };
-            try
-            {
-                await socket.ConnectAsync(IPAddress.Loopback, cluster.Members[round.Member].ClientPort, round.Over);
-                await socket.SendAsync(requests[i % requests.Length], round.Over);
-                await round.UntilOverAsync();
-            }
-            catch (Exception ended) when (ended is SocketException or OperationCanceledException)
-            {
-                // The member has closed the connection, or the round is over.
-            }
-        }));
+        byte[][] requests =
+        [
+            put,
+            put[..^1000],
+            Post("kv/range", Keys[..^1] + ""","limit":1}"""),
+            Post("watch", $$"""{"create_request":{{Keys}}}"""),
+        ];
+        return Task.WhenAll(
+            Enumerable
+                .Range(0, 80 * scale)
+                .Select(async i =>
+                {
+                    using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { ReceiveBufferSize = 4096 };
+                    try
+                    {
+                        await socket.ConnectAsync(
+                            IPAddress.Loopback,
+                            cluster.Members[round.Member].ClientPort,
+                            round.Over
+                        );
+                        await socket.SendAsync(requests[i % requests.Length], round.Over);
+                        await round.UntilOverAsync();
+                    }
+                    catch (Exception ended) when (ended is SocketException or OperationCanceledException)
+                    {
+                        // The member has closed the connection, or the round is over.
+                    }
+                })
+        );
     }
 
     /// <summary>Opens connections and streams, reads nothing, and stays until the round is over.</summary>
@@ -244,29 +376,37 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
         for (var stream = 1; stream < 2 * streams; stream += 2)
             frames.Write(open(stream, new Random(round.Chance.Next())));
         var bytes = frames.ToArray();
-        await Task.WhenAll(Enumerable.Range(0, Math.Min(connections * scale, ProcessFigures.DescriptorLimit / 4)).Select(async _ =>
-        {
-            using var wire = await Http2Wire.TryConnectAsync(cluster.Members[round.Member].ClientPort);
-            try
-            {
-                if (wire is not null && await wire.SendAsync(bytes, round.Over))
-                    await round.UntilOverAsync();
-            }
-            catch (OperationCanceledException)
-            {
-                // The round is over.
-            }
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Math.Min(connections * scale, ProcessFigures.DescriptorLimit / 4))
+                .Select(async _ =>
+                {
+                    using var wire = await Http2Wire.TryConnectAsync(cluster.Members[round.Member].ClientPort);
+                    try
+                    {
+                        if (wire is not null && await wire.SendAsync(bytes, round.Over))
+                            await round.UntilOverAsync();
+                    }
+                    catch (OperationCanceledException)
+                    {
+                        // The round is over.
+                    }
+                })
+        );
     }
 
     private Task RepeatAsync(Round round, string kind, int callers, Func<GrpcChannel, Random, Task> call) =>
-        Task.WhenAll(Enumerable.Range(0, callers * scale).Select(async caller =>
-        {
-            var chance = new Random(caller);
-            using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
-            while (!round.Over.IsCancellationRequested && await pace.WaitForNextTickAsync())
-                await TryAsync(kind, () => call(_channels[chance.Next(_channels.Length)], chance));
-        }));
+        Task.WhenAll(
+            Enumerable
+                .Range(0, callers * scale)
+                .Select(async caller =>
+                {
+                    var chance = new Random(caller);
+                    using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(50));
+                    while (!round.Over.IsCancellationRequested && await pace.WaitForNextTickAsync())
+                        await TryAsync(kind, () => call(_channels[chance.Next(_channels.Length)], chance));
+                })
+        );
 
     private async Task TryAsync(string kind, Func<Task> call)
     {

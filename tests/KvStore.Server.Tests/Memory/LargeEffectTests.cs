@@ -11,7 +11,8 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class LargeEffectTests
 {
-    private const string TooLarge = "kvstore: this member has too little memory to write so much in one transaction: use smaller transactions";
+    private const string TooLarge =
+        "kvstore: this member has too little memory to write so much in one transaction: use smaller transactions";
 
     [Fact]
     public async Task TransactionThatRewritesLargeValues_IsRefused()
@@ -22,8 +23,16 @@ public sealed class LargeEffectTests
             await PutAsync(channel, $"k{key}", value);
         var rewrite = Rewrite("k", keys: 24);
 
-        foreach (var txn in new[] { rewrite, new TxnRequest { Success = { new RequestOp { RequestTxn = rewrite } } } })
-            (await Assert.ThrowsAsync<GrpcException>(() => TxnAsync(channel, txn))).Status.Message.Should().Be(TooLarge);
+        foreach (
+            var txn in new[]
+            {
+                rewrite,
+                new TxnRequest { Success = { new RequestOp { RequestTxn = rewrite } } },
+            }
+        )
+            (await Assert.ThrowsAsync<GrpcException>(() => TxnAsync(channel, txn)))
+                .Status.Message.Should()
+                .Be(TooLarge);
 
         (await TxnAsync(channel, Rewrite("k", keys: 1))).Header.Revision.Should().Be(26);
         for (var key = 0; key < 24; key++)
@@ -40,9 +49,14 @@ public sealed class LargeEffectTests
         for (var key = 0; key < 24; key++)
             await PutAsync(large, $"k{key}", value);
 
-        (await Assert.ThrowsAsync<GrpcException>(() => TxnAsync(large, Rewrite("k", keys: 24)))).Status.Message.Should().Be(TooLarge);
+        (await Assert.ThrowsAsync<GrpcException>(() => TxnAsync(large, Rewrite("k", keys: 24))))
+            .Status.Message.Should()
+            .Be(TooLarge);
 
-        cluster.Members[0].Process.Errors.Should().MatchRegex($"other members changed the limits.*[0-9a-f]+={64 * Mebi}");
+        cluster
+            .Members[0]
+            .Process.Errors.Should()
+            .MatchRegex($"other members changed the limits.*[0-9a-f]+={64 * Mebi}");
         cluster.AssertAllLive();
     }
 
@@ -52,7 +66,9 @@ public sealed class LargeEffectTests
         using var cluster = await StartAsync([64]);
         var channel = cluster.Connect(0);
 
-        (await Assert.ThrowsAsync<GrpcException>(() => TxnAsync(channel, ManyPuts(width: 42)))).Status.Message.Should().Be(TooLarge);
+        (await Assert.ThrowsAsync<GrpcException>(() => TxnAsync(channel, ManyPuts(width: 42))))
+            .Status.Message.Should()
+            .Be(TooLarge);
 
         (await TxnAsync(channel, ManyPuts(width: 10))).Header.Revision.Should().Be(2);
         cluster.AssertAllLive();
@@ -75,33 +91,65 @@ public sealed class LargeEffectTests
 
         refused.Status.Message.Should().Be(EtcdErrors.NoSpace.Text);
         keys.Should().BeGreaterThan(5_000);
-        await CallAsync(channel, "Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease }, LeaseRevokeResponse.Parser);
+        await CallAsync(
+            channel,
+            "Lease/LeaseRevoke",
+            new LeaseRevokeRequest { ID = lease },
+            LeaseRevokeResponse.Parser
+        );
         (await RangeAsync(channel, All("leased/"))).Count.Should().Be(0);
         (await CallAsync(channel, "Maintenance/Status", new StatusRequest(), StatusResponse.Parser))
-            .Errors.Should().NotContain(KvStoreErrors.KeysBeyondMemory);
+            .Errors.Should()
+            .NotContain(KvStoreErrors.KeysBeyondMemory);
         cluster.AssertAllLive();
     }
 
-    internal static Task<TxnResponse> TxnAsync(GrpcChannel channel, TxnRequest txn) => CallAsync(channel, "KV/Txn", txn, TxnResponse.Parser);
+    internal static Task<TxnResponse> TxnAsync(GrpcChannel channel, TxnRequest txn) =>
+        CallAsync(channel, "KV/Txn", txn, TxnResponse.Parser);
 
     internal static async Task<long> GrantAsync(GrpcChannel channel, int seconds) =>
-        (await CallAsync(channel, "Lease/LeaseGrant", new LeaseGrantRequest { TTL = seconds }, LeaseGrantResponse.Parser)).ID;
+        (
+            await CallAsync(
+                channel,
+                "Lease/LeaseGrant",
+                new LeaseGrantRequest { TTL = seconds },
+                LeaseGrantResponse.Parser
+            )
+        ).ID;
 
-    internal static TxnRequest Rewrite(string prefix, int keys) =>
-        Of(keys, key => new() { RequestPut = new() { Key = Bytes($"{prefix}{key}"), IgnoreValue = true } });
+    internal static TxnRequest Rewrite(string prefix, int keys) => Of(keys, key => new()
+            {
+                RequestPut = new() { Key = Bytes($"{prefix}{key}"), IgnoreValue = true },
+            });
 
     /// <summary>Puts a hundred keys.</summary>
-    internal static TxnRequest Attach(long lease, int first, int keyBytes) =>
-        Of(100, key => new() { RequestPut = new() { Key = Bytes($"leased/{first + key}".PadRight(keyBytes, '.')), Lease = lease } });
+    internal static TxnRequest Attach(long lease, int first, int keyBytes) => Of(100, key => new()
+            {
+                RequestPut = new() { Key = Bytes($"leased/{first + key}".PadRight(keyBytes, '.')), Lease = lease },
+            });
 
     /// <summary>Three levels of this width. --max-txn-ops limits only the sum of the widths.</summary>
-    internal static TxnRequest ManyPuts(int width) => Of(width, first => new()
-    {
-        RequestTxn = Of(width, second => new()
-        {
-            RequestTxn = Of(width, third => new() { RequestPut = new() { Key = ByteString.CopyFrom((byte)first, (byte)second, (byte)third) } }),
-        }),
-    });
+    internal static TxnRequest ManyPuts(int width) =>
+        Of(width, first =>
+            new()
+            {
+                RequestTxn = Of(width, second =>
+                    new()
+                    {
+                        RequestTxn = Of(width, third =>
+                            new()
+                            {
+                                RequestPut = new()
+                                {
+                                    Key = ByteString.CopyFrom((byte)first, (byte)second, (byte)third),
+                                },
+                            }
+                        ),
+                    }
+                ),
+            }
+        );
 
-    private static TxnRequest Of(int count, Func<int, RequestOp> op) => new() { Success = { Enumerable.Range(0, count).Select(op) } };
+    private static TxnRequest Of(int count, Func<int, RequestOp> op) =>
+        new() { Success = { Enumerable.Range(0, count).Select(op) } };
 }

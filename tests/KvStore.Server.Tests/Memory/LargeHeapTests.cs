@@ -40,15 +40,27 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         var time = Stopwatch.StartNew();
         try
         {
-            var keys = await WhileMeasuringAsync(meters, FillAsync(channels, () => meters.Any(static meter => meter.Page?["kvstore_memory_keys_ratio"] >= 0.9)));
-            output.WriteLine($"{keys} keys in {mebibytes} MiB after {time.Elapsed}, in term {await TermAsync(channels[0])}");
+            var keys = await WhileMeasuringAsync(
+                meters,
+                FillAsync(channels, () => meters.Any(static meter => meter.Page?["kvstore_memory_keys_ratio"] >= 0.9))
+            );
+            output.WriteLine(
+                $"{keys} keys in {mebibytes} MiB after {time.Elapsed}, in term {await TermAsync(channels[0])}"
+            );
             Array.ForEach(meters, meter => output.WriteLine(meter.TakeReport()));
 
             time.Restart();
-            bool IsOver() => meters.All(static meter => meter.Collections >= CollectionsMin) || time.Elapsed > TimeSpan.FromMinutes(10);
-            var lists = await WhileMeasuringAsync(meters, Task.WhenAll(channels.Select(channel => MakeGarbageAsync(channel, keys, IsOver))));
+            bool IsOver() =>
+                meters.All(static meter => meter.Collections >= CollectionsMin)
+                || time.Elapsed > TimeSpan.FromMinutes(10);
+            var lists = await WhileMeasuringAsync(
+                meters,
+                Task.WhenAll(channels.Select(channel => MakeGarbageAsync(channel, keys, IsOver)))
+            );
             output.WriteLine($"{lists.Sum()} sorted lists in {time.Elapsed}");
-            meters.Should().OnlyContain(static meter => meter.Collections >= CollectionsMin, "the load must cause collections");
+            meters
+                .Should()
+                .OnlyContain(static meter => meter.Collections >= CollectionsMin, "the load must cause collections");
         }
         finally
         {
@@ -60,13 +72,20 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         (await TermAsync(channels[0])).Should().Be(term);
     }
 
-    private static async Task<ulong> TermAsync(GrpcChannel channel) => (await PutAsync(channel, "term", Bytes(""))).Header.RaftTerm;
+    private static async Task<ulong> TermAsync(GrpcChannel channel) =>
+        (await PutAsync(channel, "term", Bytes(""))).Header.RaftTerm;
 
     /// <summary>These lines say whether an election came from the disk, the store or the heap.</summary>
     private static string Stalls(ServerProcess member) =>
-        string.Join('\n', member.Process.Errors.Split('\n').Where(static line => line.Contains("stalled") || line.Contains("lost leader")));
+        string.Join(
+            '\n',
+            member
+                .Process.Errors.Split('\n')
+                .Where(static line => line.Contains("stalled") || line.Contains("lost leader"))
+        );
 
-    private static string GroupOf(long key) => string.Create(CultureInfo.InvariantCulture, $"/registry/{key / KeysInGroup:D5}/");
+    private static string GroupOf(long key) =>
+        string.Create(CultureInfo.InvariantCulture, $"/registry/{key / KeysInGroup:D5}/");
 
     private static async Task<T> WhileMeasuringAsync<T>(Meter[] meters, Task<T> load)
     {
@@ -78,17 +97,29 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
     private static async Task<long> FillAsync(GrpcChannel[] channels, Func<bool> isFull)
     {
         var keys = 0L;
-        await Task.WhenAll(Enumerable.Range(0, 12).Select(async writer =>
-        {
-            while (!isFull())
-            {
-                var txn = new TxnRequest();
-                var end = Interlocked.Add(ref keys, PutsAtOnce);
-                for (var key = end - PutsAtOnce; key < end; key++)
-                    txn.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = Bytes(GroupOf(key) + key.ToString("D84", CultureInfo.InvariantCulture)) } });
-                await EventuallyAsync(() => LargeEffectTests.TxnAsync(channels[writer % channels.Length], txn));
-            }
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 12)
+                .Select(async writer =>
+                {
+                    while (!isFull())
+                    {
+                        var txn = new TxnRequest();
+                        var end = Interlocked.Add(ref keys, PutsAtOnce);
+                        for (var key = end - PutsAtOnce; key < end; key++)
+                            txn.Success.Add(
+                                new RequestOp
+                                {
+                                    RequestPut = new PutRequest
+                                    {
+                                        Key = Bytes(GroupOf(key) + key.ToString("D84", CultureInfo.InvariantCulture)),
+                                    },
+                                }
+                            );
+                        await EventuallyAsync(() => LargeEffectTests.TxnAsync(channels[writer % channels.Length], txn));
+                    }
+                })
+        );
         return keys;
     }
 
@@ -99,7 +130,10 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         for (; !isOver(); lists++)
         {
             var list = All(GroupOf((long)lists * KeysInGroup % keys));
-            (list.SortTarget, list.SortOrder) = (RangeRequest.Types.SortTarget.Mod, RangeRequest.Types.SortOrder.Descend);
+            (list.SortTarget, list.SortOrder) = (
+                RangeRequest.Types.SortTarget.Mod,
+                RangeRequest.Types.SortOrder.Descend
+            );
             await Task.WhenAll(PutAsync(channel, "large", value), RangeAsync(channel, list));
         }
 
@@ -132,7 +166,8 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
 
         public string TakeReport()
         {
-            var report = $"{member.Name}: {Collections} full collections, the longest pause at most {_pauseMax * 1000:0} ms, the heap up to {_fillMax:P0} full";
+            var report =
+                $"{member.Name}: {Collections} full collections, the longest pause at most {_pauseMax * 1000:0} ms, the heap up to {_fillMax:P0} full";
             (_collectionsBefore, _pauseMax, _fillMax) = (_collectionsBefore + Collections, 0, 0);
             return report;
         }

@@ -16,7 +16,9 @@ public sealed class MemoryBudgetTests
     public void Budget_IsDivided(long all, long cache, long buffer, long heap, long keys)
     {
         var budget = MemoryBudget.Of(all << 20, containerBytes: null, machineBytes: 1L << 30);
-        (budget.BlockCacheBytes, budget.WriteBufferBytes, budget.HeapBytes).Should().Be((cache << 20, buffer << 20, heap << 20));
+        (budget.BlockCacheBytes, budget.WriteBufferBytes, budget.HeapBytes)
+            .Should()
+            .Be((cache << 20, buffer << 20, heap << 20));
         (budget.KeyBytes >> 20).Should().Be(keys);
     }
 
@@ -35,19 +37,32 @@ public sealed class MemoryBudgetTests
     [InlineData(128, false, 6, false, 2)]
     [InlineData(256, true, 8, false, 3)]
     [InlineData(1024, false, 32, true, 4)]
-    public void SmallBudget_HasFewTablesAndScans(long mebibytes, bool hasArchive, int tables, bool buffersScans, int copies)
+    public void SmallBudget_HasFewTablesAndScans(
+        long mebibytes,
+        bool hasArchive,
+        int tables,
+        bool buffersScans,
+        int copies
+    )
     {
-        var budget = new MemoryBudget { Bytes = mebibytes << 20, IsLimited = true, HasArchive = hasArchive };
+        var budget = new MemoryBudget
+        {
+            Bytes = mebibytes << 20,
+            IsLimited = true,
+            HasArchive = hasArchive,
+        };
         var store = budget.Store(new BlockCache(0));
         var node = budget.Limit(new NodeOptions { DataDirectory = "data" }, new EntryLimits());
-        (store.WaitingTablesMax, store.BuffersScans, node.StoreCopiesMax)
-            .Should().Be((tables, buffersScans, copies));
+        (store.WaitingTablesMax, store.BuffersScans, node.StoreCopiesMax).Should().Be((tables, buffersScans, copies));
     }
 
     [Fact]
     public void Start_WithMuchMemory_LoadsNoMoreOfTheLogThanRaftKeeps() =>
-        MemoryBudget.Of(0, containerBytes: null, machineBytes: 64L << 30).Limit(new NodeOptions { DataDirectory = "data" }, new EntryLimits())
-            .Wal.LoadedBytesMax.Should().Be(16 << 20);
+        MemoryBudget
+            .Of(0, containerBytes: null, machineBytes: 64L << 30)
+            .Limit(new NodeOptions { DataDirectory = "data" }, new EntryLimits())
+            .Wal.LoadedBytesMax.Should()
+            .Be(16 << 20);
 
     [Fact]
     public void Archive_TakesItsBuffersFromTheWorkMemory()
@@ -63,8 +78,10 @@ public sealed class MemoryBudgetTests
     [InlineData(256, 1024, 256, true)]
     [InlineData(1024, 256, 256, true)]
     public void Budget_IsTheLowerOfFlagAndContainer(long flag, int? container, long expected, bool isLimited) =>
-        MemoryBudget.Of(flag << 20, (long?)container << 20, machineBytes: 4096L << 20)
-            .Should().Be(new MemoryBudget { Bytes = expected << 20, IsLimited = isLimited });
+        MemoryBudget
+            .Of(flag << 20, (long?)container << 20, machineBytes: 4096L << 20)
+            .Should()
+            .Be(new MemoryBudget { Bytes = expected << 20, IsLimited = isLimited });
 
     [Theory]
     [InlineData(-1)]
@@ -72,7 +89,10 @@ public sealed class MemoryBudgetTests
     [InlineData((64L << 20) - 1)]
     public void Flag_TooLow_IsRefused(long bytes)
     {
-        var refused = Invoking(() => MemoryBudget.Of(bytes, null, 1L << 30)).Should().ThrowExactly<ConfigurationException>().Which;
+        var refused = Invoking(() => MemoryBudget.Of(bytes, null, 1L << 30))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which;
         refused.Message.Should().Be($"--memory-bytes must be 0 or at least 67108864 (set to {bytes})");
     }
 
@@ -81,8 +101,10 @@ public sealed class MemoryBudgetTests
     [InlineData(257, true, null)]
     [InlineData(256, false, null)]
     public void ReceiveBuffer_IsFixedOnlyForASmallLimit(long mebibytes, bool isLimited, int? expected) =>
-        new MemoryBudget { Bytes = mebibytes << 20, IsLimited = isLimited }.Limit(new GrpcKestrelOptions())
-            .ReceiveBufferBytes.Should().Be(expected);
+        new MemoryBudget { Bytes = mebibytes << 20, IsLimited = isLimited }
+            .Limit(new GrpcKestrelOptions())
+            .ReceiveBufferBytes.Should()
+            .Be(expected);
 
     /// <summary>All in MiB. A budget of 256 allows a larger deletion than one of 270.</summary>
     [Theory]
@@ -104,15 +126,25 @@ public sealed class MemoryBudgetTests
     [InlineData(608, 2, 5, 0, 0)]
     [InlineData(76, 2, 5, 0, 4)]
     [InlineData(76, 10, 5, 0, 20)]
-    public void FullHeap_ClosesOnlyConnectionsThatHoldMuch(long heap, long excess, long clients, int secondsSinceClosing, long expected) =>
-        HeapGuard.BytesToFree(heap << 20, excess << 20, clients << 20, TimeSpan.FromSeconds(secondsSinceClosing)).Should().Be(expected << 20);
+    public void FullHeap_ClosesOnlyConnectionsThatHoldMuch(
+        long heap,
+        long excess,
+        long clients,
+        int secondsSinceClosing,
+        long expected
+    ) =>
+        HeapGuard
+            .BytesToFree(heap << 20, excess << 20, clients << 20, TimeSpan.FromSeconds(secondsSinceClosing))
+            .Should()
+            .Be(expected << 20);
 
     [Fact]
     public void Quiet_BeginsOnce_Within40SecondsOfALoad()
     {
         var quiet = new QuietTime(TimeSpan.FromSeconds(5));
         long allocated = 0;
-        List<bool> Look(int times, long bytes) => [.. Enumerable.Range(0, times).Select(_ => quiet.HasBegun(allocated += bytes))];
+        List<bool> Look(int times, long bytes) =>
+            [.. Enumerable.Range(0, times).Select(_ => quiet.HasBegun(allocated += bytes))];
 
         Look(1000, bytes: 100_000).Should().NotContain(true, "there was no load");
         Look(20, bytes: 10_000_000).Should().NotContain(true);

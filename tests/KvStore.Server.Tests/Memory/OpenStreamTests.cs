@@ -14,7 +14,9 @@ public sealed class OpenStreamTests
     {
         using var cluster = await StartAsync([64]);
         using var wire = await Http2Wire.ConnectAsync(cluster.Members[0].ClientPort);
-        var streams = Enumerable.Range(0, 4000).SelectMany(static call => Http2Wire.Headers((2 * call) + 1, Http2Wire.Head("/etcdserverpb.KV/Unknown")));
+        var streams = Enumerable
+            .Range(0, 4000)
+            .SelectMany(static call => Http2Wire.Headers((2 * call) + 1, Http2Wire.Head("/etcdserverpb.KV/Unknown")));
 
         var reading = wire.DrainAsync();
         await wire.SendAsync([.. Http2Wire.Hello, .. streams], TestContext.Current.CancellationToken);
@@ -33,7 +35,9 @@ public sealed class OpenStreamTests
         await PutAsync(channel, "key", Noise(60_000));
         using var wire = await Http2Wire.ConnectAsync(port);
         // They fit into one connection's share of the memory. If some had to wait, the member would end the stalled ones after five seconds.
-        var calls = Enumerable.Range(0, 25).SelectMany(static call => Http2Wire.Call((2 * call) + 1, FloodedMember.Range, FloodedMember.RangeOfKey));
+        var calls = Enumerable
+            .Range(0, 25)
+            .SelectMany(static call => Http2Wire.Call((2 * call) + 1, FloodedMember.Range, FloodedMember.RangeOfKey));
 
         await wire.SendAsync([.. Http2Wire.Hello, .. calls], TestContext.Current.CancellationToken);
 
@@ -49,8 +53,12 @@ public sealed class OpenStreamTests
         unsent.Should().BeInRange(10_000, 128 << 10);
     }
 
-    private static long UnsentBytes(int port) => File.ReadLines("/proc/net/tcp").Concat(File.ReadLines("/proc/net/tcp6"))
-        .Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-        .Where(columns => columns[1].EndsWith(FormattableString.Invariant($":{port:X4}"), StringComparison.Ordinal))
-        .Max(static columns => long.Parse(columns[4].Split(':')[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture));
+    private static long UnsentBytes(int port) =>
+        File.ReadLines("/proc/net/tcp")
+            .Concat(File.ReadLines("/proc/net/tcp6"))
+            .Select(static line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+            .Where(columns => columns[1].EndsWith(FormattableString.Invariant($":{port:X4}"), StringComparison.Ordinal))
+            .Max(static columns =>
+                long.Parse(columns[4].Split(':')[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture)
+            );
 }

@@ -25,12 +25,17 @@ public sealed class OrdinaryClientTests
             while (wires.Count < 720)
             {
                 wires.Add(await Http2Wire.ConnectAsync(cluster.Members[0].ClientPort));
-                await wires[^1].SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, FloodedMember.Watch, watch, isLast: false)]);
+                await wires[^1]
+                    .SendAsync([.. Http2Wire.Hello, .. Http2Wire.Call(1, FloodedMember.Watch, watch, isLast: false)]);
                 await wires[^1].UntilAsync(Http2Frame.Data);
             }
 
             for (var round = 0; round < 5; round++)
-                await Task.WhenAll(RangeAsync(channel, All("k")), PutAsync(channel, "k0", value), PutAsync(channel, "k1", value));
+                await Task.WhenAll(
+                    RangeAsync(channel, All("k")),
+                    PutAsync(channel, "k0", value),
+                    PutAsync(channel, "k1", value)
+                );
 
             cluster.Members[0].Process.Errors.Should().NotContain("not enough memory for all clients");
         }
@@ -50,16 +55,33 @@ public sealed class OrdinaryClientTests
         var value = ByteString.CopyFrom([.. Noise(noiseBytes), .. new byte[500_000 - noiseBytes]]);
         await PutAsync(cluster.Connect(0), "first", value);
         var message = Compressed(new PutRequest { Key = Bytes("k"), Value = value });
-        using var http = new HttpClient { DefaultRequestVersion = HttpVersion.Version20, DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact };
+        using var http = new HttpClient
+        {
+            DefaultRequestVersion = HttpVersion.Version20,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
         http.DefaultRequestHeaders.Add("grpc-encoding", "gzip");
         http.DefaultRequestHeaders.Add("te", "trailers");
 
-        var statuses = await Task.WhenAll(Enumerable.Range(0, 20).Select(async _ =>
-        {
-            using var content = new ByteArrayContent(message) { Headers = { ContentType = new("application/grpc") } };
-            using var response = await http.PostAsync(new Uri($"http://{cluster.Members[0].Endpoint}{FloodedMember.Put}"), content);
-            return response.Headers.Concat(response.TrailingHeaders).Single(static header => header.Key == "grpc-status").Value.Single();
-        }));
+        var statuses = await Task.WhenAll(
+            Enumerable
+                .Range(0, 20)
+                .Select(async _ =>
+                {
+                    using var content = new ByteArrayContent(message)
+                    {
+                        Headers = { ContentType = new("application/grpc") },
+                    };
+                    using var response = await http.PostAsync(
+                        new Uri($"http://{cluster.Members[0].Endpoint}{FloodedMember.Put}"),
+                        content
+                    );
+                    return response
+                        .Headers.Concat(response.TrailingHeaders)
+                        .Single(static header => header.Key == "grpc-status")
+                        .Value.Single();
+                })
+        );
 
         statuses.Should().OnlyContain(static status => status == "0");
         var stored = (await RangeAsync(cluster.Connect(0), All("k"))).Kvs.Single();

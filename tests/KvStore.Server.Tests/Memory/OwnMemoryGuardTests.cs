@@ -13,7 +13,12 @@ public sealed class OwnMemoryGuardTests
     public void Remedies_RunInOrder_UntilTheMemoryFits_AndNotAgainAtOnce(long own, string expected)
     {
         var run = "";
-        var guard = new OwnMemoryGuard(100, () => own, [.. "abc".Select(name => (Action)(() => (own, run) = (own - 10, run + name)))], new Clock());
+        var guard = new OwnMemoryGuard(
+            100,
+            () => own,
+            [.. "abc".Select(name => (Action)(() => (own, run) = (own - 10, run + name)))],
+            new Clock()
+        );
 
         guard.OnTick(default);
         guard.OnTick(default(Instant) + TimeSpan.FromMilliseconds(400));
@@ -28,7 +33,12 @@ public sealed class OwnMemoryGuardTests
     public void FirstRemedy_RunsFarBelowTheLimit_AfterEach64MebibytesOfGrowth()
     {
         var (own, run) = (0L, new List<long>());
-        var guard = new OwnMemoryGuard(long.MaxValue, () => own << 20, [() => run.Add(own), () => run.Add(-1)], new Clock());
+        var guard = new OwnMemoryGuard(
+            long.MaxValue,
+            () => own << 20,
+            [() => run.Add(own), () => run.Add(-1)],
+            new Clock()
+        );
 
         foreach (var (second, mebibytes) in new long[] { 64, 65, 129, 20, 129, 130 }.Index())
         {
@@ -55,8 +65,13 @@ public sealed class OwnMemoryGuardTests
     public void OwnMemory_LeavesOutThePagesOfFiles()
     {
         // .NET's libraries alone are some megabytes of files. Other tests allocate and free meanwhile, so one look may be off.
-        Enumerable.Range(0, 100).Select(static _ => Environment.WorkingSet - OwnMemoryGuard.OfProcess()).Order().ElementAt(50)
-            .Should().BeGreaterThan(4 << 20);
+        Enumerable
+            .Range(0, 100)
+            .Select(static _ => Environment.WorkingSet - OwnMemoryGuard.OfProcess())
+            .Order()
+            .ElementAt(50)
+            .Should()
+            .BeGreaterThan(4 << 20);
         OwnMemoryGuard.OfProcess().Should().BeGreaterThan(4 << 20);
     }
 

@@ -35,7 +35,13 @@ internal sealed class SmallCluster : IDisposable
     }
 
     /// <summary>The election timeout is long, because other tests keep the machine busy.</summary>
-    public static async Task<SmallCluster> StartAsync(long[] mebibytes, bool inGroups = false, bool hasTls = false, int electionMilliseconds = 5000, params string[] further)
+    public static async Task<SmallCluster> StartAsync(
+        long[] mebibytes,
+        bool inGroups = false,
+        bool hasTls = false,
+        int electionMilliseconds = 5000,
+        params string[] further
+    )
     {
         var cluster = new SmallCluster();
         try
@@ -55,23 +61,44 @@ internal sealed class SmallCluster : IDisposable
 
     public static RangeRequest All(string prefix) => new() { Key = Bytes(prefix), RangeEnd = Bytes(prefix + "~") };
 
-    public static Task<RangeResponse> RangeAsync(GrpcChannel channel, RangeRequest range) => CallAsync(channel, "KV/Range", range, RangeResponse.Parser);
+    public static Task<RangeResponse> RangeAsync(GrpcChannel channel, RangeRequest range) =>
+        CallAsync(channel, "KV/Range", range, RangeResponse.Parser);
 
     public static Task CompactAsync(GrpcChannel channel, long revision) =>
-        CallAsync(channel, "KV/Compact", new CompactionRequest { Revision = revision, Physical = true }, CompactionResponse.Parser);
+        CallAsync(
+            channel,
+            "KV/Compact",
+            new CompactionRequest { Revision = revision, Physical = true },
+            CompactionResponse.Parser
+        );
 
     public static async Task DisarmAsync(GrpcChannel channel)
     {
-        foreach (var alarm in (await CallAsync(channel, "Maintenance/Alarm", new AlarmRequest(), AlarmResponse.Parser)).Alarms)
+        foreach (
+            var alarm in (
+                await CallAsync(channel, "Maintenance/Alarm", new AlarmRequest(), AlarmResponse.Parser)
+            ).Alarms
+        )
         {
-            var disarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm };
+            var disarm = new AlarmRequest
+            {
+                Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                MemberID = alarm.MemberID,
+                Alarm = alarm.Alarm,
+            };
             await CallAsync(channel, "Maintenance/Alarm", disarm, AlarmResponse.Parser);
         }
     }
 
-    public static async Task<TResponse> CallAsync<TRequest, TResponse>(GrpcChannel channel, string method, TRequest request, MessageParser<TResponse> parser)
+    public static async Task<TResponse> CallAsync<TRequest, TResponse>(
+        GrpcChannel channel,
+        string method,
+        TRequest request,
+        MessageParser<TResponse> parser
+    )
         where TRequest : class, IMessage<TRequest>
-        where TResponse : class, IMessage<TResponse> => await channel.UnaryAsync("/etcdserverpb." + method, request, parser, Patient);
+        where TResponse : class, IMessage<TResponse> =>
+        await channel.UnaryAsync("/etcdserverpb." + method, request, parser, Patient);
 
     /// <summary>Repeats a call until it succeeds.</summary>
     public static async Task<T> EventuallyAsync<T>(Func<Task<T>> call)
@@ -94,7 +121,10 @@ internal sealed class SmallCluster : IDisposable
     public GrpcChannel Connect(int member)
     {
         var url = (_tls is null ? "http://" : "https://") + Members[member].Endpoint;
-        var channel = new GrpcChannel([url], new GrpcChannelOptions { Tls = _tls, ConnectTimeout = TimeSpan.FromSeconds(30) });
+        var channel = new GrpcChannel(
+            [url],
+            new GrpcChannelOptions { Tls = _tls, ConnectTimeout = TimeSpan.FromSeconds(30) }
+        );
         lock (_channels)
             _channels.Add(channel);
         return channel;
@@ -108,9 +138,16 @@ internal sealed class SmallCluster : IDisposable
         {
             var said = member.Process.Errors;
             var last = said[Math.Max(said.Length - 3000, 0)..];
-            member.Process.HasExited.Should().BeFalse($"no load ends a member, but {member.Name} had {PeakBytes / Mebi} MiB and said: {last}");
+            member
+                .Process.HasExited.Should()
+                .BeFalse($"no load ends a member, but {member.Name} had {PeakBytes / Mebi} MiB and said: {last}");
             var failed = said.IndexOf("OutOfMemory", StringComparison.Ordinal);
-            failed.Should().Be(-1, $"{member.Name} stays within its heap, but said: {said[Math.Max(failed, 0)..Math.Min(failed + 2000, said.Length)]}");
+            failed
+                .Should()
+                .Be(
+                    -1,
+                    $"{member.Name} stays within its heap, but said: {said[Math.Max(failed, 0)..Math.Min(failed + 2000, said.Length)]}"
+                );
         }
     }
 
@@ -130,10 +167,28 @@ internal sealed class SmallCluster : IDisposable
         _folder.Dispose();
     }
 
-    private async Task StartMembersAsync(long[] mebibytes, bool inGroups, bool hasTls, int electionMilliseconds, string[] further)
+    private async Task StartMembersAsync(
+        long[] mebibytes,
+        bool inGroups,
+        bool hasTls,
+        int electionMilliseconds,
+        string[] further
+    )
     {
-        string[] flags = [$"--election-timeout={electionMilliseconds}", "--heartbeat-interval=100", "--quota-backend-bytes=-1", .. hasTls ? await TlsFlagsAsync() : []];
-        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, mebibytes.Length, hasTls ? "https" : "http", _ => [.. flags, .. further]);
+        string[] flags =
+        [
+            $"--election-timeout={electionMilliseconds}",
+            "--heartbeat-interval=100",
+            "--quota-backend-bytes=-1",
+            .. hasTls ? await TlsFlagsAsync() : [],
+        ];
+        var members = ServerProcess.Cluster(
+            Checkout.Server,
+            _folder.Path,
+            mebibytes.Length,
+            hasTls ? "https" : "http",
+            _ => [.. flags, .. further]
+        );
         foreach (var (member, bytes) in members.Zip(mebibytes.Select(static size => size * Mebi)))
         {
             if (inGroups)
@@ -153,8 +208,19 @@ internal sealed class SmallCluster : IDisposable
         await TestCertificates.MakeAsync(folder, "ca");
         await TestCertificates.MakeAsync(folder, "client", "client");
         await TestCertificates.MakeAsync(folder, "member", "m", "127.0.0.1,localhost");
-        _tls = new TlsClientOptions { CaFile = $"{folder}/ca.crt", CertificateFile = $"{folder}/client.crt", KeyFile = $"{folder}/client.key" };
-        string[] own = [$"cert-file={folder}/m.crt", $"key-file={folder}/m.key", "client-cert-auth", $"trusted-ca-file={folder}/ca.crt"];
+        _tls = new TlsClientOptions
+        {
+            CaFile = $"{folder}/ca.crt",
+            CertificateFile = $"{folder}/client.crt",
+            KeyFile = $"{folder}/client.key",
+        };
+        string[] own =
+        [
+            $"cert-file={folder}/m.crt",
+            $"key-file={folder}/m.key",
+            "client-cert-auth",
+            $"trusted-ca-file={folder}/ca.crt",
+        ];
         return [.. own.Select(static flag => "--" + flag), .. own.Select(static flag => "--peer-" + flag)];
     }
 

@@ -14,13 +14,28 @@ public sealed class PeerMetricsTests
         {
             Cluster = new ClusterId(0xC),
             Self = new MemberId(0xA),
-            Members = [new StateMachine.Member { Id = new MemberId(0xA), Name = "a", PeerUrls = ["http://a:2380"], ClientUrls = ["http://a:2379"] }],
+            Members =
+            [
+                new StateMachine.Member
+                {
+                    Id = new MemberId(0xA),
+                    Name = "a",
+                    PeerUrls = ["http://a:2380"],
+                    ClientUrls = ["http://a:2379"],
+                },
+            ],
             RemovedMembers = [new MemberId(0xB)],
         };
         var text = new PrometheusText();
         new PeerMetrics().WriteTo(text, status, []);
-        text.ToString().Split('\n').Where(line => line.StartsWith("etcd_network_known_peers{", StringComparison.Ordinal)).Should().Equal(
-            "etcd_network_known_peers{Local=\"a\",Remote=\"a\"} 1", "etcd_network_known_peers{Local=\"a\",Remote=\"b\"} 0");
+        text.ToString()
+            .Split('\n')
+            .Where(line => line.StartsWith("etcd_network_known_peers{", StringComparison.Ordinal))
+            .Should()
+            .Equal(
+                "etcd_network_known_peers{Local=\"a\",Remote=\"a\"} 1",
+                "etcd_network_known_peers{Local=\"a\",Remote=\"b\"} 0"
+            );
     }
 
     [Fact]
@@ -45,6 +60,10 @@ public sealed class PeerMetricsTests
 
         var text = new PrometheusText();
         metrics.WriteTo(text, status, []);
-        text.ToString().Split('\n').Count(line => line.StartsWith("etcd_network_disconnected_peers_total{", StringComparison.Ordinal)).Should().Be(peers);
+        text.ToString()
+            .Split('\n')
+            .Count(line => line.StartsWith("etcd_network_disconnected_peers_total{", StringComparison.Ordinal))
+            .Should()
+            .Be(peers);
     }
 }

@@ -12,7 +12,14 @@ public sealed class RuntimeMetricsTests(SharedHttpMember shared)
         using var http = new HttpClient();
         var page = await MetricsPage.ReadAsync(http, shared.Server);
         page["dotnet_gc_heap_size_bytes"].Should().BeInRange(1, page["dotnet_gc_heap_limit_bytes"]);
-        foreach (var name in new[] { "dotnet_gc_heap_allocated_bytes_total", "dotnet_thread_pool_threads", "dotnet_thread_pool_work_items_total" })
+        foreach (
+            var name in new[]
+            {
+                "dotnet_gc_heap_allocated_bytes_total",
+                "dotnet_thread_pool_threads",
+                "dotnet_thread_pool_work_items_total",
+            }
+        )
             page[name].Should().BePositive(name);
     }
 
@@ -30,6 +37,12 @@ public sealed class RuntimeMetricsTests(SharedHttpMember shared)
     {
         var text = new PrometheusText();
         RuntimeMetrics.WriteTo(text);
-        return double.Parse(text.ToString().Split('\n').Single(line => line.StartsWith(sample, StringComparison.Ordinal)).AsSpan(sample.Length), CultureInfo.InvariantCulture);
+        return double.Parse(
+            text.ToString()
+                .Split('\n')
+                .Single(line => line.StartsWith(sample, StringComparison.Ordinal))
+                .AsSpan(sample.Length),
+            CultureInfo.InvariantCulture
+        );
     }
 }

@@ -7,7 +7,9 @@ public sealed class ScrapeCountsTests
     {
         var scrapes = new ScrapeCounts();
         Samples(scrapes).Should().Equal("1", "0", "0", "0");
-        Invoking(() => scrapes.Answer(static _ => throw new InvalidOperationException())).Should().ThrowExactly<InvalidOperationException>();
+        Invoking(() => scrapes.Answer(static _ => throw new InvalidOperationException()))
+            .Should()
+            .ThrowExactly<InvalidOperationException>();
         Samples(scrapes).Should().Equal("1", "1", "1", "0");
     }
 
@@ -17,9 +19,16 @@ public sealed class ScrapeCountsTests
         var lines = scrapes.Answer(static _ => { }).Split('\n');
         string[] names =
         [
-            "promhttp_metric_handler_requests_in_flight ", "promhttp_metric_handler_requests_total{code=\"200\"} ", "promhttp_metric_handler_requests_total{code=\"500\"} ",
+            "promhttp_metric_handler_requests_in_flight ",
+            "promhttp_metric_handler_requests_total{code=\"200\"} ",
+            "promhttp_metric_handler_requests_total{code=\"500\"} ",
             "promhttp_metric_handler_requests_total{code=\"503\"} ",
         ];
-        return [.. names.Select(name => lines.Single(line => line.StartsWith(name, StringComparison.Ordinal))[name.Length..])];
+        return
+        [
+            .. names.Select(name =>
+                lines.Single(line => line.StartsWith(name, StringComparison.Ordinal))[name.Length..]
+            ),
+        ];
     }
 }

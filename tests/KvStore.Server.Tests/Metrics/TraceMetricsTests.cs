@@ -26,14 +26,21 @@ public sealed class TraceMetricsTests : ITraceSink
         metrics.Emit(new TraceEvent(TraceKind.SnapshotReceiveStarted, 0xc, 400));
         metrics.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, 400, Detail: "a part was missing"));
         var page = Page(metrics);
-        foreach (var sample in new[]
-        {
-            "etcd_network_snapshot_send_inflights_total{To=\"b\"} 0", "etcd_network_snapshot_send_success{To=\"b\"} 1", "etcd_network_snapshot_send_failures{To=\"b\"} 1",
-            "etcd_network_snapshot_send_total_duration_seconds_count{To=\"b\"} 2", "etcd_network_snapshot_receive_inflights_total{From=\"c\"} 0",
-            "etcd_network_snapshot_receive_success{From=\"c\"} 1", "etcd_network_snapshot_receive_failures{From=\"c\"} 1",
-            "etcd_network_snapshot_receive_total_duration_seconds_count{From=\"c\"} 2",
-            "etcd_snap_db_save_total_duration_seconds_count 1", "etcd_server_snapshot_apply_in_progress_total 1",
-        })
+        foreach (
+            var sample in new[]
+            {
+                "etcd_network_snapshot_send_inflights_total{To=\"b\"} 0",
+                "etcd_network_snapshot_send_success{To=\"b\"} 1",
+                "etcd_network_snapshot_send_failures{To=\"b\"} 1",
+                "etcd_network_snapshot_send_total_duration_seconds_count{To=\"b\"} 2",
+                "etcd_network_snapshot_receive_inflights_total{From=\"c\"} 0",
+                "etcd_network_snapshot_receive_success{From=\"c\"} 1",
+                "etcd_network_snapshot_receive_failures{From=\"c\"} 1",
+                "etcd_network_snapshot_receive_total_duration_seconds_count{From=\"c\"} 2",
+                "etcd_snap_db_save_total_duration_seconds_count 1",
+                "etcd_server_snapshot_apply_in_progress_total 1",
+            }
+        )
             page.Should().Contain($"\n{sample}\n");
         metrics.Emit(new TraceEvent(TraceKind.SnapshotInstalled, 300));
         Page(metrics).Should().Contain("\netcd_server_snapshot_apply_in_progress_total 0\n");
@@ -45,12 +52,32 @@ public sealed class TraceMetricsTests : ITraceSink
     {
         var metrics = new TraceMetrics(this, TimeProvider.System);
         metrics.Emit(new TraceEvent(TraceKind.ApplyStarted));
-        foreach (var kind in new[] { CommandKind.Put, CommandKind.Put, CommandKind.None, CommandKind.UserAdd, CommandKind.MemberAttributes })
+        foreach (
+            var kind in new[]
+            {
+                CommandKind.Put,
+                CommandKind.Put,
+                CommandKind.None,
+                CommandKind.UserAdd,
+                CommandKind.MemberAttributes,
+            }
+        )
             metrics.Emit(new TraceEvent(TraceKind.EntryApplied, (ulong)kind, 1));
         metrics.Emit(new TraceEvent(TraceKind.EntryApplied, (ulong)CommandKind.Put, 0));
         var page = Page(metrics);
-        foreach (var (operation, success, count) in new[] { ("Put", "true", 2), ("Put", "false", 1), ("AuthUserAdd", "true", 1), ("ClusterMemberAttrSet", "true", 1) })
-            page.Should().Contain($"\netcd_server_apply_duration_seconds_count{{op=\"{operation}\",success=\"{success}\",version=\"v3\"}} {count}\n");
+        foreach (
+            var (operation, success, count) in new[]
+            {
+                ("Put", "true", 2),
+                ("Put", "false", 1),
+                ("AuthUserAdd", "true", 1),
+                ("ClusterMemberAttrSet", "true", 1),
+            }
+        )
+            page.Should()
+                .Contain(
+                    $"\netcd_server_apply_duration_seconds_count{{op=\"{operation}\",success=\"{success}\",version=\"v3\"}} {count}\n"
+                );
     }
 
     private static string Page(TraceMetrics metrics)

@@ -35,11 +35,18 @@ public sealed class AddressFamilyTests : IDisposable
     {
         await OpenAsync();
         await StartMemberAsync("[fe80::1%25Net0]", []);
-        var started = _room.Start(1, Checkout.Server, [proxy, "start", "--listen-addr", address, "--endpoints=[fe80::1%Net0]:2379", flag]);
+        var started = _room.Start(
+            1,
+            Checkout.Server,
+            [proxy, "start", "--listen-addr", address, "--endpoints=[fe80::1%Net0]:2379", flag]
+        );
         await started.UntilLoggedAsync(proxy == "gateway" ? "ready to proxy" : "started gRPC proxy");
         (await FamiliesAtAsync(23790)).Should().Be(families);
         if (families != "4")
-            await _room.ShellAsync(Admin, "kvctl --endpoints [fe80::1%Net0]:23790 put k v; etcdctl --command-timeout=30s --endpoints 'http://[fe80::1%25Net0]:23790' get k");
+            await _room.ShellAsync(
+                Admin,
+                "kvctl --endpoints [fe80::1%Net0]:23790 put k v; etcdctl --command-timeout=30s --endpoints 'http://[fe80::1%25Net0]:23790' get k"
+            );
     }
 
     /// <summary>Go's clients send the zone, and send it again after some dozens of calls. Here another zone forces that on the same connection.</summary>
@@ -47,10 +54,19 @@ public sealed class AddressFamilyTests : IDisposable
     public async Task Zone_InTheAuthority_IsAcceptedOverTls_InEveryRequest()
     {
         await OpenAsync();
-        await StartMemberAsync("[::]", ["--auto-tls", "--listen-client-urls=https://[::]:2379", "--advertise-client-urls=https://[fe80::1%25Net0]:2379"]);
+        await StartMemberAsync(
+            "[::]",
+            [
+                "--auto-tls",
+                "--listen-client-urls=https://[::]:2379",
+                "--advertise-client-urls=https://[fe80::1%25Net0]:2379",
+            ]
+        );
         static string Request(string zone) =>
             $"-sSkg --noproxy '*' -o /dev/null -w '%{{http_version}} %{{http_code}} %{{num_connects}},' -H 'Host: [fe80::1%25{zone}]:2379' https://[fe80::1%25Net0]:2379/version";
-        (await _room.ShellAsync(Admin, $"curl {Request("a")} --next {Request("a")} --next {Request("b")}")).Should().Be("2 200 1,2 200 0,2 200 0,\n");
+        (await _room.ShellAsync(Admin, $"curl {Request("a")} --next {Request("a")} --next {Request("b")}"))
+            .Should()
+            .Be("2 200 1,2 200 0,2 200 0,\n");
     }
 
     /// <summary>Both ways gave IPv6 to releases in which 0.0.0.0 was only IPv4.</summary>
@@ -58,10 +74,15 @@ public sealed class AddressFamilyTests : IDisposable
     public async Task AnyAddress_BesideAnotherListenerOfIpv6_StaysOnIpv4()
     {
         await OpenAsync();
-        await _room.Start(1, Checkout.Server, ["gateway", "start", "--listen-addr=[::1]:2381", "--endpoints=127.0.0.1:2379"]).UntilLoggedAsync("ready to proxy");
+        await _room
+            .Start(1, Checkout.Server, ["gateway", "start", "--listen-addr=[::1]:2381", "--endpoints=127.0.0.1:2379"])
+            .UntilLoggedAsync("ready to proxy");
         var member = await StartMemberAsync("0.0.0.0", ["--listen-client-urls=http://0.0.0.0:2379,http://[::1]:2379"]);
         (await FamiliesAtAsync(2379), await FamiliesAtAsync(2381)).Should().Be(("4 6", "4 6"));
-        member.Process.Errors.Split("cannot listen on IPv6").Should().HaveCount(2, "only the port of the other program is a surprise");
+        member
+            .Process.Errors.Split("cannot listen on IPv6")
+            .Should()
+            .HaveCount(2, "only the port of the other program is a surprise");
     }
 
     /// <summary>The variable has the effect of a kernel without IPv6.</summary>
@@ -74,8 +95,15 @@ public sealed class AddressFamilyTests : IDisposable
     {
         await OpenAsync();
         await _room.ShellAsync(1, "ip -6 address flush dev lo; ip -6 address flush dev Net0");
-        await StartMemberAsync(host, [], new Dictionary<string, string> { ["DOTNET_SYSTEM_NET_DISABLEIPV6"] = lacksSockets });
-        await _room.ShellAsync(1, $"echo 127.0.0.1 localhost >> hosts; DOTNET_SYSTEM_NET_DISABLEIPV6={lacksSockets} kvctl --endpoints localhost:2379 put k v");
+        await StartMemberAsync(
+            host,
+            [],
+            new Dictionary<string, string> { ["DOTNET_SYSTEM_NET_DISABLEIPV6"] = lacksSockets }
+        );
+        await _room.ShellAsync(
+            1,
+            $"echo 127.0.0.1 localhost >> hosts; DOTNET_SYSTEM_NET_DISABLEIPV6={lacksSockets} kvctl --endpoints localhost:2379 put k v"
+        );
     }
 
     [Fact]
@@ -84,9 +112,14 @@ public sealed class AddressFamilyTests : IDisposable
         await OpenAsync();
         await _room.ShellAsync(1, "ip -6 route add default dev Net0");
         var member = await StartMemberAsync("0.0.0.0", ["--host-whitelist=fd00::1"]);
-        (await _room.ShellAsync(Admin, "kvctl --endpoints [fd00::1]:2379 member list")).Should().Contain("http://[fd00::1]:2380");
+        (await _room.ShellAsync(Admin, "kvctl --endpoints [fd00::1]:2379 member list"))
+            .Should()
+            .Contain("http://[fd00::1]:2380");
         await _room.ShellAsync(Admin, "curl -sSfg --noproxy '*' http://[fd00::1]:2379/version");
-        await _room.ShellAsync(1, "curl -sS --noproxy '*' -H 'Connection: upgrade' -H 'Upgrade: kvstore-peer' http://127.0.0.1:2380/kvstore.peer.Peer/Stream");
+        await _room.ShellAsync(
+            1,
+            "curl -sS --noproxy '*' -H 'Connection: upgrade' -H 'Upgrade: kvstore-peer' http://127.0.0.1:2380/kvstore.peer.Peer/Stream"
+        );
         await member.UntilLoggedAsync("\"remote-addr\":\"127.0.0.1:");
     }
 
@@ -96,11 +129,14 @@ public sealed class AddressFamilyTests : IDisposable
     {
         await OpenAsync();
         await StartMemberAsync("[fd00::1]", []);
-        await _room.ShellAsync(Admin, """
+        await _room.ShellAsync(
+            Admin,
+            """
             ip neighbour add fd00::8 lladdr 02:00:00:00:00:08 dev Net0
             printf '%s both.test\n' fd00::8 fd00::1 >> hosts
             kvctl --endpoints both.test:2379 put k v
-            """);
+            """
+        );
     }
 
     public void Dispose() => _room.Dispose();
@@ -111,17 +147,34 @@ public sealed class AddressFamilyTests : IDisposable
         await _room.ShellAsync(1, "ip address add 127.0.0.1/8 dev lo");
     }
 
-    private async Task<ServerProcess> StartMemberAsync(string host, string[] flags, IReadOnlyDictionary<string, string>? environment = null)
+    private async Task<ServerProcess> StartMemberAsync(
+        string host,
+        string[] flags,
+        IReadOnlyDictionary<string, string>? environment = null
+    )
     {
-        var member = _room.Start(1, Checkout.Server,
-        [
-            "--data-dir=data", $"--listen-client-urls=http://{host}:2379", $"--advertise-client-urls=http://{host}:2379",
-            $"--listen-peer-urls=http://{host}:2380", $"--listen-metrics-urls=http://{host}:2381", .. flags,
-        ], environment);
+        var member = _room.Start(
+            1,
+            Checkout.Server,
+            [
+                "--data-dir=data",
+                $"--listen-client-urls=http://{host}:2379",
+                $"--advertise-client-urls=http://{host}:2379",
+                $"--listen-peer-urls=http://{host}:2380",
+                $"--listen-metrics-urls=http://{host}:2381",
+                .. flags,
+            ],
+            environment
+        );
         await member.UntilReadyAsync();
         return member;
     }
 
     private async Task<string> FamiliesAtAsync(int port) =>
-        (await _room.ShellAsync(1, $"! (: <>/dev/tcp/127.0.0.1/{port}) || printf '4 '; ! (: <>/dev/tcp/::1/{port}) || printf 6")).Trim();
+        (
+            await _room.ShellAsync(
+                1,
+                $"! (: <>/dev/tcp/127.0.0.1/{port}) || printf '4 '; ! (: <>/dev/tcp/::1/{port}) || printf 6"
+            )
+        ).Trim();
 }

@@ -12,7 +12,12 @@ internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
 
     private static readonly Dictionary<string, string> Variables = new()
     {
-        ["PATH"] = string.Join(':', new[] { Checkout.Ctl, Checkout.Server, Checkout.Etcdctl }.Select(Path.GetDirectoryName).Append(Environment.GetEnvironmentVariable("PATH"))),
+        ["PATH"] = string.Join(
+            ':',
+            new[] { Checkout.Ctl, Checkout.Server, Checkout.Etcdctl }
+                .Select(Path.GetDirectoryName)
+                .Append(Environment.GetEnvironmentVariable("PATH"))
+        ),
         // The defaults of 2 and 5 s are too short for a busy machine.
         ["KVCTL_DIAL_TIMEOUT"] = "30s",
         ["KVCTL_COMMAND_TIMEOUT"] = "60s",
@@ -38,9 +43,21 @@ internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
     }
 
     /// <summary>Starts a program on a machine. It ends with the room.</summary>
-    public ServerProcess Start(int machine, string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string>? environment = null)
+    public ServerProcess Start(
+        int machine,
+        string program,
+        IEnumerable<string> arguments,
+        IReadOnlyDictionary<string, string>? environment = null
+    )
     {
-        var started = new ServerProcess("nsenter", $"machine {machine}", 2379, 2380, [.. On(machine), program, .. arguments], environment);
+        var started = new ServerProcess(
+            "nsenter",
+            $"machine {machine}",
+            2379,
+            2380,
+            [.. On(machine), program, .. arguments],
+            environment
+        );
         _started.Add(started);
         started.Start();
         return started;
@@ -54,8 +71,18 @@ internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
         return result.Output;
     }
 
-    public Task<ProcessResult> AttemptAsync(int machine, string commands) => ChildProcess.RunAsync(
-        "nsenter", [.. On(machine), "bash", "-c", $"set -euo pipefail\n[ ! -f cluster/kvctl.env ] || . cluster/kvctl.env\n{commands}"], environment: Variables, limit: Limit);
+    public Task<ProcessResult> AttemptAsync(int machine, string commands) =>
+        ChildProcess.RunAsync(
+            "nsenter",
+            [
+                .. On(machine),
+                "bash",
+                "-c",
+                $"set -euo pipefail\n[ ! -f cluster/kvctl.env ] || . cluster/kvctl.env\n{commands}",
+            ],
+            environment: Variables,
+            limit: Limit
+        );
 
     public void Dispose()
     {
@@ -72,8 +99,15 @@ internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
     }
 
     private string[] On(int machine) =>
-    [
-        "--target", _hub!.Id.ToString(CultureInfo.InvariantCulture), "--user", "--mount", "--preserve-credentials",
-        "nsenter", $"--net=/run/netns/{machine}", "env", $"--chdir={_folder.Path}",
-    ];
+        [
+            "--target",
+            _hub!.Id.ToString(CultureInfo.InvariantCulture),
+            "--user",
+            "--mount",
+            "--preserve-credentials",
+            "nsenter",
+            $"--net=/run/netns/{machine}",
+            "env",
+            $"--chdir={_folder.Path}",
+        ];
 }

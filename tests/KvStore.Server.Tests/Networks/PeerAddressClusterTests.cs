@@ -22,8 +22,18 @@ public sealed class PeerAddressClusterTests
         await load.UntilAcknowledgedAsync(700, Patience);
         await load.StopAsync();
 
-        var closed = await cluster.MakeJoinerAsync([.. flags, $"--listen-peer-urls=https://127.0.0.1:{FreePorts.Take(1)[0]}"]);
-        await CtlAsync(cluster, first, "member", "add", closed.Name, $"--peer-urls=https://127.0.0.1:{closed.PeerPort}");
+        var closed = await cluster.MakeJoinerAsync([
+            .. flags,
+            $"--listen-peer-urls=https://127.0.0.1:{FreePorts.Take(1)[0]}",
+        ]);
+        await CtlAsync(
+            cluster,
+            first,
+            "member",
+            "add",
+            closed.Name,
+            $"--peer-urls=https://127.0.0.1:{closed.PeerPort}"
+        );
         closed.Start();
         await closed.UntilReadyAsync();
         await closed.UntilLoggedAsync("installed a snapshot");
@@ -31,10 +41,17 @@ public sealed class PeerAddressClusterTests
 
         await first.UntilLoggedAsync(Named);
         await second.UntilLoggedAsync(Named);
-        first.Process.Errors.Split('\n').First(static line => line.Contains(Named, StringComparison.Ordinal)).Should().Contain($"=https://127.0.0.1:{closed.PeerPort}");
+        first
+            .Process.Errors.Split('\n')
+            .First(static line => line.Contains(Named, StringComparison.Ordinal))
+            .Should()
+            .Contain($"=https://127.0.0.1:{closed.PeerPort}");
         await closed.UntilLoggedAsync("another member cannot connect to this member's peer URL");
-        (await ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only: null), "doctor"])).Output
-            .Should().Contain($"PeerUrlUnreachable: m3: m1, m2 cannot connect to its peer URL https://127.0.0.1:{closed.PeerPort}");
+        (await ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only: null), "doctor"]))
+            .Output.Should()
+            .Contain(
+                $"PeerUrlUnreachable: m3: m1, m2 cannot connect to its peer URL https://127.0.0.1:{closed.PeerPort}"
+            );
 
         // Only the leader renews leases, so this is a call to the closed member.
         var id = (await channel.MembersAsync()).Members.Single(member => member.Name == closed.Name).ID;
@@ -60,7 +77,10 @@ public sealed class PeerAddressClusterTests
         await closed.UntilLoggedAsync("no quorum");
         await closed.UntilLoggedAsync("opened the client ports");
         closed.Process.Errors.Should().NotContainAny("ready to serve", "peer became active");
-        var read = await ChildProcess.RunAsync(Checkout.Ctl, [.. cluster.CtlFlags(closed), "--command-timeout=2s", "get", "k", "--consistency=s"]);
+        var read = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            [.. cluster.CtlFlags(closed), "--command-timeout=2s", "get", "k", "--consistency=s"]
+        );
         read.Errors.Should().Contain("no leader");
     }
 
@@ -69,8 +89,14 @@ public sealed class PeerAddressClusterTests
     {
         using var folder = new TestFolder();
         var members = ServerProcess.Cluster(Checkout.Etcd, folder.Path, 3, "http", static _ => []);
-        using ServerProcess first = members[0], second = members[1], third = members[2];
-        Task<ProcessResult> CheckAsync() => ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", first.Endpoint, "--dial-timeout=30s", "--command-timeout=30s", "takeover", "check"]);
+        using ServerProcess first = members[0],
+            second = members[1],
+            third = members[2];
+        Task<ProcessResult> CheckAsync() =>
+            ChildProcess.RunAsync(
+                Checkout.Ctl,
+                ["--endpoints", first.Endpoint, "--dial-timeout=30s", "--command-timeout=30s", "takeover", "check"]
+            );
         Array.ForEach(members, static member => member.Start());
         await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
         (await CheckAsync()).Output.Should().Contain("can be taken over").And.NotContain("peer URL");
@@ -81,7 +107,9 @@ public sealed class PeerAddressClusterTests
         await closed.UntilReadyAsync();
         var result = await CheckAsync();
         result.ExitCode.Should().Be(0, result.ToString());
-        result.Output.Should().Contain($"warning: m3: m1, m2 cannot connect to its peer URL http://127.0.0.1:{third.PeerPort}");
+        result
+            .Output.Should()
+            .Contain($"warning: m3: m1, m2 cannot connect to its peer URL http://127.0.0.1:{third.PeerPort}");
     }
 
     [Fact]
@@ -108,7 +136,9 @@ public sealed class PeerAddressClusterTests
     }
 
     private static IEnumerable<string> Flags(TlsCluster cluster, ServerProcess? only) =>
-        cluster.CtlFlags(only).Select(static flag => flag.Replace("-timeout=10s", "-timeout=40s", StringComparison.Ordinal));
+        cluster
+            .CtlFlags(only)
+            .Select(static flag => flag.Replace("-timeout=10s", "-timeout=40s", StringComparison.Ordinal));
 
     /// <summary>A cluster refuses changes of members for some seconds after one has connected.</summary>
     private static async Task<string> CtlAsync(TlsCluster cluster, ServerProcess? only, params string[] words)
@@ -116,7 +146,12 @@ public sealed class PeerAddressClusterTests
         using var late = new CancellationTokenSource(Patience);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
         ProcessResult result;
-        while ((result = await ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only), .. words])).Errors.Contains("unhealthy cluster", StringComparison.Ordinal))
+        while (
+            (result = await ChildProcess.RunAsync(Checkout.Ctl, [.. Flags(cluster, only), .. words])).Errors.Contains(
+                "unhealthy cluster",
+                StringComparison.Ordinal
+            )
+        )
             await poll.WaitForNextTickAsync(late.Token);
         result.ExitCode.Should().Be(0, result.ToString());
         return result.Output;

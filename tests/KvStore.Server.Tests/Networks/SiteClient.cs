@@ -21,25 +21,38 @@ internal sealed class SiteClient
         _watcher = room.Keep(machine, _use + $"exec kvctl watch --prefix {_prefix}w/ --rev 1");
         _holders =
         [
-            room.Keep(machine, _use + $"lease=$(kvctl lease grant 10 | cut -d' ' -f2); kvctl put {_prefix}leased '' --lease $lease; exec kvctl lease keep-alive $lease"),
+            room.Keep(
+                machine,
+                _use
+                    + $"lease=$(kvctl lease grant 10 | cut -d' ' -f2); kvctl put {_prefix}leased '' --lease $lease; exec kvctl lease keep-alive $lease"
+            ),
             room.Keep(machine, _use + $"exec kvctl lock --ttl 10 {_prefix}lock"),
         ];
-        _writer = room.Keep(machine, _use + $$"""
-            while [ ! -e stop{{name}} ]; do
-              ! kvctl --command-timeout 0.5s put {{_prefix}}w/$((++n)) '' &> /dev/null || echo "$EPOCHREALTIME {{_prefix}}w/$n"
-              sleep 0.1
-            done
-            """);
+        _writer = room.Keep(
+            machine,
+            _use
+                + $$"""
+                while [ ! -e stop{{name}} ]; do
+                  ! kvctl --command-timeout 0.5s put {{_prefix}}w/$((++n)) '' &> /dev/null || echo "$EPOCHREALTIME {{_prefix}}w/$n"
+                  sleep 0.1
+                done
+                """
+        );
     }
 
-    private string[][] Acknowledged => [.. _writer.Output.Split('\n').SkipLast(1).Select(static line => line.Split(' '))];
+    private string[][] Acknowledged =>
+        [.. _writer.Output.Split('\n').SkipLast(1).Select(static line => line.Split(' '))];
 
     /// <summary>Waits until it has its lease and its lock, and has made ten more writes.</summary>
     public async Task UntilWritingAsync()
     {
         using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(2));
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(100));
-        for (var wanted = Acknowledged.Length + 10; Acknowledged.Length < wanted || _holders.Any(static holder => holder.Output.Length == 0);)
+        for (
+            var wanted = Acknowledged.Length + 10;
+            Acknowledged.Length < wanted || _holders.Any(static holder => holder.Output.Length == 0);
+
+        )
             await poll.WaitForNextTickAsync(patience.Token);
     }
 
@@ -57,7 +70,9 @@ internal sealed class SiteClient
         while (!_watcher.Output.Contains(keys[^1] + "\n", StringComparison.Ordinal))
             await poll.WaitForNextTickAsync(patience.Token);
         _watcher.Output.Split('\n').Where(keys.Contains).Should().Equal(keys);
-        var times = Acknowledged.Select(static line => double.Parse(line[0].Replace(',', '.'), CultureInfo.InvariantCulture)).ToList();
+        var times = Acknowledged
+            .Select(static line => double.Parse(line[0].Replace(',', '.'), CultureInfo.InvariantCulture))
+            .ToList();
         return TimeSpan.FromSeconds(times.Zip(times.Skip(1), static (before, after) => after - before).Max());
     }
 }

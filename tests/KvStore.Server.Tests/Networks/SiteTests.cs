@@ -11,9 +11,12 @@ public sealed class SiteTests(ITestOutputHelper output)
 {
     private const string TransferLine = "leadership transfer starting";
 
-    private static readonly int[] FiveVoters = [11, 12, 21, 22, 31], Voters = [11, 12, 13], Replicas = [21, 22, 23];
+    private static readonly int[] FiveVoters = [11, 12, 21, 22, 31],
+        Voters = [11, 12, 13],
+        Replicas = [21, 22, 23];
 
-    private static readonly string Kubectl = $"{Checkout.Root}/.cache/kubernetes/bin/kubectl --cache-dir=cache --kubeconfig=/dev/null --server=https://{AddressOf(22)}:6443 "
+    private static readonly string Kubectl =
+        $"{Checkout.Root}/.cache/kubernetes/bin/kubectl --cache-dir=cache --kubeconfig=/dev/null --server=https://{AddressOf(22)}:6443 "
         + "--certificate-authority=cluster/ca.crt --client-certificate=cluster/client.crt --client-key=cluster/client.key --request-timeout=10s";
 
     private static readonly string? FlapMinutes = Environment.GetEnvironmentVariable("KVSTORE_FLAP_MINUTES");
@@ -24,13 +27,30 @@ public sealed class SiteTests(ITestOutputHelper output)
     public async Task VotersAtThreeSites_SurviveTheLossOfEach_AndTheLeaderReturns()
     {
         using var room = await FoundFiveAsync();
-        (await room.BlockAsync(11, "site-check", "KVCTL_COMMAND_TIMEOUT=10s; kvctl() { [ $1 != doctor ] || set -- doctor --ignore PeersSlow,LogSyncSlow,DiskLow; command kvctl \"$@\"; }"))
-            .Should().MatchRegex(@"site1 . +2 .").And.MatchRegex(@"site3 . +0 .").And.Contain("No problems found");
+        (
+            await room.BlockAsync(
+                11,
+                "site-check",
+                "KVCTL_COMMAND_TIMEOUT=10s; kvctl() { [ $1 != doctor ] || set -- doctor --ignore PeersSlow,LogSyncSlow,DiskLow; command kvctl \"$@\"; }"
+            )
+        )
+            .Should()
+            .MatchRegex(@"site1 . +2 .")
+            .And.MatchRegex(@"site3 . +0 .")
+            .And.Contain("No problems found");
 
         foreach (var site in new[] { 3, 2, 1 })
         {
-            var clients = FiveVoters.Where(member => member / 10 != site).GroupBy(static member => member / 10)
-                .Select(members => new SiteClient(room, members.First(), EndpointsOf(members), $"cut{site}at{members.Key}")).ToList();
+            var clients = FiveVoters
+                .Where(member => member / 10 != site)
+                .GroupBy(static member => member / 10)
+                .Select(members => new SiteClient(
+                    room,
+                    members.First(),
+                    EndpointsOf(members),
+                    $"cut{site}at{members.Key}"
+                ))
+                .ToList();
             await Task.WhenAll(clients.Select(static client => client.UntilWritingAsync()));
             await room.CutAsync(site);
             // Longer than the leases live.
@@ -51,7 +71,8 @@ public sealed class SiteTests(ITestOutputHelper output)
     {
         Assert.SkipWhen(FlapMinutes is null, "set KVSTORE_FLAP_MINUTES");
         using var room = await FoundFiveAsync();
-        int Transfers() => room.Members.Values.Sum(static member => member.Process.Errors.Split(TransferLine).Length - 1);
+        int Transfers() =>
+            room.Members.Values.Sum(static member => member.Process.Errors.Split(TransferLine).Length - 1);
         var (before, client) = (Transfers(), new SiteClient(room, 21, EndpointsOf(21, 22), "flap"));
         await client.UntilWritingAsync();
         for (var round = 0; round < 3 * int.Parse(FlapMinutes!, CultureInfo.InvariantCulture); round++)
@@ -62,7 +83,9 @@ public sealed class SiteTests(ITestOutputHelper output)
             await Task.Delay(TimeSpan.FromSeconds(16));
         }
 
-        output.WriteLine($"{Transfers() - before} voluntary changes; writes paused for {(await client.FinishAsync()).TotalSeconds:0.0} s at most");
+        output.WriteLine(
+            $"{Transfers() - before} voluntary changes; writes paused for {(await client.FinishAsync()).TotalSeconds:0.0} s at most"
+        );
         (Transfers() - before).Should().BeInRange(1, 2);
     }
 
@@ -73,7 +96,10 @@ public sealed class SiteTests(ITestOutputHelper output)
     {
         Assert.SkipWhen(withKubernetes && !HasKubernetes, "a longer test: set KVSTORE_KUBERNETES=1");
         using var room = await FoundWithReplicasAsync();
-        var (client, kubernetes) = (new SiteClient(room, 21, EndpointsOf(Replicas), "move"), withKubernetes ? await StartKubernetesAsync(room) : null);
+        var (client, kubernetes) = (
+            new SiteClient(room, 21, EndpointsOf(Replicas), "move"),
+            withKubernetes ? await StartKubernetesAsync(room) : null
+        );
         await client.UntilWritingAsync();
 
         foreach (var replica in Replicas)
@@ -107,13 +133,21 @@ public sealed class SiteTests(ITestOutputHelper output)
         await room.UntilAsync(21, $"KVCTL_ENDPOINTS={EndpointsOf(21)} kvctl endpoint status");
 
         (await room.BlockAsync(21, "best-replica", "set +e; KVCTL_COMMAND_TIMEOUT=3s; trap 'exit 0' EXIT"))
-            .Should().Contain("m22 is the most advanced").And.Contain("operate/sites.md#continue-there-after-a-disaster");
+            .Should()
+            .Contain("m22 is the most advanced")
+            .And.Contain("operate/sites.md#continue-there-after-a-disaster");
         await Task.WhenAll(room.Members[21].KillAsync(), room.Members[22].TerminateAsync());
         await room.OnMemberAsync(22, OperationsGuide.Block("quorum-lost"));
         await room.StartAsync(22);
 
-        (await room.ShellAsync(22, $"export KVCTL_ENDPOINTS={EndpointsOf(22)}; kvctl get last --print-value-only; kvctl member list | cut -d, -f3,6-"))
-            .Should().Be("only m22 has this\n m22, false\n");
+        (
+            await room.ShellAsync(
+                22,
+                $"export KVCTL_ENDPOINTS={EndpointsOf(22)}; kvctl get last --print-value-only; kvctl member list | cut -d, -f3,6-"
+            )
+        )
+            .Should()
+            .Be("only m22 has this\n m22, false\n");
         if (kubernetes is not null)
             await ExpectKubernetesAsync(room, kubernetes);
     }
@@ -158,17 +192,27 @@ public sealed class SiteTests(ITestOutputHelper output)
     }
 
     private static Task UntilLedAtAsync(SiteRoom room, params int[] members) =>
-        room.UntilAsync(members[0], $"KVCTL_ENDPOINTS={EndpointsOf(members)} kvctl endpoint status | cut -d, -f9 | grep true");
+        room.UntilAsync(
+            members[0],
+            $"KVCTL_ENDPOINTS={EndpointsOf(members)} kvctl endpoint status | cut -d, -f9 | grep true"
+        );
 
     /// <summary>An API server that knows only the replicas.</summary>
     private static async Task<ChildProcess> StartKubernetesAsync(SiteRoom room)
     {
-        var server = room.Keep(22, $"""
-            cd cluster; exec {Checkout.Root}/.cache/kubernetes/bin/kube-apiserver --etcd-servers={EndpointsOf(Replicas)} --etcd-cafile=ca.crt \
-              --etcd-certfile=client.crt --etcd-keyfile=client.key --advertise-address={AddressOf(22)} --endpoint-reconciler-type=none --anonymous-auth=false \
+        var server = room.Keep(
+            22,
+            $"""
+            cd cluster; exec {Checkout.Root}/.cache/kubernetes/bin/kube-apiserver --etcd-servers={EndpointsOf(
+                Replicas
+            )} --etcd-cafile=ca.crt \
+              --etcd-certfile=client.crt --etcd-keyfile=client.key --advertise-address={AddressOf(
+                22
+            )} --endpoint-reconciler-type=none --anonymous-auth=false \
               --tls-cert-file=m22.crt --tls-private-key-file=m22.key --client-ca-file=ca.crt --service-account-key-file=m22.key \
               --service-account-signing-key-file=m22.key --service-account-issuer=https://localhost --service-cluster-ip-range=192.168.0.0/24
-            """);
+            """
+        );
         // An API server that loses its store before it has finished starting ends itself.
         await room.UntilAsync(22, $"{Kubectl} get --raw /readyz 2>&1");
         await room.ShellAsync(22, $"{Kubectl} create configmap before");
@@ -180,7 +224,10 @@ public sealed class SiteTests(ITestOutputHelper output)
     {
         // A write that timed out may have happened.
         await room.UntilAsync(22, $"{Kubectl} create configmap after 2>&1 || {Kubectl} get configmap after 2>&1");
-        await room.UntilAsync(22, $"{Kubectl} get --raw '/api/v1/namespaces/default/configmaps?resourceVersion=0' | grep '\"after\".*\"before\"'");
+        await room.UntilAsync(
+            22,
+            $"{Kubectl} get --raw '/api/v1/namespaces/default/configmaps?resourceVersion=0' | grep '\"after\".*\"before\"'"
+        );
         server.HasExited.Should().BeFalse(server.Errors);
     }
 }

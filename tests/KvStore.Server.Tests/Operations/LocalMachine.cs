@@ -17,7 +17,12 @@ internal sealed partial class LocalMachine : IDisposable
     private readonly int _port = ThreeInARow();
     private readonly Dictionary<string, string> _environment = new()
     {
-        ["PATH"] = string.Join(':', new[] { Checkout.Ctl, Checkout.Server, Checkout.Etcdctl }.Select(Path.GetDirectoryName).Append(Environment.GetEnvironmentVariable("PATH"))),
+        ["PATH"] = string.Join(
+            ':',
+            new[] { Checkout.Ctl, Checkout.Server, Checkout.Etcdctl }
+                .Select(Path.GetDirectoryName)
+                .Append(Environment.GetEnvironmentVariable("PATH"))
+        ),
         // The defaults of 2 and 5 s are too short for a busy machine.
         ["KVCTL_DIAL_TIMEOUT"] = "30s",
         ["KVCTL_COMMAND_TIMEOUT"] = "60s",
@@ -35,18 +40,30 @@ internal sealed partial class LocalMachine : IDisposable
     {
         foreach (var script in new[] { "backup/backup.sh", "move/move.sh" })
             File.CreateSymbolicLink(PathOf(Path.GetFileName(script)), Path.Combine(Checkout.Root, "deploy", script));
-        await ShellAsync(FormattableString.Invariant($"""
-            mkdir cluster
-            echo ETCD_DATA_DIR=$PWD/data | tee kvstore.env > cluster/settings.env
-            kvctl cluster create member1=127.0.0.1:{_port}
-            kvctl member install cluster/member1.member --config-dir .
-            """));
-        _member = new ServerProcess(Checkout.Server, "member1", _port, _port + 1, flags, EnvironmentFile.Read(PathOf("kvstore.env")).Values);
+        await ShellAsync(
+            FormattableString.Invariant(
+                $"""
+                mkdir cluster
+                echo ETCD_DATA_DIR=$PWD/data | tee kvstore.env > cluster/settings.env
+                kvctl cluster create member1=127.0.0.1:{_port}
+                kvctl member install cluster/member1.member --config-dir .
+                """
+            )
+        );
+        _member = new ServerProcess(
+            Checkout.Server,
+            "member1",
+            _port,
+            _port + 1,
+            flags,
+            EnvironmentFile.Read(PathOf("kvstore.env")).Values
+        );
         _member.Start();
         await _member.UntilReadyAsync();
     }
 
-    public async Task<string> RunBlockAsync(string name, string variables = "") => OutputOf(name, await PasteAsync($"{variables}\n{OperationsGuide.Block(name)}"));
+    public async Task<string> RunBlockAsync(string name, string variables = "") =>
+        OutputOf(name, await PasteAsync($"{variables}\n{OperationsGuide.Block(name)}"));
 
     /// <summary>Runs a test's own commands, which must succeed, and returns their standard output.</summary>
     public async Task<string> ShellAsync(string commands) => OutputOf(commands, await AttemptAsync(commands));
@@ -72,7 +89,9 @@ internal sealed partial class LocalMachine : IDisposable
     }
 
     private static int ThreeInARow() =>
-        Enumerable.Range(0, 100).Select(static _ => FreePorts.Take(3)).First(static ports => ports[2] == ports[0] + 2)[0];
+        Enumerable.Range(0, 100).Select(static _ => FreePorts.Take(3)).First(static ports => ports[2] == ports[0] + 2)[
+            0
+        ];
 
     private static string OutputOf(string what, ProcessResult result)
     {
@@ -82,7 +101,12 @@ internal sealed partial class LocalMachine : IDisposable
 
     private async Task<ProcessResult> RunAsync(string commands)
     {
-        using var child = ChildProcess.Start("bash", ["-c", $"[ ! -f cluster/kvctl.env ] || . cluster/kvctl.env\n{commands}"], _environment, _folder.Path);
+        using var child = ChildProcess.Start(
+            "bash",
+            ["-c", $"[ ! -f cluster/kvctl.env ] || . cluster/kvctl.env\n{commands}"],
+            _environment,
+            _folder.Path
+        );
         child.Input.Close();
         await child.WaitForExitAsync(Limit);
         return new ProcessResult(child.ExitCode, child.Output, child.Errors);
@@ -90,8 +114,15 @@ internal sealed partial class LocalMachine : IDisposable
 
     private string Adapt(string text)
     {
-        text = Port().Replace(text, port => (_port + int.Parse(port.ValueSpan, CultureInfo.InvariantCulture) - 2379).ToString(CultureInfo.InvariantCulture));
-        return Folder().Replace(text, _ => _folder.Path).Replace("member configure", "member configure --config-dir .", StringComparison.Ordinal);
+        text = Port()
+            .Replace(text, port =>
+                (_port + int.Parse(port.ValueSpan, CultureInfo.InvariantCulture) - 2379).ToString(
+                    CultureInfo.InvariantCulture
+                )
+            );
+        return Folder()
+            .Replace(text, _ => _folder.Path)
+            .Replace("member configure", "member configure --config-dir .", StringComparison.Ordinal);
     }
 
     [GeneratedRegex(@"(?<=:)(2379|2380|2381)\b")]

@@ -15,12 +15,18 @@ public sealed class OneMachineTests : IDisposable
         await _machine.StartAsync("--quota-backend-bytes", "2500000");
         await _machine.RunBlockAsync("health");
         (await _machine.RunBlockAsync("probes", "ADDRESS=127.0.0.1")).Should().Contain("[+]linearizable_read ok");
-        (await _machine.RunBlockAsync("slow-disk", "ADDRESS=127.0.0.1")).Should().Contain("etcd_disk_wal_fsync_duration_seconds_count ");
+        (await _machine.RunBlockAsync("slow-disk", "ADDRESS=127.0.0.1"))
+            .Should()
+            .Contain("etcd_disk_wal_fsync_duration_seconds_count ");
 
-        var full = await _machine.AttemptAsync("head -c 1000000 /dev/zero > value; for i in 1 2 3 4 5; do kvctl put k < value; done");
+        var full = await _machine.AttemptAsync(
+            "head -c 1000000 /dev/zero > value; for i in 1 2 3 4 5; do kvctl put k < value; done"
+        );
         full.Errors.Should().Contain("database space exceeded");
         await _machine.ShellAsync("until [[ $(kvctl alarm list) = *NOSPACE* ]]; do sleep 0.2; done");
-        (await _machine.RunBlockAsync("backup")).Should().StartWith("backups/kvstore-", "a full quota must not stop backups");
+        (await _machine.RunBlockAsync("backup"))
+            .Should()
+            .StartWith("backups/kvstore-", "a full quota must not stop backups");
         await _machine.RunBlockAsync("compact");
         await _machine.RunBlockAsync("space-again");
         (await _machine.ShellAsync("kvctl alarm list; kvctl put k < value")).Should().Be("OK\n");
@@ -41,7 +47,8 @@ public sealed class OneMachineTests : IDisposable
         await File.WriteAllBytesAsync(_machine.PathOf("spoiled.db"), file);
         await _machine.ShellAsync("kvctl snapshot status spoiled.db");
 
-        const string Saving = """kvctl() { if [ $2 = save ]; then cp spoiled.db "$3"; else command kvctl "$@"; fi; }; export -f kvctl""";
+        const string Saving =
+            """kvctl() { if [ $2 = save ]; then cp spoiled.db "$3"; else command kvctl "$@"; fi; }; export -f kvctl""";
         var backup = await _machine.PasteAsync($"{Saving}\n{OperationsGuide.Block("backup")}");
         (backup.ExitCode, backup.Output).Should().Be((1, ""), backup.Errors);
         Directory.GetFiles(_machine.PathOf("backups")).Should().BeEmpty();
@@ -52,12 +59,16 @@ public sealed class OneMachineTests : IDisposable
     {
         await _machine.StartAsync("--bcrypt-cost", "4");
         await _machine.RunBlockAsync("backup");
-        (await _machine.RunBlockAsync("backup-verify", "BACKUP=$(ls backups/*)")).Should().ContainEquivalentOf("total keys");
+        (await _machine.RunBlockAsync("backup-verify", "BACKUP=$(ls backups/*)"))
+            .Should()
+            .ContainEquivalentOf("total keys");
         await _machine.ShellAsync("head -c -32 backups/* > short.db; { cat short.db; printf %032d 0; } > changed.db");
         foreach (var (file, fault) in new[] { ("short.db", "is missing"), ("changed.db", "does not match") })
         {
             var damaged = await _machine.PasteAsync($"BACKUP={file}\n{OperationsGuide.Block("backup-verify")}");
-            damaged.Should().Be(new ProcessResult(1, "", $"Error: {file} is damaged: its SHA-256 {fault}; take another copy\n"));
+            damaged
+                .Should()
+                .Be(new ProcessResult(1, "", $"Error: {file} is damaged: its SHA-256 {fault}; take another copy\n"));
         }
 
         await _machine.RunBlockAsync("auth-enable", "ROOT_PASSWORD=first");
@@ -77,7 +88,9 @@ public sealed class OneMachineTests : IDisposable
         var kept = Backups();
         kept.Should().HaveCount(2).And.StartWith(before[1]);
 
-        var refused = await _machine.AttemptAsync("KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key ./backup.sh backups 1");
+        var refused = await _machine.AttemptAsync(
+            "KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key ./backup.sh backups 1"
+        );
         refused.ExitCode.Should().Be(1);
         refused.Errors.Should().Contain("no member gave a snapshot");
         Backups().Should().Equal(kept);
@@ -95,18 +108,25 @@ public sealed class OneMachineTests : IDisposable
         var settings = $"export MOVE_ETCD_URL=http://{etcd.Endpoint}";
         (await _machine.RunBlockAsync("compare", settings)).Should().Be("both have the same 2 keys\n");
 
-        var differing = await _machine.AttemptAsync($$"""
+        var differing = await _machine.AttemptAsync(
+            $$"""
             {{settings}}
             (unset KVCTL_{CACERT,CERT,KEY}; export KVCTL_ENDPOINTS=$MOVE_ETCD_URL; printf '\0\n\376' | kvctl put bytes; kvctl put late 1)
             ./move.sh compare
-            """);
+            """
+        );
         differing.ExitCode.Should().Be(1);
         differing.Output.Should().ContainAll("\"bytes\"", "\"late\"").And.NotContain("the same");
 
         // No mirror runs, and the keys with the prefix are equal. Only the other keys show that a mirror has missed writes.
-        const string NoMirror = "systemctl() { echo kvstore-mirror.service; }; systemd-run() { echo turned around; }; export -f systemctl systemd-run";
-        (await _machine.RunBlockAsync("compare", $"{settings} MOVE_PREFIX=a")).Should().Be("both have the same 1 keys\n");
-        var partial = await _machine.PasteAsync($"{settings} MOVE_PREFIX=a; {NoMirror}\n{OperationsGuide.Block("mirror-switch")}");
+        const string NoMirror =
+            "systemctl() { echo kvstore-mirror.service; }; systemd-run() { echo turned around; }; export -f systemctl systemd-run";
+        (await _machine.RunBlockAsync("compare", $"{settings} MOVE_PREFIX=a"))
+            .Should()
+            .Be("both have the same 1 keys\n");
+        var partial = await _machine.PasteAsync(
+            $"{settings} MOVE_PREFIX=a; {NoMirror}\n{OperationsGuide.Block("mirror-switch")}"
+        );
         (partial.ExitCode, partial.Output).Should().Be((1, ""));
         partial.Errors.Should().Contain("MOVE_PREFIX would compare only a part");
         var whole = await _machine.PasteAsync($"{settings}; {NoMirror}\n{OperationsGuide.Block("mirror-switch")}");

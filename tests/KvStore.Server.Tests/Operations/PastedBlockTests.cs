@@ -7,7 +7,8 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed partial class PastedBlockTests
 {
-    private const string Kubernetes = "docs/reference/manifests.md", Helm = "docs/operate/kubernetes.md";
+    private const string Kubernetes = "docs/reference/manifests.md",
+        Helm = "docs/operate/kubernetes.md";
 
     /// <summary>Call number FAILING fails. <c>kubectl get</c> only asks, and finds nothing.</summary>
     private const string StandIns = """
@@ -43,8 +44,11 @@ public sealed partial class PastedBlockTests
     [InlineData("stop")]
     [InlineData("restore")]
     [InlineData("back")]
-    public Task BlockForKubeadm_WhenACommandFails_StopsAndFails(string name) => FailEachCommandAsync(
-        BlocksOf("docs/operate/kubeadm.md")[name].Single(), "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data NOW=1 CLUSTER=c");
+    public Task BlockForKubeadm_WhenACommandFails_StopsAndFails(string name) =>
+        FailEachCommandAsync(
+            BlocksOf("docs/operate/kubeadm.md")[name].Single(),
+            "flag() { :; }; grep() { :; }; ls() { false; }; K=. DATA=data NOW=1 CLUSTER=c"
+        );
 
     [Theory]
     [InlineData(Kubernetes, "upgrade", "VERSION")]
@@ -52,7 +56,10 @@ public sealed partial class PastedBlockTests
     [InlineData(Helm, "scale", "COUNT")]
     public async Task Block_WithoutItsVariable_FailsAndChangesNothing(string page, string block, string variable)
     {
-        var (exitCode, calls) = await RunAsync(BlocksOf(page)[block].Single(), $"VERSION=1 FAILING=0; unset {variable}");
+        var (exitCode, calls) = await RunAsync(
+            BlocksOf(page)[block].Single(),
+            $"VERSION=1 FAILING=0; unset {variable}"
+        );
         calls.Should().BeEmpty();
         exitCode.Should().NotBe(0);
     }
@@ -61,15 +68,19 @@ public sealed partial class PastedBlockTests
     [InlineData("start")]
     [InlineData("upgrade")]
     public async Task Rollout_WhenComplete_RecordsTheCluster(string block) =>
-        (await RunAsync(BlocksOf(Kubernetes)[block].Single(), "VERSION=1 FAILING=0")).Calls
-            .Should().ContainInOrder("kubectl rollout status statefulset/kvstore", "members.sh record");
+        (await RunAsync(BlocksOf(Kubernetes)[block].Single(), "VERSION=1 FAILING=0"))
+            .Calls.Should()
+            .ContainInOrder("kubectl rollout status statefulset/kvstore", "members.sh record");
 
     /// <summary>Only the test of the manifests runs this block on machines.</summary>
     [Fact]
-    public void Backup_WithHelm_IsThatOfTheManifests() => BlocksOf(Helm)[""].Should().Equal(BlocksOf(Kubernetes)["backup"].Single());
+    public void Backup_WithHelm_IsThatOfTheManifests() =>
+        BlocksOf(Helm)[""].Should().Equal(BlocksOf(Kubernetes)["backup"].Single());
 
     private static ILookup<string, string> BlocksOf(string page) =>
-        Fence().Matches(File.ReadAllText(Path.Combine(Checkout.Root, page))).ToLookup(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);
+        Fence()
+            .Matches(File.ReadAllText(Path.Combine(Checkout.Root, page)))
+            .ToLookup(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);
 
     private static async Task FailEachCommandAsync(string block, string variables)
     {
@@ -87,7 +98,10 @@ public sealed partial class PastedBlockTests
     private static async Task<(int ExitCode, string[] Calls)> RunAsync(string block, string variables)
     {
         using var folder = new TestFolder();
-        var result = await ChildProcess.RunAsync("bash", ["-c", $"cd '{folder.Path}' || exit\n{StandIns}\n{variables}\n{block}"]);
+        var result = await ChildProcess.RunAsync(
+            "bash",
+            ["-c", $"cd '{folder.Path}' || exit\n{StandIns}\n{variables}\n{block}"]
+        );
         return (result.ExitCode, await File.ReadAllLinesAsync(folder.Combine("calls")));
     }
 

@@ -28,7 +28,14 @@ public sealed class PastedGuideTests : IDisposable
         """;
 
     /// <summary>These only ask, or set variables, or write one file.</summary>
-    private static readonly string[] NotPasted = ["health", "slow-disk", "peer-name-check", "move-settings", "backup-timer"];
+    private static readonly string[] NotPasted =
+    [
+        "health",
+        "slow-disk",
+        "peer-name-check",
+        "move-settings",
+        "backup-timer",
+    ];
 
     private readonly TestFolder _folder = new();
 
@@ -63,28 +70,48 @@ public sealed class PastedGuideTests : IDisposable
     public async Task ClearMachine_MovesTheData_OnlyIfTheMemberHasNoProcess(string state, int process, bool isCleared)
     {
         Directory.CreateDirectory(_folder.Combine("data"));
-        var result = await ChildProcess.RunAsync("bash", ["-c", $$"""
-            cd '{{_folder.Path}}' || exit
-            systemctl() { case $1 in is-active) [ {{state}} = active ] ;; show) echo {{process}} ;; *) echo "$*" ;; esac; }
-            {{OperationsGuide.Block("clear-machine").Replace("/var/lib/kvstore/", "", StringComparison.Ordinal)}}
-            """]);
-        result.Should().Be(isCleared ? new ProcessResult(0, "disable --now kvstore\n", "") : new ProcessResult(1, "", ""));
-        Path.GetFileName(Directory.GetDirectories(_folder.Path).Single()).Should().MatchRegex(isCleared ? @"^removed-\d+$" : "^data$");
+        var result = await ChildProcess.RunAsync(
+            "bash",
+            [
+                "-c",
+                $$"""
+                cd '{{_folder.Path}}' || exit
+                systemctl() { case $1 in is-active) [ {{state}} = active ] ;; show) echo {{process}} ;; *) echo "$*" ;; esac; }
+                {{OperationsGuide.Block("clear-machine").Replace("/var/lib/kvstore/", "", StringComparison.Ordinal)}}
+                """,
+            ]
+        );
+        result
+            .Should()
+            .Be(isCleared ? new ProcessResult(0, "disable --now kvstore\n", "") : new ProcessResult(1, "", ""));
+        Path.GetFileName(Directory.GetDirectories(_folder.Path).Single())
+            .Should()
+            .MatchRegex(isCleared ? @"^removed-\d+$" : "^data$");
     }
 
     public void Dispose() => _folder.Dispose();
 
-    private async Task<(int ExitCode, string[] Calls, string Errors)> PasteAsync(string block, string variables, int failing)
+    private async Task<(int ExitCode, string[] Calls, string Errors)> PasteAsync(
+        string block,
+        string variables,
+        int failing
+    )
     {
         Directory.CreateDirectory(_folder.Combine("cluster"));
-        var result = await ChildProcess.RunAsync("bash", ["-c", $"""
-            cd '{_folder.Path}' || exit
-            : > calls > cluster/kvctl.env
-            {StandIns}
-            {variables}
-            FAILING={failing}
-            {block}
-            """]);
+        var result = await ChildProcess.RunAsync(
+            "bash",
+            [
+                "-c",
+                $"""
+                cd '{_folder.Path}' || exit
+                : > calls > cluster/kvctl.env
+                {StandIns}
+                {variables}
+                FAILING={failing}
+                {block}
+                """,
+            ]
+        );
         return (result.ExitCode, await File.ReadAllLinesAsync(_folder.Combine("calls")), result.Errors);
     }
 }

@@ -7,15 +7,18 @@ namespace KvStore.Server.Tests;
 [Trait("Tier", "e2e")]
 public sealed class RestoreTests : IDisposable
 {
-    private static readonly string Guide = $"cp $BACKUP backup.db\n{OperationsGuide.Block("restore-bump")}{OperationsGuide.Block("restore")}";
+    private static readonly string Guide =
+        $"cp $BACKUP backup.db\n{OperationsGuide.Block("restore-bump")}{OperationsGuide.Block("restore")}";
 
     /// <summary>The functions of the script, for one pod.</summary>
-    private static readonly string Kubernetes = Functions(File.ReadAllText(Path.Combine(Checkout.Root, "deploy/kubernetes/members.sh"))) + """
-        kubectl() { case "$1 $2" in 'exec -i') "${@:5}" ;; exec*) "${@:4}" ;; esac; }
-        open_volume() { :; }; wait_until_voting() { :; }
-        namespace=test size=1
-        restore "$BACKUP"
-        """;
+    private static readonly string Kubernetes =
+        Functions(File.ReadAllText(Path.Combine(Checkout.Root, "deploy/kubernetes/members.sh")))
+        + """
+            kubectl() { case "$1 $2" in 'exec -i') "${@:5}" ;; exec*) "${@:4}" ;; esac; }
+            open_volume() { :; }; wait_until_voting() { :; }
+            namespace=test size=1
+            restore "$BACKUP"
+            """;
 
     private readonly LocalMachine _machine = new();
 
@@ -40,7 +43,10 @@ public sealed class RestoreTests : IDisposable
                 events.Take();
             });
             events.Take().Should().Contain("open .", "a starting member syncs the name of its data directory");
-            var revision = long.Parse(await _machine.ShellAsync("kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'"), CultureInfo.InvariantCulture);
+            var revision = long.Parse(
+                await _machine.ShellAsync("kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'"),
+                CultureInfo.InvariantCulture
+            );
             revision.Should().BeGreaterThan(seen, backup);
             seen = revision;
         }

@@ -56,14 +56,20 @@ public sealed class BesideEtcdTests
 
     /// <summary>Odd, and taken: etcd starts with each of them.</summary>
     [Theory]
-    [InlineData("--quota-backend-bytes=-5 --max-request-bytes=99999999999 --max-txn-ops=99999999999 --max-concurrent-streams=0 --grpc-keepalive-interval=-1s --grpc-keepalive-timeout=1ms")]
+    [InlineData(
+        "--quota-backend-bytes=-5 --max-request-bytes=99999999999 --max-txn-ops=99999999999 --max-concurrent-streams=0 --grpc-keepalive-interval=-1s --grpc-keepalive-timeout=1ms"
+    )]
     [InlineData("--quota-backend-bytes=9223372036854775807 --max-request-bytes=0")]
     public async Task OddNumber_StartsBoth(string arguments)
     {
         using var folder = new TestFolder();
         foreach (var program in new[] { Checkout.Etcd, Checkout.Server })
         {
-            using var member = ServerProcess.OneMember(program, folder.Combine(Path.GetFileName(program)), arguments.Split(' '));
+            using var member = ServerProcess.OneMember(
+                program,
+                folder.Combine(Path.GetFileName(program)),
+                arguments.Split(' ')
+            );
             member.Start();
             await member.UntilReadyAsync(Patience);
         }
@@ -88,7 +94,9 @@ public sealed class BesideEtcdTests
             var ports = FreePorts.Take(2);
             string Url(int index) => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{ports[index]}");
             var file = folder.Combine("etcd.yaml");
-            await File.WriteAllTextAsync(file, $"""
+            await File.WriteAllTextAsync(
+                file,
+                $"""
                 name: from-file
                 data-dir: {folder.Combine("data")}
                 wal-dir:
@@ -124,9 +132,16 @@ public sealed class BesideEtcdTests
                 logger: zap
                 log-outputs: [stderr]
                 experimental-watch-progress-notify-interval: 5000000000
-                """);
+                """
+            );
             // The flags are wrong and stand beside a file: neither looks at them.
-            using var member = new ServerProcess(program, "from-file", ports[0], ports[1], ["--config-file", file, "--election-timeout=1", "--name=flag"]);
+            using var member = new ServerProcess(
+                program,
+                "from-file",
+                ports[0],
+                ports[1],
+                ["--config-file", file, "--election-timeout=1", "--name=flag"]
+            );
             member.Start();
             await member.UntilReadyAsync(Patience);
             (await member.IsHealthyAsync()).Should().BeTrue();

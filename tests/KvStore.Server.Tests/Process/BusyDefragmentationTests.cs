@@ -14,7 +14,10 @@ public sealed class BusyDefragmentationTests
     private const int Keys = 50;
     private const int ValueBytes = 20_000;
 
-    private static readonly int _kills = int.Parse(Environment.GetEnvironmentVariable("KVSTORE_KILLS") ?? "2", CultureInfo.InvariantCulture);
+    private static readonly int _kills = int.Parse(
+        Environment.GetEnvironmentVariable("KVSTORE_KILLS") ?? "2",
+        CultureInfo.InvariantCulture
+    );
     private static readonly CallOptions _patient = new() { Timeout = TimeSpan.FromMinutes(2) };
 
     private long _acknowledged = 1;
@@ -41,7 +44,10 @@ public sealed class BusyDefragmentationTests
 
         var file = folder.Combine("snapshot.db");
         await File.WriteAllBytesAsync(file, _snapshot);
-        var restore = await ChildProcess.RunAsync(Checkout.Ctl, ["snapshot", "restore", file, "--data-dir", folder.Combine("restored")]);
+        var restore = await ChildProcess.RunAsync(
+            Checkout.Ctl,
+            ["snapshot", "restore", file, "--data-dir", folder.Combine("restored")]
+        );
         restore.ExitCode.Should().Be(0, restore.Errors);
         using var restored = ServerProcess.OneMember(Checkout.Server, folder.Combine("restored"));
         restored.Start();
@@ -54,7 +60,11 @@ public sealed class BusyDefragmentationTests
     {
         var value = new byte[ValueBytes];
         new Primitives.Prng((ulong)revision).Fill(value);
-        return new PutRequest { Key = ByteString.CopyFrom((byte)('A' + (revision % Keys))), Value = ByteString.CopyFrom(value) };
+        return new PutRequest
+        {
+            Key = ByteString.CopyFrom((byte)('A' + (revision % Keys))),
+            Value = ByteString.CopyFrom(value),
+        };
     }
 
     private static async Task<long> CheckedRevisionAsync(ServerProcess member)
@@ -63,8 +73,16 @@ public sealed class BusyDefragmentationTests
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
         var found = await channel.UnaryAsync("/etcdserverpb.KV/Range", all, RangeResponse.Parser, _patient);
         var revision = found.Header.Revision;
-        found.Kvs.Select(static pair => pair.ModRevision).Order().Should().Equal(Enumerable.Range(1, Keys).Select(i => revision - Keys + i));
-        found.Kvs.Where(static pair => pair.Value != PutOf(pair.ModRevision).Value).Select(static pair => pair.ModRevision).Should().BeEmpty();
+        found
+            .Kvs.Select(static pair => pair.ModRevision)
+            .Order()
+            .Should()
+            .Equal(Enumerable.Range(1, Keys).Select(i => revision - Keys + i));
+        found
+            .Kvs.Where(static pair => pair.Value != PutOf(pair.ModRevision).Value)
+            .Select(static pair => pair.ModRevision)
+            .Should()
+            .BeEmpty();
         return revision;
     }
 
@@ -80,9 +98,17 @@ public sealed class BusyDefragmentationTests
         while (_acknowledged <= Keys)
             await PutAsync(channel);
         (_defragmentations, _snapshots) = (0, 0);
-        Task[] work = [RepeatAsync(() => PutAsync(channel)), RepeatAsync(() => DefragmentAsync(channel)), RepeatAsync(() => SaveAsync(channel))];
+        Task[] work =
+        [
+            RepeatAsync(() => PutAsync(channel)),
+            RepeatAsync(() => DefragmentAsync(channel)),
+            RepeatAsync(() => SaveAsync(channel)),
+        ];
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (Math.Min(Volatile.Read(ref _defragmentations), Volatile.Read(ref _snapshots)) < 3 && !work.Any(static task => task.IsCompleted))
+        while (
+            Math.Min(Volatile.Read(ref _defragmentations), Volatile.Read(ref _snapshots)) < 3
+            && !work.Any(static task => task.IsCompleted)
+        )
             await poll.WaitForNextTickAsync();
         work.Select(static task => task.Exception?.Message).Should().OnlyContain(static failure => failure == null);
         await member.KillAsync();
@@ -92,7 +118,12 @@ public sealed class BusyDefragmentationTests
 
     private async Task PutAsync(GrpcChannel channel)
     {
-        var answer = await channel.UnaryAsync("/etcdserverpb.KV/Put", PutOf(_acknowledged + 1), PutResponse.Parser, _patient);
+        var answer = await channel.UnaryAsync(
+            "/etcdserverpb.KV/Put",
+            PutOf(_acknowledged + 1),
+            PutResponse.Parser,
+            _patient
+        );
         answer.Header.Revision.Should().Be(Interlocked.Increment(ref _acknowledged));
     }
 
@@ -108,13 +139,23 @@ public sealed class BusyDefragmentationTests
             // No put was answered since the last compaction.
         }
 
-        await channel.UnaryAsync("/etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), DefragmentResponse.Parser, _patient);
+        await channel.UnaryAsync(
+            "/etcdserverpb.Maintenance/Defragment",
+            new DefragmentRequest(),
+            DefragmentResponse.Parser,
+            _patient
+        );
         Interlocked.Increment(ref _defragmentations);
     }
 
     private async Task SaveAsync(GrpcChannel channel)
     {
-        using var stream = channel.ServerStreaming("/etcdserverpb.Maintenance/Snapshot", new SnapshotRequest(), SnapshotResponse.Parser, _patient);
+        using var stream = channel.ServerStreaming(
+            "/etcdserverpb.Maintenance/Snapshot",
+            new SnapshotRequest(),
+            SnapshotResponse.Parser,
+            _patient
+        );
         using var file = new MemoryStream();
         while (await stream.MoveNextAsync())
             stream.Current.Blob.WriteTo(file);

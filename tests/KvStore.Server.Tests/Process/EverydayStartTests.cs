@@ -35,7 +35,10 @@ public sealed class EverydayStartTests
     {
         using var folder = new TestFolder();
         using var plain = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
-        using var member = plain.With("--initial-advertise-peer-urls", string.Create(CultureInfo.InvariantCulture, $"http://localhost:{plain.PeerPort}"));
+        using var member = plain.With(
+            "--initial-advertise-peer-urls",
+            string.Create(CultureInfo.InvariantCulture, $"http://localhost:{plain.PeerPort}")
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
         (await member.IsHealthyAsync()).Should().BeTrue();
@@ -46,14 +49,23 @@ public sealed class EverydayStartTests
     {
         using var folder = new TestFolder();
         // The archive's interval has a highest value.
-        var times = ServerOptions.Flags.All.OfType<ServerFlag<TimeSpan>>().Except([ServerOptions.ArchiveIntervalFlag]).Select(static flag => $"--{flag.Name}=2562047h");
+        var times = ServerOptions
+            .Flags.All.OfType<ServerFlag<TimeSpan>>()
+            .Except([ServerOptions.ArchiveIntervalFlag])
+            .Select(static flag => $"--{flag.Name}=2562047h");
         using var member = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("data"), [.. times, "--auto-compaction-retention=2562047", "--auth-token-ttl=9000000000", "--bcrypt-cost=4"]);
+            Checkout.Server,
+            folder.Combine("data"),
+            [.. times, "--auto-compaction-retention=2562047", "--auth-token-ttl=9000000000", "--bcrypt-cost=4"]
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
         foreach (var command in (string[])["user add root:pw", "auth enable", "--user root:pw put k v"])
         {
-            var done = await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. command.Split(' ')]);
+            var done = await ChildProcess.RunAsync(
+                Checkout.Ctl,
+                ["--endpoints", member.Endpoint, "--dial-timeout=1m", "--command-timeout=1m", .. command.Split(' ')]
+            );
             done.ExitCode.Should().Be(0, done.Errors);
         }
     }
@@ -63,7 +75,9 @@ public sealed class EverydayStartTests
     public async Task Signals_MeanWhatTheyMeanToEtcd()
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember("/bin/sh", folder.Combine("data")).Behind("-c", "trap '' INT; exec \"$@\"", "sh", Checkout.Server);
+        using var member = ServerProcess
+            .OneMember("/bin/sh", folder.Combine("data"))
+            .Behind("-c", "trap '' INT; exec \"$@\"", "sh", Checkout.Server);
         member.Start();
         await member.UntilReadyAsync(Patience);
         foreach (var signal in _harmless)
@@ -82,14 +96,38 @@ public sealed class EverydayStartTests
         using var folder = new TestFolder();
         using var plain = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         var place = string.Create(CultureInfo.InvariantCulture, $"localhost:{plain.ClientPort}");
-        using var member = plain.With("--auto-tls", "--listen-client-urls", $"http://{place},https://{place}", "--advertise-client-urls", "https://" + place);
+        using var member = plain.With(
+            "--auto-tls",
+            "--listen-client-urls",
+            $"http://{place},https://{place}",
+            "--advertise-client-urls",
+            "https://" + place
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
-        using var handler = new SocketsHttpHandler { SslOptions = new SslClientAuthenticationOptions { RemoteCertificateValidationCallback = static (_, certificate, _, _) => certificate is not null } };
-        using var http = new HttpClient(handler);
-        foreach (var (scheme, version) in new[] { ("http", HttpVersion.Version11), ("http", HttpVersion.Version20), ("https", HttpVersion.Version11), ("https", HttpVersion.Version20) })
+        using var handler = new SocketsHttpHandler
         {
-            using var request = new HttpRequestMessage(HttpMethod.Get, $"{scheme}://{place}/version") { Version = version, VersionPolicy = HttpVersionPolicy.RequestVersionExact };
+            SslOptions = new SslClientAuthenticationOptions
+            {
+                RemoteCertificateValidationCallback = static (_, certificate, _, _) => certificate is not null,
+            },
+        };
+        using var http = new HttpClient(handler);
+        foreach (
+            var (scheme, version) in new[]
+            {
+                ("http", HttpVersion.Version11),
+                ("http", HttpVersion.Version20),
+                ("https", HttpVersion.Version11),
+                ("https", HttpVersion.Version20),
+            }
+        )
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Get, $"{scheme}://{place}/version")
+            {
+                Version = version,
+                VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+            };
             using var answer = await http.SendAsync(request);
             (answer.StatusCode, answer.Version).Should().Be((HttpStatusCode.OK, version));
         }
@@ -110,16 +148,23 @@ public sealed class EverydayStartTests
         member.Start();
         await member.Process.WaitForExitAsync(Patience);
         member.Process.ExitCode.Should().Be(1);
-        member.Process.Errors.Should().Contain($"{data}/member/snap/db is a database of etcd, but {data}/member/wal has no log of etcd");
+        member
+            .Process.Errors.Should()
+            .Contain($"{data}/member/snap/db is a database of etcd, but {data}/member/wal has no log of etcd");
         member.Process.Errors.Should().Contain("give --wal-dir as etcd had it");
         Describe(data).Should().Equal(before);
     }
 
     private static List<string> Describe(string folder) =>
-    [
-        .. Directory.EnumerateFileSystemEntries(folder, "*", SearchOption.AllDirectories).Append(folder).Order(StringComparer.Ordinal)
-            .Select(static path => $"{path} {new FileInfo(path).UnixFileMode} {File.GetLastWriteTimeUtc(path):O} {(File.Exists(path) ? File.ReadAllText(path) : "")}"),
-    ];
+        [
+            .. Directory
+                .EnumerateFileSystemEntries(folder, "*", SearchOption.AllDirectories)
+                .Append(folder)
+                .Order(StringComparer.Ordinal)
+                .Select(static path =>
+                    $"{path} {new FileInfo(path).UnixFileMode} {File.GetLastWriteTimeUtc(path):O} {(File.Exists(path) ? File.ReadAllText(path) : "")}"
+                ),
+        ];
 
     private static async Task StartAndStopAsync(ServerProcess member)
     {

@@ -15,7 +15,11 @@ namespace KvStore.Server.Tests;
 public sealed class FlagEffectTests
 {
     // Of HTTP/2 (RFC 9113, 6): kinds of frames, and the setting for the number of streams.
-    private const byte SettingsFrame = 4, PingFrame = 6, GoAwayFrame = 7, NoFrame = 255, MaxConcurrentStreams = 3;
+    private const byte SettingsFrame = 4,
+        PingFrame = 6,
+        GoAwayFrame = 7,
+        NoFrame = 255,
+        MaxConcurrentStreams = 3;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
@@ -24,22 +28,79 @@ public sealed class FlagEffectTests
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("data"), "--max-txn-ops", "2", "--max-request-bytes", "2000", "--max-learners", "2",
-            "--compaction-batch-limit", "1", "--compaction-sleep-interval", "50ms", "--watch-progress-notify-interval", "100ms", "--advertise-client-urls", "http://store.example:2379");
+            Checkout.Server,
+            folder.Combine("data"),
+            "--max-txn-ops",
+            "2",
+            "--max-request-bytes",
+            "2000",
+            "--max-learners",
+            "2",
+            "--compaction-batch-limit",
+            "1",
+            "--compaction-sleep-interval",
+            "50ms",
+            "--watch-progress-notify-interval",
+            "100ms",
+            "--advertise-client-urls",
+            "http://store.example:2379"
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
         using var http = new HttpClient();
 
-        const string put = """{"request_put":{"key":"YQ=="}}""", other = """{"request_put":{"key":"Yg=="}}""", third = """{"request_put":{"key":"Yw=="}}""";
-        (await AskAsync(http, member, "kv/txn", $$"""{"success":[{{put}},{{other}}]}""")).Should().Contain("\"succeeded\":true");
-        (await AskAsync(http, member, "kv/txn", $$"""{"success":[{{put}},{{other}},{{third}}]}""")).Should().Contain("etcdserver: too many operations in txn request");
+        const string put = """{"request_put":{"key":"YQ=="}}""",
+            other = """{"request_put":{"key":"Yg=="}}""",
+            third = """{"request_put":{"key":"Yw=="}}""";
+        (await AskAsync(http, member, "kv/txn", $$"""{"success":[{{put}},{{other}}]}"""))
+            .Should()
+            .Contain("\"succeeded\":true");
+        (await AskAsync(http, member, "kv/txn", $$"""{"success":[{{put}},{{other}},{{third}}]}"""))
+            .Should()
+            .Contain("etcdserver: too many operations in txn request");
 
-        (await AskAsync(http, member, "kv/put", $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(new byte[1000])}}"}""")).Should().Contain("revision");
-        (await AskAsync(http, member, "kv/put", $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(new byte[2000])}}"}""")).Should().Contain("etcdserver: request is too large");
+        (
+            await AskAsync(
+                http,
+                member,
+                "kv/put",
+                $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(new byte[1000])}}"}"""
+            )
+        )
+            .Should()
+            .Contain("revision");
+        (
+            await AskAsync(
+                http,
+                member,
+                "kv/put",
+                $$"""{"key":"YQ==","value":"{{Convert.ToBase64String(new byte[2000])}}"}"""
+            )
+        )
+            .Should()
+            .Contain("etcdserver: request is too large");
 
-        foreach (var (port, refusal) in new[] { (1, "\"isLearner\":true"), (2, "\"isLearner\":true"), (3, "etcdserver: too many learner members in cluster") })
-            (await AskAsync(http, member, "cluster/member/add", $$"""{"peerURLs":["http://127.0.0.1:{{port}}"],"isLearner":true}""")).Should().Contain(refusal);
-        (await AskAsync(http, member, "cluster/member/list", "{}")).Should().Contain("\"clientURLs\":[\"http://store.example:2379\"]");
+        foreach (
+            var (port, refusal) in new[]
+            {
+                (1, "\"isLearner\":true"),
+                (2, "\"isLearner\":true"),
+                (3, "etcdserver: too many learner members in cluster"),
+            }
+        )
+            (
+                await AskAsync(
+                    http,
+                    member,
+                    "cluster/member/add",
+                    $$"""{"peerURLs":["http://127.0.0.1:{{port}}"],"isLearner":true}"""
+                )
+            )
+                .Should()
+                .Contain(refusal);
+        (await AskAsync(http, member, "cluster/member/list", "{}"))
+            .Should()
+            .Contain("\"clientURLs\":[\"http://store.example:2379\"]");
 
         for (var i = 0; i < 5; i++)
             await AskAsync(http, member, "kv/put", """{"key":"YQ=="}""");
@@ -47,9 +108,17 @@ public sealed class FlagEffectTests
         await AskAsync(http, member, "kv/compaction", """{"revision":"8","physical":true}""");
         Stopwatch.GetElapsedTime(begun).Should().BeGreaterThanOrEqualTo(TimeSpan.FromMilliseconds(6 * 50));
         var page = await MetricsPage.ReadAsync(http, member);
-        (page["etcd_debugging_mvcc_db_compaction_keys_total"], page["etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count"] >= 6).Should().Be((6, true));
+        (
+            page["etcd_debugging_mvcc_db_compaction_keys_total"],
+            page["etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count"] >= 6
+        )
+            .Should()
+            .Be((6, true));
 
-        using var watch = new HttpRequestMessage(HttpMethod.Post, new Uri($"http://{member.Endpoint}/v3/watch")) { Content = new StringContent("""{"create_request":{"key":"YQ==","progress_notify":true}}""") };
+        using var watch = new HttpRequestMessage(HttpMethod.Post, new Uri($"http://{member.Endpoint}/v3/watch"))
+        {
+            Content = new StringContent("""{"create_request":{"key":"YQ==","progress_notify":true}}"""),
+        };
         using var stream = await http.SendAsync(watch, HttpCompletionOption.ResponseHeadersRead);
         using var lines = new StreamReader(await stream.Content.ReadAsStreamAsync());
         using var limit = new CancellationTokenSource(Patience);
@@ -64,23 +133,45 @@ public sealed class FlagEffectTests
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("data"), "--max-concurrent-streams", "7", "--grpc-keepalive-interval", "1s", "--grpc-keepalive-timeout", "1s", "--grpc-keepalive-min-time", "1h");
+            Checkout.Server,
+            folder.Combine("data"),
+            "--max-concurrent-streams",
+            "7",
+            "--grpc-keepalive-interval",
+            "1s",
+            "--grpc-keepalive-timeout",
+            "1s",
+            "--grpc-keepalive-min-time",
+            "1h"
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
         using var limit = new CancellationTokenSource(Patience);
 
         using var silent = await HelloAsync(member, limit.Token);
         var settings = await UntilFrameAsync(silent.GetStream(), SettingsFrame, limit.Token);
-        var streams = Enumerable.Range(0, settings.Length / 6).Single(i => settings[(i * 6) + 1] == MaxConcurrentStreams);
+        var streams = Enumerable
+            .Range(0, settings.Length / 6)
+            .Single(i => settings[(i * 6) + 1] == MaxConcurrentStreams);
         System.Buffers.Binary.BinaryPrimitives.ReadInt32BigEndian(settings.AsSpan((streams * 6) + 2)).Should().Be(7);
         // Silent, so pinged; the ping is not answered, so closed.
         await UntilFrameAsync(silent.GetStream(), PingFrame, limit.Token);
-        await Awaiting(() => UntilFrameAsync(silent.GetStream(), NoFrame, limit.Token)).Should().ThrowAsync<IOException>();
+        await Awaiting(() => UntilFrameAsync(silent.GetStream(), NoFrame, limit.Token))
+            .Should()
+            .ThrowAsync<IOException>();
 
         using var eager = await HelloAsync(member, limit.Token);
         for (var i = 0; i < 4; i++)
-            await eager.GetStream().WriteAsync(new byte[] { 0, 0, 8, PingFrame, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, (byte)i }, limit.Token);
-        Encoding.ASCII.GetString(await UntilFrameAsync(eager.GetStream(), GoAwayFrame, limit.Token)).Should().EndWith("too_many_pings");
+            await eager
+                .GetStream()
+                .WriteAsync(
+                    new byte[] { 0, 0, 8, PingFrame, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, (byte)i },
+                    limit.Token
+                );
+        Encoding
+            .ASCII.GetString(await UntilFrameAsync(eager.GetStream(), GoAwayFrame, limit.Token))
+            .Should()
+            .EndWith("too_many_pings");
     }
 
     /// <summary>JSON lines with level, time and message first, unless asked for lines of text.</summary>
@@ -93,7 +184,9 @@ public sealed class FlagEffectTests
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--log-format", format);
         member.Start();
         await member.UntilReadyAsync(Patience);
-        var ready = member.Process.Errors.Split('\n').First(line => line.Contains("ready to serve client requests", StringComparison.Ordinal));
+        var ready = member
+            .Process.Errors.Split('\n')
+            .First(line => line.Contains("ready to serve client requests", StringComparison.Ordinal));
         if (format == "console")
         {
             ready.Should().MatchRegex(@"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} info  ready to serve client requests");
@@ -103,7 +196,12 @@ public sealed class FlagEffectTests
             foreach (var line in member.Process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries))
             {
                 using var record = JsonDocument.Parse(line);
-                record.RootElement.EnumerateObject().Take(3).Select(field => field.Name).Should().Equal("level", "ts", "msg");
+                record
+                    .RootElement.EnumerateObject()
+                    .Take(3)
+                    .Select(field => field.Name)
+                    .Should()
+                    .Equal("level", "ts", "msg");
             }
         }
     }
@@ -140,7 +238,10 @@ public sealed class FlagEffectTests
         {
             ConnectCallback = async (_, cancellationToken) =>
             {
-                EndPoint endpoint = address.Length > 0 ? new IPEndPoint(IPAddress.Parse(address), member.ClientPort) : new UnixDomainSocketEndPoint(socketPath);
+                EndPoint endpoint =
+                    address.Length > 0
+                        ? new IPEndPoint(IPAddress.Parse(address), member.ClientPort)
+                        : new UnixDomainSocketEndPoint(socketPath);
                 var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Unspecified);
                 await socket.ConnectAsync(endpoint, cancellationToken);
                 return new NetworkStream(socket, ownsSocket: true);
@@ -171,7 +272,16 @@ public sealed class FlagEffectTests
             alone.Start();
             await alone.UntilReadyAsync(Patience);
             using var listed = JsonDocument.Parse(await AskAsync(http, alone, "cluster/member/list", "{}"));
-            listed.RootElement.GetProperty("members").EnumerateArray().ToArray().Should().ContainSingle().Which.GetProperty("name").GetString().Should().Be("m1");
+            listed
+                .RootElement.GetProperty("members")
+                .EnumerateArray()
+                .ToArray()
+                .Should()
+                .ContainSingle()
+                .Which.GetProperty("name")
+                .GetString()
+                .Should()
+                .Be("m1");
             (await AskAsync(http, alone, "kv/range", """{"key":"YQ=="}""")).Should().Contain("\"value\":\"Yg==\"");
         }
         finally
@@ -186,7 +296,12 @@ public sealed class FlagEffectTests
     {
         var client = new TcpClient();
         await client.ConnectAsync("127.0.0.1", member.ClientPort, limit);
-        await client.GetStream().WriteAsync((byte[])[.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, SettingsFrame, 0, 0, 0, 0, 0], limit);
+        await client
+            .GetStream()
+            .WriteAsync(
+                (byte[])[.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, SettingsFrame, 0, 0, 0, 0, 0],
+                limit
+            );
         return client;
     }
 
@@ -208,8 +323,12 @@ public sealed class FlagEffectTests
     {
         using var socket = new TcpClient();
         await socket.ConnectAsync("127.0.0.1", member.ClientPort);
-        await using var ssl = new SslStream(socket.GetStream(), leaveInnerStreamOpen: false, (_, certificate, _, _) => certificate is not null);
-        await ssl.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = "127.0.0.1", EnabledSslProtocols = offered });
+        await using var ssl = new SslStream(socket.GetStream(), leaveInnerStreamOpen: false, (_, certificate, _, _) =>
+            certificate is not null
+        );
+        await ssl.AuthenticateAsClientAsync(
+            new SslClientAuthenticationOptions { TargetHost = "127.0.0.1", EnabledSslProtocols = offered }
+        );
         return ssl.SslProtocol;
     }
 

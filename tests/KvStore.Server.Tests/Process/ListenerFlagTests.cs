@@ -16,16 +16,27 @@ public sealed class ListenerFlagTests
     public async Task AutoTls_ServesACertificateOfItsOwnAndKeepsIt()
     {
         using var folder = new TestFolder();
-        using var member = SecureMember(folder, "--cipher-suites", "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "--self-signed-cert-validity=2");
+        using var member = SecureMember(
+            folder,
+            "--cipher-suites",
+            "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+            "--self-signed-cert-validity=2"
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
         var first = await ShownAsync(member);
         using var certificate = X509CertificateLoader.LoadCertificate(first.Certificate);
         certificate.Subject.Should().Be("O=etcd");
         certificate.MatchesHostname("127.0.0.1").Should().BeTrue();
-        certificate.NotAfter.ToUniversalTime().Should().BeOnOrAfter(DateTime.UtcNow.AddYears(2).AddHours(-1)).And.BeOnOrBefore(DateTime.UtcNow.AddYears(2));
+        certificate
+            .NotAfter.ToUniversalTime()
+            .Should()
+            .BeOnOrAfter(DateTime.UtcNow.AddYears(2).AddHours(-1))
+            .And.BeOnOrBefore(DateTime.UtcNow.AddYears(2));
         if (!OperatingSystem.IsWindows())
-            File.GetUnixFileMode(Path.Combine(folder.Combine("data"), "fixtures", "client", "key.pem")).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            File.GetUnixFileMode(Path.Combine(folder.Combine("data"), "fixtures", "client", "key.pem"))
+                .Should()
+                .Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
 
         await member.KillAsync();
         member.Start();
@@ -51,7 +62,9 @@ public sealed class ListenerFlagTests
     public async Task PeerAutoTls_JoinsThreeMembers()
     {
         using var folder = new TestFolder();
-        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "https", _ => ["--auto-tls", "--peer-auto-tls"]);
+        var members = ServerProcess.Cluster(Checkout.Server, folder.Path, 3, "https", _ =>
+            ["--auto-tls", "--peer-auto-tls"]
+        );
         try
         {
             foreach (var member in members)
@@ -73,7 +86,14 @@ public sealed class ListenerFlagTests
         using var first = ServerProcess.OneMember(Checkout.Server, folder.Combine("first"), "--socket-reuse-port");
         var shared = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{first.ClientPort}");
         using var second = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("second"), "--socket-reuse-port", "--listen-client-urls", shared, "--advertise-client-urls", shared);
+            Checkout.Server,
+            folder.Combine("second"),
+            "--socket-reuse-port",
+            "--listen-client-urls",
+            shared,
+            "--advertise-client-urls",
+            shared
+        );
         first.Start();
         await first.UntilReadyAsync(Patience);
         second.Start();
@@ -84,7 +104,12 @@ public sealed class ListenerFlagTests
     public async Task LogOutputs_AllGetTheLines()
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--log-outputs", "stderr,stdout," + folder.Combine("a.log"));
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--log-outputs",
+            "stderr,stdout," + folder.Combine("a.log")
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
         await member.TerminateAsync();
@@ -104,7 +129,9 @@ public sealed class ListenerFlagTests
         using var socket = new TcpClient();
         await socket.ConnectAsync("127.0.0.1", member.ClientPort);
         // Nobody vouches for a self-signed certificate: that there is one is all to ask for.
-        await using var ssl = new SslStream(socket.GetStream(), leaveInnerStreamOpen: false, (_, certificate, _, _) => certificate is not null);
+        await using var ssl = new SslStream(socket.GetStream(), leaveInnerStreamOpen: false, (_, certificate, _, _) =>
+            certificate is not null
+        );
         await ssl.AuthenticateAsClientAsync("127.0.0.1");
         return new Session(ssl.RemoteCertificate!.GetRawCertData(), ssl.NegotiatedCipherSuite);
     }

@@ -30,7 +30,8 @@ public sealed class PrivateDataTests
 
         member.Process.Errors.Should().Contain("other users could access the data directory");
         var directories = new[] { data, log, restored, restoredLog }
-            .SelectMany(static top => Directory.GetDirectories(top, "*", SearchOption.AllDirectories).Prepend(top)).ToList();
+            .SelectMany(static top => Directory.GetDirectories(top, "*", SearchOption.AllDirectories).Prepend(top))
+            .ToList();
         directories.Should().Contain([Path.Combine(data, "member/snap/db-0"), Path.Combine(data, "fixtures/peer")]);
         directories.Where(static directory => File.GetUnixFileMode(directory) != Private).Should().BeEmpty();
         File.GetUnixFileMode(snapshot).Should().Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);

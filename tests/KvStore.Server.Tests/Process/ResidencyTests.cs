@@ -15,10 +15,17 @@ public sealed class ResidencyTests
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--memory-mlock");
         member.Start();
         await member.UntilReadyAsync();
-        Assert.SkipWhen(member.Process.Errors.Contains("cannot lock the memory", StringComparison.Ordinal), "this user may not lock enough memory");
+        Assert.SkipWhen(
+            member.Process.Errors.Contains("cannot lock the memory", StringComparison.Ordinal),
+            "this user may not lock enough memory"
+        );
 
-        var status = await File.ReadAllLinesAsync(string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/status"));
-        var locked = status.Single(line => line.StartsWith("VmLck:", StringComparison.Ordinal)).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1];
+        var status = await File.ReadAllLinesAsync(
+            string.Create(CultureInfo.InvariantCulture, $"/proc/{member.Process.Id}/status")
+        );
+        var locked = status
+            .Single(line => line.StartsWith("VmLck:", StringComparison.Ordinal))
+            .Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries)[1];
         long.Parse(locked, CultureInfo.InvariantCulture).Should().BeGreaterThan(0, "no memory is locked");
     }
 
@@ -27,11 +34,18 @@ public sealed class ResidencyTests
     public async Task Memory_Named_IsSharedOut()
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--memory-bytes=2147483648");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--memory-bytes=2147483648"
+        );
         member.Start();
         await member.UntilReadyAsync();
-        member.Process.Errors.Should().Contain(
-            "\"msg\":\"set the memory limits\",\"heap-bytes-max\":1501560832,\"block-cache-bytes\":268435456,\"write-buffer-bytes\":67108864");
+        member
+            .Process.Errors.Should()
+            .Contain(
+                "\"msg\":\"set the memory limits\",\"heap-bytes-max\":1501560832,\"block-cache-bytes\":268435456,\"write-buffer-bytes\":67108864"
+            );
     }
 
     /// <summary>The runtime derives such a limit from a container of 128 MiB.</summary>
@@ -39,13 +53,18 @@ public sealed class ResidencyTests
     public async Task HeapLimit_OfTheRuntime_GivesTheBudget()
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember("/usr/bin/env", folder.Combine("data")).Behind("DOTNET_GCHeapHardLimit=6000000", Checkout.Server);
+        using var member = ServerProcess
+            .OneMember("/usr/bin/env", folder.Combine("data"))
+            .Behind("DOTNET_GCHeapHardLimit=6000000", Checkout.Server);
         member.Start();
         await member.UntilReadyAsync();
         member.Process.Errors.Should().Contain("\"heap-bytes-max\":92274688,");
         using var http = new HttpClient();
-        (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"))).Should().Contain("\nkvstore_memory_budget_bytes 134217728\n")
-            .And.Contain("\nkvstore_memory_keys_ratio 0.0").And.Contain("\nkvstore_memory_clients_ratio 0.0");
+        (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics")))
+            .Should()
+            .Contain("\nkvstore_memory_budget_bytes 134217728\n")
+            .And.Contain("\nkvstore_memory_keys_ratio 0.0")
+            .And.Contain("\nkvstore_memory_clients_ratio 0.0");
     }
 
     [Theory]
@@ -55,18 +74,39 @@ public sealed class ResidencyTests
     public async Task SlowCall_IsLogged_WithItsKeyAndWithoutItsValue(string limit, bool isLogged)
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--warning-unary-request-duration", limit);
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--warning-unary-request-duration",
+            limit
+        );
         member.Start();
         await member.UntilReadyAsync();
 
-        (await ChildProcess.RunAsync(Checkout.Ctl, ["--endpoints", member.Endpoint, "--command-timeout=1m", "put", "a-key", "a-secret-value"])).ExitCode.Should().Be(0);
+        (
+            await ChildProcess.RunAsync(
+                Checkout.Ctl,
+                ["--endpoints", member.Endpoint, "--command-timeout=1m", "put", "a-key", "a-secret-value"]
+            )
+        )
+            .ExitCode.Should()
+            .Be(0);
         await member.TerminateAsync();
 
         member.Process.Errors.Contains("\"msg\":\"request stats\"", StringComparison.Ordinal).Should().Be(isLogged);
-        member.Process.Errors.Contains("\"response type\":\"/etcdserverpb.KV/Put\"", StringComparison.Ordinal).Should().Be(isLogged);
-        member.Process.Errors.Contains("""
-            "request content":"key:\"a-key\" value_size:14 "
-            """, StringComparison.Ordinal).Should().Be(isLogged);
+        member
+            .Process.Errors.Contains("\"response type\":\"/etcdserverpb.KV/Put\"", StringComparison.Ordinal)
+            .Should()
+            .Be(isLogged);
+        member
+            .Process.Errors.Contains(
+                """
+                "request content":"key:\"a-key\" value_size:14 "
+                """,
+                StringComparison.Ordinal
+            )
+            .Should()
+            .Be(isLogged);
         member.Process.Errors.Should().NotContain("a-secret");
     }
 }

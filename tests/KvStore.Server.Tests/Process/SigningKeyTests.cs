@@ -20,7 +20,12 @@ public sealed class SigningKeyTests
         using var folder = new TestFolder();
         var (publicKey, privateKey) = (folder.Combine("jwt.pub"), folder.Combine("jwt.key"));
         Write(publicKey, privateKey);
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--auth-token", $"jwt,sign-method=ES256,pub-key={publicKey},priv-key={privateKey},ttl=1h");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--auth-token",
+            $"jwt,sign-method=ES256,pub-key={publicKey},priv-key={privateKey},ttl=1h"
+        );
         member.Start();
         await member.UntilReadyAsync();
         using var channel = new GrpcChannel("http://" + member.Endpoint);
@@ -31,7 +36,9 @@ public sealed class SigningKeyTests
         Write(publicKey, privateKey);
         await UntilSaidAsync(member, "loaded new JWT signing keys");
         var refused = (await Awaiting(() => ReadAsync(channel, old)).Should().ThrowExactlyAsync<GrpcException>()).Which;
-        (refused.Code, refused.Status.Message).Should().Be((StatusCode.Unauthenticated, "etcdserver: invalid auth token"));
+        (refused.Code, refused.Status.Message)
+            .Should()
+            .Be((StatusCode.Unauthenticated, "etcdserver: invalid auth token"));
         var renewed = await LogInAsync(channel);
         await ReadAsync(channel, renewed);
 
@@ -48,7 +55,12 @@ public sealed class SigningKeyTests
         using var folder = new TestFolder();
         var (publicKey, privateKey) = (folder.Combine("jwt.pub"), folder.Combine("jwt.key"));
         Write(publicKey, privateKey);
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--auth-token", $"jwt,sign-method=ES256,pub-key={publicKey}");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--auth-token",
+            $"jwt,sign-method=ES256,pub-key={publicKey}"
+        );
         member.Start();
         await member.UntilReadyAsync();
         using var channel = new GrpcChannel("http://" + member.Endpoint);
@@ -56,7 +68,9 @@ public sealed class SigningKeyTests
 
         var refused = (await Awaiting(() => LogInAsync(channel)).Should().ThrowExactlyAsync<GrpcException>()).Which;
 
-        (refused.Status.Message, refused.Status.Message).Should().Be((EtcdErrors.VerifyOnly.Text, "auth: token signing attempted with verify-only key"));
+        (refused.Status.Message, refused.Status.Message)
+            .Should()
+            .Be((EtcdErrors.VerifyOnly.Text, "auth: token signing attempted with verify-only key"));
     }
 
     private static async Task EnableAsync(GrpcChannel channel)
@@ -75,7 +89,11 @@ public sealed class SigningKeyTests
 
     private static async Task<string> LogInAsync(GrpcChannel channel)
     {
-        var answer = await CallAsync(channel, "Auth/Authenticate", new AuthenticateRequest { Name = "root", Password = "root" });
+        var answer = await CallAsync(
+            channel,
+            "Auth/Authenticate",
+            new AuthenticateRequest { Name = "root", Password = "root" }
+        );
         return AuthenticateResponse.Parser.ParseFrom(answer.Span).Token;
     }
 
@@ -86,8 +104,17 @@ public sealed class SigningKeyTests
         return CallAsync(channel, "KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("key") }, headers);
     }
 
-    private static Task<ReadOnlyMemory<byte>> CallAsync(GrpcChannel channel, string method, IMessage request, Metadata? headers = null) =>
-        channel.UnaryAsync("/etcdserverpb." + method, request.ToByteArray(), new CallOptions { Headers = headers ?? Metadata.Empty });
+    private static Task<ReadOnlyMemory<byte>> CallAsync(
+        GrpcChannel channel,
+        string method,
+        IMessage request,
+        Metadata? headers = null
+    ) =>
+        channel.UnaryAsync(
+            "/etcdserverpb." + method,
+            request.ToByteArray(),
+            new CallOptions { Headers = headers ?? Metadata.Empty }
+        );
 
     private static async Task UntilSaidAsync(ServerProcess member, string words)
     {

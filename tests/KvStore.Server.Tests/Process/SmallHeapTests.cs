@@ -15,7 +15,8 @@ public sealed class SmallHeapTests
     {
         using var folder = new TestFolder();
         // Hexadecimal. A native program ignores the value if it begins with 0x.
-        using var member = ServerProcess.OneMember("/usr/bin/env", folder.Combine("data"), "--unsafe-no-fsync")
+        using var member = ServerProcess
+            .OneMember("/usr/bin/env", folder.Combine("data"), "--unsafe-no-fsync")
             .Behind("DOTNET_GCHeapHardLimit=8000000", Checkout.Server);
         member.Start();
         await member.UntilReadyAsync();
@@ -27,13 +28,19 @@ public sealed class SmallHeapTests
         alone.Start.Should().Contain("the request was applied");
         var together = await Task.WhenAll(Enumerable.Range(0, 40).Select(_ => AskAsync(http, "txn", Txn(reads: 5))));
 
-        var notRefused = 1 + together.Count(answer => answer.Status is HttpStatusCode.OK or HttpStatusCode.ServiceUnavailable);
+        var notRefused =
+            1 + together.Count(answer => answer.Status is HttpStatusCode.OK or HttpStatusCode.ServiceUnavailable);
         (await AskAsync(http, "range", """{"key":"dw=="}""")).Start.Should().Contain($"\"version\":\"{notRefused}\"");
     }
 
-    private static string Txn(int reads) => $$"""{"success":[{{Write}}{{string.Concat(Enumerable.Repeat(Read, reads))}}]}""";
+    private static string Txn(int reads) =>
+        $$"""{"success":[{{Write}}{{string.Concat(Enumerable.Repeat(Read, reads))}}]}""";
 
-    private static async Task<(HttpStatusCode Status, string Start)> AskAsync(HttpClient http, string method, string json)
+    private static async Task<(HttpStatusCode Status, string Start)> AskAsync(
+        HttpClient http,
+        string method,
+        string json
+    )
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, method) { Content = new StringContent(json) };
         using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);

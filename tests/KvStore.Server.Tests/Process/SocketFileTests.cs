@@ -13,7 +13,12 @@ public sealed class SocketFileTests : IDisposable
     [Fact]
     public async Task Member_Killed_StartsAgainOnItsSocket()
     {
-        using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"), "--listen-metrics-urls", "unix://" + SocketPath);
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            _folder.Combine("data"),
+            "--listen-metrics-urls",
+            "unix://" + SocketPath
+        );
         member.Start();
         await member.UntilReadyAsync();
         await member.KillAsync();

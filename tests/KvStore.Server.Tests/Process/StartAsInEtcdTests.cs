@@ -16,8 +16,14 @@ public sealed class StartAsInEtcdTests : IDisposable
     /// </summary>
     private static readonly string[] _asStranger =
     [
-        "-u", "HOME", "setpriv", "--reuid=1000650000", "--regid=1000650000", "--clear-groups",
-        "--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search",
+        "-u",
+        "HOME",
+        "setpriv",
+        "--reuid=1000650000",
+        "--regid=1000650000",
+        "--clear-groups",
+        "--inh-caps=+dac_read_search",
+        "--ambient-caps=+dac_read_search",
     ];
 
     private static readonly TimeSpan _patience = TimeSpan.FromMinutes(2);
@@ -31,25 +37,61 @@ public sealed class StartAsInEtcdTests : IDisposable
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess && OperatingSystem.IsLinux(), "needs root on Linux");
         File.SetUnixFileMode(_folder.Path, (UnixFileMode)0b111_001_001);
-        var (data, log, restored, snapshot) = (Volume("data"), Volume("log"), Volume("restored"), Path.Combine(Volume("backup"), "a.db"));
-        using var plain = ServerProcess.OneMember("env", data, "--wal-dir", log, "--auto-tls", "--peer-auto-tls", "--peer-client-cert-auth");
+        var (data, log, restored, snapshot) = (
+            Volume("data"),
+            Volume("log"),
+            Volume("restored"),
+            Path.Combine(Volume("backup"), "a.db")
+        );
+        using var plain = ServerProcess.OneMember(
+            "env",
+            data,
+            "--wal-dir",
+            log,
+            "--auto-tls",
+            "--peer-auto-tls",
+            "--peer-client-cert-auth"
+        );
         using var withTls = plain.With("--listen-client-urls", "https://" + plain.Endpoint);
         using var member = withTls.Behind([.. _asStranger, Checkout.Server]);
         member.Start();
         await member.UntilReadyAsync();
         var own = Path.Combine(data, "fixtures/client");
 
-        var saved = await ChildProcess.RunAsync("env",
-        [
-            .. _asStranger, Checkout.Ctl, "--endpoints", member.Endpoint, "--dial-timeout=1m", "--insecure-skip-tls-verify",
-            "--cert", own + "/cert.pem", "--key", own + "/key.pem", "snapshot", "save", snapshot,
-        ]);
-        var restore = await ChildProcess.RunAsync("env", [.. _asStranger, Checkout.Ctl, "snapshot", "restore", snapshot, "--data-dir", restored]);
+        var saved = await ChildProcess.RunAsync(
+            "env",
+            [
+                .. _asStranger,
+                Checkout.Ctl,
+                "--endpoints",
+                member.Endpoint,
+                "--dial-timeout=1m",
+                "--insecure-skip-tls-verify",
+                "--cert",
+                own + "/cert.pem",
+                "--key",
+                own + "/key.pem",
+                "snapshot",
+                "save",
+                snapshot,
+            ]
+        );
+        var restore = await ChildProcess.RunAsync(
+            "env",
+            [.. _asStranger, Checkout.Ctl, "snapshot", "restore", snapshot, "--data-dir", restored]
+        );
 
         (saved.ExitCode, restore.ExitCode).Should().Be((0, 0), saved.Errors + restore.Errors);
         restore.Errors.Should().Contain("other users can access the data directory");
-        member.Process.Errors.Split('\n').Where(static line => line.Contains("other users can access", StringComparison.Ordinal)).Should().HaveCount(2);
-        new[] { data, log, restored }.SelectMany(Directory.GetFileSystemEntries).Should().NotBeEmpty()
+        member
+            .Process.Errors.Split('\n')
+            .Where(static line => line.Contains("other users can access", StringComparison.Ordinal))
+            .Should()
+            .HaveCount(2);
+        new[] { data, log, restored }
+            .SelectMany(Directory.GetFileSystemEntries)
+            .Should()
+            .NotBeEmpty()
             .And.OnlyContain(static entry => (File.GetUnixFileMode(entry) & ~Private) == 0);
     }
 
@@ -71,7 +113,13 @@ public sealed class StartAsInEtcdTests : IDisposable
     public async Task RotatedLog_InANewFolderAndBesideTheConsole_GetsEveryLine()
     {
         var file = _folder.Combine("logs/member.log");
-        using var member = ServerProcess.OneMember(Checkout.Server, _folder.Combine("data"), "--enable-log-rotation", "--log-outputs", $"stderr,{file},/dev/stdout");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            _folder.Combine("data"),
+            "--enable-log-rotation",
+            "--log-outputs",
+            $"stderr,{file},/dev/stdout"
+        );
         member.Start();
         await member.UntilReadyAsync();
 
@@ -118,13 +166,19 @@ public sealed class StartAsInEtcdTests : IDisposable
     [Fact]
     public async Task MemberThatWasRemovedWhileDown_NeverReportsAConnection()
     {
-        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", static _ => ["--strict-reconfig-check=false"]);
-        using ServerProcess first = members[0], second = members[1], returned = members[2];
+        var members = ServerProcess.Cluster(Checkout.Server, _folder.Path, 3, "http", static _ =>
+            ["--strict-reconfig-check=false"]
+        );
+        using ServerProcess first = members[0],
+            second = members[1],
+            returned = members[2];
         foreach (var member in members)
             member.Start();
         await Task.WhenAll(members.Select(static member => member.UntilReadyAsync()));
         var listed = await CtlAsync("--endpoints", first.Endpoint, "member", "list");
-        var id = listed.Split('\n').Single(static line => line.Contains(", m3,", StringComparison.Ordinal)).Split(',')[0];
+        var id = listed.Split('\n').Single(static line => line.Contains(", m3,", StringComparison.Ordinal)).Split(',')[
+            0
+        ];
         await returned.TerminateAsync();
         await CtlAsync("--endpoints", first.Endpoint, "member", "remove", id);
         // A linearizable list shows that the other member has applied the removal, too.
@@ -133,12 +187,19 @@ public sealed class StartAsInEtcdTests : IDisposable
         returned.Start();
         await returned.Process.WaitForExitAsync(_patience);
 
-        returned.Process.Errors.Should().Contain("the member has been permanently removed from the cluster").And.NotContain("established TCP streaming connection");
+        returned
+            .Process.Errors.Should()
+            .Contain("the member has been permanently removed from the cluster")
+            .And.NotContain("established TCP streaming connection");
     }
 
     private async Task<string> CtlAsync(params string[] words)
     {
-        using var ctl = ChildProcess.Start(Checkout.Ctl, ["--dial-timeout=1m", "--command-timeout=1m", .. words], folder: _folder.Path);
+        using var ctl = ChildProcess.Start(
+            Checkout.Ctl,
+            ["--dial-timeout=1m", "--command-timeout=1m", .. words],
+            folder: _folder.Path
+        );
         await ctl.WaitForExitAsync(_patience);
         ctl.ExitCode.Should().Be(0, ctl.Errors);
         return ctl.Output;

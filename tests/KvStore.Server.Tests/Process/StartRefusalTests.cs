@@ -16,7 +16,11 @@ public sealed class StartRefusalTests
     [InlineData(2, "flag provided but not defined: -no-such", "--no-such=1")]
     [InlineData(2, "invalid value \"x\" for flag -heartbeat-interval", "--heartbeat-interval=x")]
     [InlineData(2, "invalid value \"maybe\" for flag -initial-cluster-state", "--initial-cluster-state=maybe")]
-    [InlineData(1, "--election-timeout[200ms] should be at least as 5 times as --heartbeat-interval[100ms]", "--election-timeout=200")]
+    [InlineData(
+        1,
+        "--election-timeout[200ms] should be at least as 5 times as --heartbeat-interval[100ms]",
+        "--election-timeout=200"
+    )]
     public async Task WrongFlag_IsOneLine(int exitCode, string message, string argument)
     {
         var result = await ChildProcess.RunAsync(Checkout.Server, [argument], limit: Patience);
@@ -45,7 +49,10 @@ public sealed class StartRefusalTests
         using var folder = new TestFolder();
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
-        var url = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{((IPEndPoint)listener.LocalEndpoint).Port}");
+        var url = string.Create(
+            CultureInfo.InvariantCulture,
+            $"http://127.0.0.1:{((IPEndPoint)listener.LocalEndpoint).Port}"
+        );
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), flag, url);
         AssertRefusal(await EndAsync(member), $"{flag}: Failed to bind to address {url}: address already in use");
         Directory.GetFileSystemEntries(folder.Path).Should().BeEmpty();
@@ -61,8 +68,15 @@ public sealed class StartRefusalTests
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
-        using var twice = member.With("--listen-metrics-urls", string.Create(CultureInfo.InvariantCulture, $"http://{host}:{member.ClientPort}"));
-        AssertRefusal(await EndAsync(twice), "--listen-metrics-urls: Failed to bind to address", "address already in use");
+        using var twice = member.With(
+            "--listen-metrics-urls",
+            string.Create(CultureInfo.InvariantCulture, $"http://{host}:{member.ClientPort}")
+        );
+        AssertRefusal(
+            await EndAsync(twice),
+            "--listen-metrics-urls: Failed to bind to address",
+            "address already in use"
+        );
         Directory.GetFileSystemEntries(folder.Path).Should().BeEmpty();
     }
 
@@ -72,12 +86,21 @@ public sealed class StartRefusalTests
     {
         using var folder = new TestFolder();
         await File.WriteAllTextAsync(folder.Combine("data"), "");
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--log-outputs", folder.Combine("log"), "--log-level", "fatal");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--log-outputs",
+            folder.Combine("log"),
+            "--log-level",
+            "fatal"
+        );
         var process = await EndAsync(member);
         process.ExitCode.Should().Be(1);
         var shown = process.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries).Should().ContainSingle().Which;
         shown.Should().Contain(folder.Combine("data"));
-        using var record = JsonDocument.Parse((await File.ReadAllLinesAsync(folder.Combine("log"))).Should().ContainSingle().Which);
+        using var record = JsonDocument.Parse(
+            (await File.ReadAllLinesAsync(folder.Combine("log"))).Should().ContainSingle().Which
+        );
         record.RootElement.GetProperty("level").GetString().Should().Be("fatal");
         record.RootElement.GetProperty("error").GetString().Should().Be(shown);
     }
@@ -100,8 +123,15 @@ public sealed class StartRefusalTests
         using var folder = new TestFolder();
         await MakeCertificatesAsync(folder.Path);
         using var member = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("data"), "--listen-metrics-urls", "https://127.0.0.1:0",
-            "--cert-file", folder.Combine("m1.crt"), "--key-file", folder.Combine("m2.key"));
+            Checkout.Server,
+            folder.Combine("data"),
+            "--listen-metrics-urls",
+            "https://127.0.0.1:0",
+            "--cert-file",
+            folder.Combine("m1.crt"),
+            "--key-file",
+            folder.Combine("m2.key")
+        );
         AssertRefusal(await EndAsync(member), "cannot use the client certificate", folder.Combine("m1.crt"));
     }
 
@@ -115,8 +145,15 @@ public sealed class StartRefusalTests
         await MakeCertificatesAsync(folder.Path);
         await File.WriteAllTextAsync(folder.Combine("ca.crt"), content);
         using var member = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("data"), "--peer-cert-file", folder.Combine("m1.crt"), "--peer-key-file", folder.Combine("m1.key"),
-            "--peer-trusted-ca-file", folder.Combine("ca.crt"));
+            Checkout.Server,
+            folder.Combine("data"),
+            "--peer-cert-file",
+            folder.Combine("m1.crt"),
+            "--peer-key-file",
+            folder.Combine("m1.key"),
+            "--peer-trusted-ca-file",
+            folder.Combine("ca.crt")
+        );
         AssertRefusal(await EndAsync(member), "cannot use the peer CA file", folder.Combine("ca.crt"));
     }
 
@@ -125,10 +162,19 @@ public sealed class StartRefusalTests
     {
         using var folder = new TestFolder();
         using var member = ServerProcess.OneMember(
-            Checkout.Server, folder.Combine("data"), "--listen-metrics-urls", "https://127.0.0.1:0",
-            "--cert-file", folder.Combine("none.crt"), "--key-file", folder.Combine("none.key"));
+            Checkout.Server,
+            folder.Combine("data"),
+            "--listen-metrics-urls",
+            "https://127.0.0.1:0",
+            "--cert-file",
+            folder.Combine("none.crt"),
+            "--key-file",
+            folder.Combine("none.key")
+        );
         var process = await EndAsync(member);
-        (process.ExitCode, process.Errors).Should().Be((1, $"--cert-file: open {folder.Combine("none.crt")}: no such file\n"));
+        (process.ExitCode, process.Errors)
+            .Should()
+            .Be((1, $"--cert-file: open {folder.Combine("none.crt")}: no such file\n"));
     }
 
     [Fact]
@@ -147,7 +193,12 @@ public sealed class StartRefusalTests
     public async Task LogThatIsGone_IsRefused(string state)
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--wal-dir", folder.Combine("wal"));
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--wal-dir",
+            folder.Combine("wal")
+        );
         member.Start();
         await member.UntilReadyAsync();
         await member.KillAsync();
@@ -155,7 +206,14 @@ public sealed class StartRefusalTests
         for (var i = 0; i < 2; i++)
         {
             using var again = member.With("--initial-cluster-state", state);
-            AssertRefusal(await EndAsync(again), folder.Combine("wal"), "the log is missing", folder.Combine("data"), "kvctl member recover", "restore a backup");
+            AssertRefusal(
+                await EndAsync(again),
+                folder.Combine("wal"),
+                "the log is missing",
+                folder.Combine("data"),
+                "kvctl member recover",
+                "restore a backup"
+            );
         }
     }
 
@@ -167,8 +225,18 @@ public sealed class StartRefusalTests
         member.Start();
         await member.UntilReadyAsync();
         using var alone = ServerProcess.OneMember(Checkout.Server, folder.Combine("joiner"));
-        var cluster = string.Create(CultureInfo.InvariantCulture, $"single=http://127.0.0.1:{member.PeerPort},joiner=http://127.0.0.1:{alone.PeerPort}");
-        using var joiner = alone.With("--name", "joiner", "--initial-cluster", cluster, "--initial-cluster-state", "existing");
+        var cluster = string.Create(
+            CultureInfo.InvariantCulture,
+            $"single=http://127.0.0.1:{member.PeerPort},joiner=http://127.0.0.1:{alone.PeerPort}"
+        );
+        using var joiner = alone.With(
+            "--name",
+            "joiner",
+            "--initial-cluster",
+            cluster,
+            "--initial-cluster-state",
+            "existing"
+        );
         AssertRefusal(await EndAsync(joiner), "member count is unequal");
         member.Process.HasExited.Should().BeFalse();
     }

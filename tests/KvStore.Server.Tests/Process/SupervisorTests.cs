@@ -17,7 +17,9 @@ public sealed class SupervisorTests
     public async Task AlmostNoEnvironment_StartsServesAndStops()
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember("/usr/bin/env", folder.Combine("data")).Behind("-i", "PATH=" + Environment.GetEnvironmentVariable("PATH"), Checkout.Server);
+        using var member = ServerProcess
+            .OneMember("/usr/bin/env", folder.Combine("data"))
+            .Behind("-i", "PATH=" + Environment.GetEnvironmentVariable("PATH"), Checkout.Server);
         member.Start();
         await member.UntilReadyAsync(Patience);
         (await member.IsHealthyAsync()).Should().BeTrue();
@@ -34,7 +36,10 @@ public sealed class SupervisorTests
         var words = string.Join(' ', plain.Arguments.Select(word => $"'{word}'"));
         // script gives its command a terminal of its own and copies what appears there. A shell that runs the tests in the background has its
         // children ignore SIGINT; an interactive shell does not.
-        using var terminal = ChildProcess.Start("script", ["-qefc", $"exec env --default-signal=INT TERM=xterm {Checkout.Server} {words}", "/dev/null"]);
+        using var terminal = ChildProcess.Start(
+            "script",
+            ["-qefc", $"exec env --default-signal=INT TERM=xterm {Checkout.Server} {words}", "/dev/null"]
+        );
         using var timeout = new CancellationTokenSource(Patience);
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         while (!terminal.Output.Contains("ready to serve client requests", StringComparison.Ordinal))
@@ -70,8 +75,18 @@ public sealed class SupervisorTests
         using var silent = new TcpListener(IPAddress.Loopback, 0);
         silent.Start();
         using var alone = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
-        var cluster = string.Create(CultureInfo.InvariantCulture, $"other=http://{silent.LocalEndpoint},joiner=http://127.0.0.1:{alone.PeerPort}");
-        using var joiner = alone.With("--name", "joiner", "--initial-cluster", cluster, "--initial-cluster-state", "existing");
+        var cluster = string.Create(
+            CultureInfo.InvariantCulture,
+            $"other=http://{silent.LocalEndpoint},joiner=http://127.0.0.1:{alone.PeerPort}"
+        );
+        using var joiner = alone.With(
+            "--name",
+            "joiner",
+            "--initial-cluster",
+            cluster,
+            "--initial-cluster-state",
+            "existing"
+        );
         joiner.Start();
         // It has asked, and hears nothing.
         using var question = await silent.AcceptTcpClientAsync().WaitAsync(Patience);
@@ -86,7 +101,13 @@ public sealed class SupervisorTests
     public async Task LogDirectoryOfItsOwn_HoldsTheLog()
     {
         using var folder = new TestFolder();
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"), "--wal-dir", folder.Combine("wal"), "--unsafe-no-fsync");
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--wal-dir",
+            folder.Combine("wal"),
+            "--unsafe-no-fsync"
+        );
         member.Start();
         await member.UntilReadyAsync(Patience);
         Directory.GetFiles(folder.Combine("wal")).Should().NotBeEmpty();
@@ -104,19 +125,29 @@ public sealed class SupervisorTests
         using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         member.Start();
         await member.UntilReadyAsync(Patience);
-        var limited = await ChildProcess.RunAsync("prlimit", ["--pid", member.Process.Id.ToString(CultureInfo.InvariantCulture), "--fsize=1048576"], limit: Patience);
+        var limited = await ChildProcess.RunAsync(
+            "prlimit",
+            ["--pid", member.Process.Id.ToString(CultureInfo.InvariantCulture), "--fsize=1048576"],
+            limit: Patience
+        );
         limited.ExitCode.Should().Be(0, limited.Errors);
         using var channel = new GrpcChannel("http://" + member.Endpoint);
         var value = new string('v', 100_000);
         await Awaiting(async () =>
-        {
-            for (var i = 0; i < 1000; i++)
-                await channel.PutAsync("k", value);
-        }).Should().ThrowExactlyAsync<GrpcException>();
+            {
+                for (var i = 0; i < 1000; i++)
+                    await channel.PutAsync("k", value);
+            })
+            .Should()
+            .ThrowExactlyAsync<GrpcException>();
         await member.Process.WaitForExitAsync(Patience);
         member.Process.ExitCode.Should().Be(1);
         member.Process.Errors.Should().NotContain("   at ");
-        var record = member.Process.Errors.Split('\n').Should().ContainSingle(line => line.Contains("\"level\":\"error\"", StringComparison.Ordinal)).Which;
+        var record = member
+            .Process.Errors.Split('\n')
+            .Should()
+            .ContainSingle(line => line.Contains("\"level\":\"error\"", StringComparison.Ordinal))
+            .Which;
         record.Should().Contain("the storage failed; the process is stopping");
         record.Should().Contain(folder.Combine("data"));
     }

@@ -33,7 +33,12 @@ public sealed class UnreadableStoreTests
         member.Process.Signal(ChildProcess.SignalTerminate);
         await member.Process.WaitForExitAsync(Patience);
         var log = folder.Combine("log");
-        using var again = member.With("--log-outputs", outputs.Replace("FILE", log, StringComparison.Ordinal), "--log-level", level);
+        using var again = member.With(
+            "--log-outputs",
+            outputs.Replace("FILE", log, StringComparison.Ordinal),
+            "--log-level",
+            level
+        );
         again.Start();
         using var http = new HttpClient();
         await UntilLeadingAsync(http, again);
@@ -41,10 +46,17 @@ public sealed class UnreadableStoreTests
             await File.WriteAllBytesAsync(table, []);
 
         // The process ends without an answer. If its last lines take over a second, the check first says that the store does not answer.
-        await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz"))).Should().ThrowExactlyAsync<HttpRequestException>();
+        await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
+            .Should()
+            .ThrowExactlyAsync<HttpRequestException>();
         await again.Process.WaitForExitAsync(Patience);
         again.Process.ExitCode.Should().Be(1);
-        again.Process.Errors.Split('\n').Should().ContainSingle(line => line.Contains(Reason, StringComparison.Ordinal)).Which.Should().Contain(".sst");
+        again
+            .Process.Errors.Split('\n')
+            .Should()
+            .ContainSingle(line => line.Contains(Reason, StringComparison.Ordinal))
+            .Which.Should()
+            .Contain(".sst");
         if (outputs != "stderr")
             (await File.ReadAllTextAsync(log)).Should().Contain(Reason);
     }
@@ -58,7 +70,12 @@ public sealed class UnreadableStoreTests
         {
             try
             {
-                if ((await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"), timeout.Token)).Contains("\netcd_server_is_leader 1", StringComparison.Ordinal))
+                if (
+                    (await http.GetStringAsync(new Uri($"http://{member.Endpoint}/metrics"), timeout.Token)).Contains(
+                        "\netcd_server_is_leader 1",
+                        StringComparison.Ordinal
+                    )
+                )
                     return;
             }
             catch (HttpRequestException) when (!member.Process.HasExited)

@@ -23,12 +23,19 @@ internal sealed class SpanCollector : IAsyncDisposable
     private SpanCollector(WebApplication app) => _app = app;
 
     /// <summary>host:port.</summary>
-    public string Address => new Uri(_app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.First()).Authority;
+    public string Address =>
+        new Uri(
+            _app.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!.Addresses.First()
+        ).Authority;
 
     public static async Task<SpanCollector> StartAsync()
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
+                kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)
+            );
         var collector = new SpanCollector(builder.Build());
         collector._app.Run(collector.ExportAsync);
         await collector._app.StartAsync();
@@ -42,7 +49,12 @@ internal sealed class SpanCollector : IAsyncDisposable
         while (true)
         {
             var arrived = Volatile.Read(ref _arrived).Task;
-            if (_messages.FirstOrDefault(message => texts.All(text => message.Contains(text, StringComparison.Ordinal))) is { } found)
+            if (
+                _messages.FirstOrDefault(message =>
+                    texts.All(text => message.Contains(text, StringComparison.Ordinal))
+                ) is
+                { } found
+            )
                 return found;
             await arrived.WaitAsync(patience.Token);
         }
@@ -64,6 +76,8 @@ internal sealed class SpanCollector : IAsyncDisposable
         http.Response.DeclareTrailer("grpc-status");
         await http.Response.Body.WriteAsync(new byte[5]); // an empty message in its frame
         http.Response.AppendTrailer("grpc-status", "0");
-        Interlocked.Exchange(ref _arrived, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
+        Interlocked
+            .Exchange(ref _arrived, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))
+            .SetResult();
     }
 }

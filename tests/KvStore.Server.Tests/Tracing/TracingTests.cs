@@ -19,15 +19,29 @@ public sealed class TracingTests
     {
         using var folder = new TestFolder();
         await using var collector = await SpanCollector.StartAsync();
-        using var member = await StartAsync(folder, collector, "--distributed-tracing-service-name", "the-store", "--distributed-tracing-instance-id", "m-7");
+        using var member = await StartAsync(
+            folder,
+            collector,
+            "--distributed-tracing-service-name",
+            "the-store",
+            "--distributed-tracing-instance-id",
+            "m-7"
+        );
         using var channel = new GrpcChannel(member.Endpoint);
         var headers = new Metadata();
         headers.Add("traceparent", $"00-{TraceId}-{ParentId}-01");
 
-        await channel.UnaryAsync("/etcdserverpb.KV/Range", new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k") }, RangeResponse.Parser, new CallOptions { Headers = headers });
+        await channel.UnaryAsync(
+            "/etcdserverpb.KV/Range",
+            new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k") },
+            RangeResponse.Parser,
+            new CallOptions { Headers = headers }
+        );
 
         var message = await collector.MessageWithAsync(Patience, "etcdserverpb.KV/Range");
-        Assert.All([Bytes(TraceId), Bytes(ParentId), "the-store", "m-7", "rpc.system", "rpc.grpc.status_code"], text => message.Should().Contain(text));
+        Assert.All([Bytes(TraceId), Bytes(ParentId), "the-store", "m-7", "rpc.system", "rpc.grpc.status_code"], text =>
+            message.Should().Contain(text)
+        );
     }
 
     /// <summary>The rate is for those who bring no decision: with 0 nobody of them has a span, with a million all have.</summary>
@@ -55,8 +69,15 @@ public sealed class TracingTests
     {
         using var folder = new TestFolder();
         var nobody = FreePorts.Take(1)[0];
-        using var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"),
-            "--enable-distributed-tracing", "--distributed-tracing-sampling-rate", "1000000", "--distributed-tracing-address", FormattableString.Invariant($"127.0.0.1:{nobody}"));
+        using var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            "--enable-distributed-tracing",
+            "--distributed-tracing-sampling-rate",
+            "1000000",
+            "--distributed-tracing-address",
+            FormattableString.Invariant($"127.0.0.1:{nobody}")
+        );
         member.Start();
         await member.UntilReadyAsync();
 
@@ -71,15 +92,29 @@ public sealed class TracingTests
     [InlineData("1000001", "error in tracing config: tracing sampling rate must be less than or equal to 1000000")]
     public void Rate_OutOfBounds_IsRefused(string rate, string error)
     {
-        var settings = Settings.Join(ServerCommandLine.Read(["--enable-distributed-tracing", "--distributed-tracing-sampling-rate", rate]), new Dictionary<string, string>());
+        var settings = Settings.Join(
+            ServerCommandLine.Read(["--enable-distributed-tracing", "--distributed-tracing-sampling-rate", rate]),
+            new Dictionary<string, string>()
+        );
 
-        Invoking(() => TracingSettings.Read(settings)).Should().ThrowExactly<ConfigurationException>().Which.Message.Should().Be(error);
+        Invoking(() => TracingSettings.Read(settings))
+            .Should()
+            .ThrowExactly<ConfigurationException>()
+            .Which.Message.Should()
+            .Be(error);
     }
 
-    private static async Task<ServerProcess> StartAsync(TestFolder folder, SpanCollector collector, params string[] further)
+    private static async Task<ServerProcess> StartAsync(
+        TestFolder folder,
+        SpanCollector collector,
+        params string[] further
+    )
     {
-        var member = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"),
-            ["--enable-distributed-tracing", "--distributed-tracing-address", collector.Address, .. further]);
+        var member = ServerProcess.OneMember(
+            Checkout.Server,
+            folder.Combine("data"),
+            ["--enable-distributed-tracing", "--distributed-tracing-address", collector.Address, .. further]
+        );
         member.Start();
         await member.UntilReadyAsync();
         return member;
@@ -88,7 +123,11 @@ public sealed class TracingTests
     private static async Task PutAsync(ServerProcess member, string key)
     {
         using var channel = new GrpcChannel(member.Endpoint);
-        await channel.UnaryAsync("/etcdserverpb.KV/Put", new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key) }, PutResponse.Parser);
+        await channel.UnaryAsync(
+            "/etcdserverpb.KV/Put",
+            new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8(key) },
+            PutResponse.Parser
+        );
     }
 
     private static string Bytes(string hex) => System.Text.Encoding.Latin1.GetString(Convert.FromHexString(hex));

@@ -72,38 +72,49 @@ public sealed class ArchiveRun
     /// <summary>The least that a hundred seeds must reach: about a quarter of the average.</summary>
     public static SeedReport NewReport() => new(Minimums, answeredPerSeed: 300);
 
-    public static IReadOnlyDictionary<string, int> Minimums { get; } = new Dictionary<string, int>
-    {
-        ["fault: upload lost"] = 60,
-        ["fault: answer to upload lost"] = 60,
-        ["fault: upload delayed"] = 60,
-        ["fault: upload repeated"] = 60,
-        ["fault: upload repeated late"] = 60,
-        ["fault: archive's store is full"] = 15,
-        ["archive: the queue's disk failed"] = 5,
-        ["archive: writes because this member leads"] = 120,
-        ["archive: writes because the leader does not write"] = 65,
-        ["archive: Gap"] = 25,
-        ["archive: BaseWritten"] = 125,
-        ["archive: Merged"] = 500,
-        ["archive: Expired"] = 35,
-        ["a restored state was compared"] = 500,
-        ["a restored time was compared"] = 100,
-    };
+    public static IReadOnlyDictionary<string, int> Minimums { get; } =
+        new Dictionary<string, int>
+        {
+            ["fault: upload lost"] = 60,
+            ["fault: answer to upload lost"] = 60,
+            ["fault: upload delayed"] = 60,
+            ["fault: upload repeated"] = 60,
+            ["fault: upload repeated late"] = 60,
+            ["fault: archive's store is full"] = 15,
+            ["archive: the queue's disk failed"] = 5,
+            ["archive: writes because this member leads"] = 120,
+            ["archive: writes because the leader does not write"] = 65,
+            ["archive: Gap"] = 25,
+            ["archive: BaseWritten"] = 125,
+            ["archive: Merged"] = 500,
+            ["archive: Expired"] = 35,
+            ["a restored state was compared"] = 500,
+            ["a restored time was compared"] = 100,
+        };
 
     internal SimulatedArchiver Observe(SimulatedProcess process, SimulatedDisk disk)
     {
         _judges.TryAdd(process.Member, new GapJudge(World, _options, disk));
-        var archiver = new SimulatedArchiver(process, _options, QueueDirectory.Of(disk, _run.Options), _judges[process.Member], History)
+        var archiver = new SimulatedArchiver(
+            process,
+            _options,
+            QueueDirectory.Of(disk, _run.Options),
+            _judges[process.Member],
+            History
+        )
         {
             ClockError = World.Between(-ClockErrorMax, ClockErrorMax),
             OnNeedlessLoss = problem => World.Fail(problem),
         };
-        _members[process.Member] = (archiver, new FaultyArchiveStore(World, _store) { FaultPercent = _run.IsHealed ? 0 : _faultPercent });
+        _members[process.Member] = (
+            archiver,
+            new FaultyArchiveStore(World, _store) { FaultPercent = _run.IsHealed ? 0 : _faultPercent }
+        );
         return archiver;
     }
 
-    internal void Start(MemberId member, KvNode node) => _members[member].Archiver.Start(node, _members[member].Store, () => _keys);
+    internal void Start(MemberId member, KvNode node) =>
+        _members[member].Archiver.Start(node, _members[member].Store, () => _keys);
 
     internal void OnApplied(MemberId member, KvNode node, LogIndex index)
     {
@@ -116,15 +127,25 @@ public sealed class ArchiveRun
     /// <summary>Call this when the cluster has healed, and its clients have stopped.</summary>
     internal void Finish()
     {
-        _run.Must(() => _run.Leader is { } leader && _members[leader.Id].Archiver.Archiver is { HasUnarchivedChanges: false }
-            && _run.Active.Any(member => _members[member.Id].Archiver.Archiver?.Health is { IsWriter: true, Problem: null, Lag.Ticks: 0 })
-            && leader.Node!.Status.AppliedIndex == leader.Node.Status.CommitIndex, "the archive does not catch up");
+        _run.Must(
+            () =>
+                _run.Leader is { } leader
+                && _members[leader.Id].Archiver.Archiver is { HasUnarchivedChanges: false }
+                && _run.Active.Any(member =>
+                    _members[member.Id].Archiver.Archiver?.Health is { IsWriter: true, Problem: null, Lag.Ticks: 0 }
+                )
+                && leader.Node!.Status.AppliedIndex == leader.Node.Status.CommitIndex,
+            "the archive does not catch up"
+        );
         if (World.Failure is not null)
             return;
         Compare(moments: 10);
         Judge(reader =>
         {
-            if (StateText.Of(ArchiveReplay.To(reader, ArchiveMoment.Latest)) != _members[_run.Leader!.Id].Archiver.State(_run.Leader.Node!))
+            if (
+                StateText.Of(ArchiveReplay.To(reader, ArchiveMoment.Latest))
+                != _members[_run.Leader!.Id].Archiver.State(_run.Leader.Node!)
+            )
                 World.Fail("the archive's latest state is not the cluster's");
             if (ArchiveVerification.Of(reader).Faults is [var fault, ..])
                 World.Fail($"the archive is not intact: {fault}");
@@ -132,18 +153,18 @@ public sealed class ArchiveRun
     }
 
     private void Repeat(TimeSpan mean, Action act) => World.After(World.Between(mean / 10, 2 * mean), () =>
-    {
-        if (!_run.IsHealed)
         {
-            act();
-            Repeat(mean, act);
-            return;
-        }
+            if (!_run.IsHealed)
+            {
+                act();
+                Repeat(mean, act);
+                return;
+            }
 
-        _store.CapacityBytes = long.MaxValue;
-        foreach (var (archiver, store) in _members.Values)
-            (archiver.HangsUntil, store.IsDown, store.FaultPercent) = (default, false, 0);
-    });
+            _store.CapacityBytes = long.MaxValue;
+            foreach (var (archiver, store) in _members.Values)
+                (archiver.HangsUntil, store.IsDown, store.FaultPercent) = (default, false, 0);
+        });
 
     private void Disturb()
     {
@@ -179,13 +200,35 @@ public sealed class ArchiveRun
         var prefix = ByteString.CopyFromUtf8(name + "/");
         (CommandKind Kind, IMessage Request) chosen = World.Chance.Below(8) switch
         {
-            0 => (CommandKind.UserAdd, new AuthUserAddRequest { Name = name, Options = new UserAddOptions { NoPassword = true } }),
+            0 => (
+                CommandKind.UserAdd,
+                new AuthUserAddRequest
+                {
+                    Name = name,
+                    Options = new UserAddOptions { NoPassword = true },
+                }
+            ),
             1 => (CommandKind.UserDelete, new AuthUserDeleteRequest { Name = name }),
             2 => (CommandKind.RoleAdd, new AuthRoleAddRequest { Name = name }),
             3 => (CommandKind.RoleDelete, new AuthRoleDeleteRequest { Role = name }),
             4 => (CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = name, Role = name }),
-            5 => (CommandKind.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = name, Perm = new Permission { Key = prefix } }),
-            6 => (CommandKind.LimitSetWithByteRate, new LimitSetRequest { Prefix = prefix, Keys = 9, BytesPerSecond = World.Chance.Below(2) << 20 }),
+            5 => (
+                CommandKind.RoleGrantPermission,
+                new AuthRoleGrantPermissionRequest
+                {
+                    Name = name,
+                    Perm = new Permission { Key = prefix },
+                }
+            ),
+            6 => (
+                CommandKind.LimitSetWithByteRate,
+                new LimitSetRequest
+                {
+                    Prefix = prefix,
+                    Keys = 9,
+                    BytesPerSecond = World.Chance.Below(2) << 20,
+                }
+            ),
             _ => (CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = prefix }),
         };
         var command = new ByteWriter();
@@ -194,27 +237,36 @@ public sealed class ArchiveRun
             member.Process!.Run(() => member.Node!.TryPropose(RequestId.None, command.ToArray()));
     }
 
-    private void Compare(int moments) => Judge(reader =>
-    {
-        var spans = ArchiveSpans.Of(reader);
-        bool IsOffered(LogIndex index) => spans.Exists(span => span.Start.Index <= index && index <= span.End.Index);
-        var oldest = Now - _options.Retention;
-        if (_restored.Find(moment => (_options.Retention == TimeSpan.Zero || moment.Time >= oldest) && !IsOffered(moment.Index)) is { Index.Value: > 0 } lost)
-            World.Fail($"the archive has lost entry {lost.Index} of {ArchiveTimes.Text(lost.Time)}; it has {string.Join(", ", spans)}");
-        var offered = _states.Keys.Where(IsOffered).ToList();
-        for (var i = 0; i < moments && offered.Count > 0; i++)
+    private void Compare(int moments) =>
+        Judge(reader =>
         {
-            var index = offered[_sampling.Below(offered.Count)];
-            var replay = ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(index));
-            if (StateText.Of(replay) is var state && state != _states[index])
-                World.Fail($"entry {index} was restored as {state}, but a member had {_states[index]}");
-            World.Sometimes("a restored state was compared");
-            _restored.Add((index, replay.Reached.Time));
-        }
+            var spans = ArchiveSpans.Of(reader);
+            bool IsOffered(LogIndex index) =>
+                spans.Exists(span => span.Start.Index <= index && index <= span.End.Index);
+            var oldest = Now - _options.Retention;
+            if (
+                _restored.Find(moment =>
+                    (_options.Retention == TimeSpan.Zero || moment.Time >= oldest) && !IsOffered(moment.Index)
+                ) is
+                { Index.Value: > 0 } lost
+            )
+                World.Fail(
+                    $"the archive has lost entry {lost.Index} of {ArchiveTimes.Text(lost.Time)}; it has {string.Join(", ", spans)}"
+                );
+            var offered = _states.Keys.Where(IsOffered).ToList();
+            for (var i = 0; i < moments && offered.Count > 0; i++)
+            {
+                var index = offered[_sampling.Below(offered.Count)];
+                var replay = ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(index));
+                if (StateText.Of(replay) is var state && state != _states[index])
+                    World.Fail($"entry {index} was restored as {state}, but a member had {_states[index]}");
+                World.Sometimes("a restored state was compared");
+                _restored.Add((index, replay.Reached.Time));
+            }
 
-        if (spans.Count > 0)
-            CompareByTime(reader, spans[_sampling.Below(spans.Count)]);
-    });
+            if (spans.Count > 0)
+                CompareByTime(reader, spans[_sampling.Below(spans.Count)]);
+        });
 
     /// <summary>A time selects the state after the last change that is not later, whichever base and clocks are involved.</summary>
     private void CompareByTime(ArchiveReader reader, ArchiveSpan span)
@@ -222,14 +274,26 @@ public sealed class ArchiveRun
         var time = span.Start.Time.AddTicks((span.End.Time - span.Start.Time).Ticks * _sampling.Below(1000) / 1000);
         var replay = ArchiveReplay.To(reader, new ArchiveMoment.AtTime(time));
         var (state, reached) = (StateText.Of(replay), replay.Reached);
-        var isLast = !reader.ReadChanges(reached.Time, time, static (_, _) => { })
+        var isLast = !reader
+            .ReadChanges(reached.Time, time, static (_, _) => { })
             .Any(change => change.At.Index > reached.Index && change.At.Index <= replay.SpanEnd.Index);
-        if (reached.Time > time || !isLast || state != StateText.Of(ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(reached.Index))))
+        if (
+            reached.Time > time
+            || !isLast
+            || state != StateText.Of(ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(reached.Index)))
+        )
             World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, which is not the state of that time");
         // All that a client may have seen before that time must be there, however late the member that archived it has applied it.
         var applied = _appliedAt.LastOrDefault(entry => entry.Value < time - ClockErrorMax).Key;
-        if (applied > reached.Index && applied <= replay.SpanEnd.Index && ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(applied)) is var later && StateText.Of(later) != state)
-            World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, but entry {applied} was applied at {ArchiveTimes.Text(_appliedAt[applied])}");
+        if (
+            applied > reached.Index
+            && applied <= replay.SpanEnd.Index
+            && ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(applied)) is var later
+            && StateText.Of(later) != state
+        )
+            World.Fail(
+                $"{ArchiveTimes.Text(time)} was restored as {reached}, but entry {applied} was applied at {ArchiveTimes.Text(_appliedAt[applied])}"
+            );
         World.Sometimes("a restored time was compared");
     }
 

@@ -34,10 +34,10 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
     }
 
     public void Delete(string name) => Change("deletion", name, () =>
-    {
-        store.Delete(name);
-        return true;
-    });
+        {
+            store.Delete(name);
+            return true;
+        });
 
     public byte[]? Read(string name) => Ask(() => store.Read(name));
 
@@ -60,14 +60,19 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
         }
     }
 
-    private T Ask<T>(Func<T> ask) => IsDown || (IsFaulty && world.Chance.Chance(1, 8)) ? throw new StorageException("the store does not answer") : ask();
+    private T Ask<T>(Func<T> ask) =>
+        IsDown || (IsFaulty && world.Chance.Chance(1, 8))
+            ? throw new StorageException("the store does not answer")
+            : ask();
 
     private bool Change(string what, string name, Func<bool> apply)
     {
         var sent = world.Now;
         return Deliver(what, () =>
         {
-            world.Note(FormattableString.Invariant($"the archive's store gets the {what} of {name}, sent at {sent.Ticks / 10}"));
+            world.Note(
+                FormattableString.Invariant($"the archive's store gets the {what} of {name}, sent at {sent.Ticks / 10}")
+            );
             return apply();
         });
     }
@@ -89,7 +94,9 @@ public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore 
                 break;
             case 2:
                 world.Sometimes($"fault: {what} delayed");
-                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? DelayMax : DelayMax / 20), () => Unheard(change));
+                world.After(world.Between(TimeSpan.Zero, world.Chance.Chance(1, 2) ? DelayMax : DelayMax / 20), () =>
+                    Unheard(change)
+                );
                 break;
             case 3:
                 world.Sometimes($"fault: {what} repeated");

@@ -52,7 +52,11 @@ public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions option
         _waiting.Enqueue((index, bytes + EntryBytes));
         (_waitingBytes, _bytesInMemory) = (_waitingBytes + bytes + EntryBytes, _bytesInMemory + bytes + EntryBytes);
         // Beside them, the files have up to a ring of archived changes.
-        if (_bytesInMemory > options.QueueBytes || _waitingBytes + options.QueueBytes > options.QueueFileBytesMax || IsDiskFull)
+        if (
+            _bytesInMemory > options.QueueBytes
+            || _waitingBytes + options.QueueBytes > options.QueueFileBytesMax
+            || IsDiskFull
+        )
             _lackedUpTo = LogIndex.Max(_lackedUpTo, index);
     }
 

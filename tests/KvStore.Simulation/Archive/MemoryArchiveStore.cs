@@ -30,7 +30,8 @@ public sealed class MemoryArchiveStore : IArchiveStore
 
     public MemoryArchiveStore Copy() => new() { Objects = new(Objects, StringComparer.Ordinal) };
 
-    public List<string> Names(string part) => [.. Objects.Keys.Where(name => name.Contains(part, StringComparison.Ordinal))];
+    public List<string> Names(string part) =>
+        [.. Objects.Keys.Where(name => name.Contains(part, StringComparison.Ordinal))];
 
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
@@ -52,14 +53,17 @@ public sealed class MemoryArchiveStore : IArchiveStore
         List<ListedObject> listed =
         [
             .. from pair in Objects
-               where pair.Key.StartsWith(folder + "/", StringComparison.Ordinal) && string.CompareOrdinal(pair.Key, after) > 0
-               select new ListedObject(pair.Key, pair.Value.Length),
+            where
+                pair.Key.StartsWith(folder + "/", StringComparison.Ordinal)
+                && string.CompareOrdinal(pair.Key, after) > 0
+            select new ListedObject(pair.Key, pair.Value.Length),
         ];
         ListedSegments += folder.EndsWith("/changes", StringComparison.Ordinal) ? listed.Count : 0;
         return listed;
     }
 
-    public IReadOnlyList<string> ListFolders() => [.. Objects.Keys.Select(static name => name.Split('/')[0]).Distinct()];
+    public IReadOnlyList<string> ListFolders() =>
+        [.. Objects.Keys.Select(static name => name.Split('/')[0]).Distinct()];
 
     public void Delete(string name)
     {

@@ -18,10 +18,20 @@ public sealed class SimulatedArchiver : IChangeObserver
     private IOrderedStore? _store;
     private bool _isWoken;
 
-    public SimulatedArchiver(SimulatedProcess process, ArchiveOptions options, QueueDirectory queue, GapJudge gaps, ulong history)
+    public SimulatedArchiver(
+        SimulatedProcess process,
+        ArchiveOptions options,
+        QueueDirectory queue,
+        GapJudge gaps,
+        ulong history
+    )
     {
         (_process, _gaps) = (process, gaps);
-        _feed = new ChangeFeed(options, queue, () => Epoch + new TimeSpan(process.World.Now.Ticks) + ClockError) { ClusterHistory = history, WakeQueue = Wake };
+        _feed = new ChangeFeed(options, queue, () => Epoch + new TimeSpan(process.World.Now.Ticks) + ClockError)
+        {
+            ClusterHistory = history,
+            WakeQueue = Wake,
+        };
         gaps.OnStart();
     }
 
@@ -48,7 +58,17 @@ public sealed class SimulatedArchiver : IChangeObserver
     {
         var world = _process.World;
         var random = world.Chance.Fork();
-        Archiver = new Archiver(new ArchivePlatform { Store = store, Node = node, Keys = keys, Random = random.NextUInt64, OnEvent = OnEvent }, _feed);
+        Archiver = new Archiver(
+            new ArchivePlatform
+            {
+                Store = store,
+                Node = node,
+                Keys = keys,
+                Random = random.NextUInt64,
+                OnEvent = OnEvent,
+            },
+            _feed
+        );
         RepeatQueue(TimeSpan.Zero);
         Repeat(Archiver.StepWriting, TimeSpan.Zero);
         Repeat(Archiver.StepUpkeep, TimeSpan.Zero);
@@ -82,7 +102,9 @@ public sealed class SimulatedArchiver : IChangeObserver
         if (kind == ArchiveEvent.Branched)
             OnNeedlessLoss?.Invoke($"member {_process.Member} took its own cluster for a copy, and went {detail}");
         Events.Add((kind, detail));
-        _process.World.Sometimes(kind == ArchiveEvent.BeganWriting ? $"archive: writes because {detail}" : $"archive: {kind}");
+        _process.World.Sometimes(
+            kind == ArchiveEvent.BeganWriting ? $"archive: writes because {detail}" : $"archive: {kind}"
+        );
         _process.World.Note($"member {_process.Member} archive {kind} {detail}");
     }
 
@@ -107,7 +129,8 @@ public sealed class SimulatedArchiver : IChangeObserver
         return pause;
     }
 
-    private void Repeat(Func<TimeSpan> step, TimeSpan pause) => _process.After(
-        pause + _process.World.Between(TimeSpan.Zero, CallTimeMax),
-        () => Repeat(step, _process.World.Now < HangsUntil ? CallTimeMax : step()));
+    private void Repeat(Func<TimeSpan> step, TimeSpan pause) =>
+        _process.After(pause + _process.World.Between(TimeSpan.Zero, CallTimeMax), () =>
+            Repeat(step, _process.World.Now < HangsUntil ? CallTimeMax : step())
+        );
 }

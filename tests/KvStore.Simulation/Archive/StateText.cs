@@ -14,12 +14,17 @@ public static class StateText
     {
         var hash = view.BeginHash(Revision.Zero);
         hash.Next(int.MaxValue);
-        var text = new StringBuilder(FormattableString.Invariant($"revision {view.Current} compacted {view.Compacted} hash {hash.Value}"));
+        var text = new StringBuilder(
+            FormattableString.Invariant($"revision {view.Current} compacted {view.Compacted} hash {hash.Value}")
+        );
         foreach (var table in "al"u8)
         {
             using var scan = store.Scan([table], [(byte)(table + 1)]);
             while (scan.MoveNext())
-                text.Append(' ').Append(Convert.ToHexString(scan.Key)).Append('=').Append(Convert.ToHexString(scan.Value));
+                text.Append(' ')
+                    .Append(Convert.ToHexString(scan.Key))
+                    .Append('=')
+                    .Append(Convert.ToHexString(scan.Value));
         }
 
         return text.ToString();

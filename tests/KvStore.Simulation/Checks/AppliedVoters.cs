@@ -25,7 +25,8 @@ public sealed class AppliedVoters
     /// True for a leader that has not applied the newest change of the members. As in etcd, it commits with a majority of the voters before
     /// that change, and each majority of the later ones has one of those.
     /// </summary>
-    public bool LeadsEarlierVoters(NodeStatus status) => status.IsLeader && !VotersOf(status.Members).SequenceEqual(VotersOf(_latest));
+    public bool LeadsEarlierVoters(NodeStatus status) =>
+        status.IsLeader && !VotersOf(status.Members).SequenceEqual(VotersOf(_latest));
 
     /// <summary>The voters for an entry that a member has applied, for the first time or again; empty where nobody outside can say.</summary>
     /// <param name="index">Of the entry.</param>
@@ -43,7 +44,8 @@ public sealed class AppliedVoters
         return [];
     }
 
-    private static IEnumerable<MemberId> VotersOf(IEnumerable<Member> members) => members.Where(static member => !member.IsLearner).Select(static member => member.Id);
+    private static IEnumerable<MemberId> VotersOf(IEnumerable<Member> members) =>
+        members.Where(static member => !member.IsLearner).Select(static member => member.Id);
 
     private void Extend(LogIndex index, IReadOnlyList<MemberId> voters)
     {

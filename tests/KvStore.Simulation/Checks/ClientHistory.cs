@@ -55,10 +55,14 @@ public sealed class ClientHistory
             return;
         Answered++;
         if (position < call.HeardBefore)
-            _world.Fail($"request {request} is answered as of {position}, but before it was asked somebody had heard of {call.HeardBefore}");
+            _world.Fail(
+                $"request {request} is answered as of {position}, but before it was asked somebody had heard of {call.HeardBefore}"
+            );
         var expected = call.IsPut ? call.Value : ValueAt(call.Key, position);
         if (value != expected)
-            _world.Fail($"request {request} on key {call.Key} is answered with {value} as of {position}; the history says {expected}");
+            _world.Fail(
+                $"request {request} on key {call.Key} is answered with {value} as of {position}; the history says {expected}"
+            );
         _heard = LogIndex.Max(_heard, position);
     }
 

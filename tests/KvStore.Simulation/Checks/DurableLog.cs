@@ -46,7 +46,8 @@ public sealed class DurableLog
     }
 
     /// <summary>True when the entry is in the log, or replaced by a snapshot (which holds committed entries only).</summary>
-    public bool Holds(LogIndex index, Term term) => index <= _start || (_synced.TryGetValue(index, out var found) && found == term);
+    public bool Holds(LogIndex index, Term term) =>
+        index <= _start || (_synced.TryGetValue(index, out var found) && found == term);
 
     private void Append(LogIndex index, Term term)
     {

@@ -44,7 +44,7 @@ public sealed class EventHistory(SimulatedWorld world)
         }
 
         _read.Clear();
-        for (var next = from; next <= view.Current;)
+        for (var next = from; next <= view.Current; )
             next = view.ReadEvents(WantedKeys.All, next, view.Current, 1000, 1 << 20, withPrevious: false, _read);
         foreach (var happened in _read)
             Add(happened);
@@ -57,7 +57,8 @@ public sealed class EventHistory(SimulatedWorld world)
     /// <summary>The position of the first change at or after a revision.</summary>
     public int PositionOf(Revision from)
     {
-        int low = 0, high = _changes.Count;
+        int low = 0,
+            high = _changes.Count;
         while (low < high)
         {
             var middle = (low + high) / 2;
@@ -84,7 +85,9 @@ public sealed class EventHistory(SimulatedWorld world)
                 return;
         }
 
-        world.Fail($"the {(isDelete ? "delete" : "put")} of {key} at revision {revision} was acknowledged, and never happened");
+        world.Fail(
+            $"the {(isDelete ? "delete" : "put")} of {key} at revision {revision} was acknowledged, and never happened"
+        );
     }
 
     /// <summary>Checks that a member's view at a revision is exactly the state of that revision.</summary>
@@ -105,8 +108,14 @@ public sealed class EventHistory(SimulatedWorld world)
             var key = System.Text.Encoding.Latin1.GetString(cursor.Key);
             _stored.Clear();
             view.CopyKeyValue(cursor.Version, _stored);
-            if (!expected.Remove(key, out var change) || change.KeyValue is null || !_stored.WrittenSpan.SequenceEqual(change.Bytes))
-                world.Fail($"{who} shows {key} as of revision {at} as modified at {cursor.Version.Modified.Main}, but it was {change?.At.Main}");
+            if (
+                !expected.Remove(key, out var change)
+                || change.KeyValue is null
+                || !_stored.WrittenSpan.SequenceEqual(change.Bytes)
+            )
+                world.Fail(
+                    $"{who} shows {key} as of revision {at} as modified at {cursor.Version.Modified.Main}, but it was {change?.At.Main}"
+                );
         }
 
         foreach (var (key, change) in expected)
@@ -135,8 +144,14 @@ public sealed class EventHistory(SimulatedWorld world)
         var key = System.Text.Encoding.Latin1.GetString(happened.Key.Span);
         var previous = _latest.GetValueOrDefault(key);
         var change = new Change(
-            happened.Revision, key, happened.Type == KeyEventType.Delete, bytes, KeyValue.Parser.ParseFrom(bytes), previous,
-            PreviousIsKnown: previous is not null ? IsWhole(previous.At.Main) : _gapEnd == Revision.Zero);
+            happened.Revision,
+            key,
+            happened.Type == KeyEventType.Delete,
+            bytes,
+            KeyValue.Parser.ParseFrom(bytes),
+            previous,
+            PreviousIsKnown: previous is not null ? IsWhole(previous.At.Main) : _gapEnd == Revision.Zero
+        );
         _changes.Add(change);
         _latest[key] = change;
     }
@@ -150,5 +165,12 @@ public sealed class EventHistory(SimulatedWorld world)
     /// <param name="Previous">The change of the same key before.</param>
     /// <param name="PreviousIsKnown">Whether there may be one in a gap between.</param>
     public sealed record Change(
-        ItemRevision At, string Key, bool IsDelete, byte[] Bytes, KeyValue KeyValue, Change? Previous, bool PreviousIsKnown);
+        ItemRevision At,
+        string Key,
+        bool IsDelete,
+        byte[] Bytes,
+        KeyValue KeyValue,
+        Change? Previous,
+        bool PreviousIsKnown
+    );
 }

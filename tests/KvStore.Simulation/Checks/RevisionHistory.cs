@@ -49,7 +49,9 @@ public sealed class RevisionHistory
             return false;
         Answered++;
         if (at < call.HeardBefore || (call.IsWrite && at == call.HeardBefore))
-            _world.Fail($"request {request} is answered as of revision {at}, but before it was asked somebody had heard of {call.HeardBefore}");
+            _world.Fail(
+                $"request {request} is answered as of revision {at}, but before it was asked somebody had heard of {call.HeardBefore}"
+            );
         if (at > Heard)
             Heard = at;
         return true;
@@ -90,7 +92,9 @@ public sealed class RevisionHistory
                 if (revision > at)
                     break;
                 if (revision > modified)
-                    _world.Fail($"key {key} as of revision {at} was seen as written at {modified}, but it was {(value == Deleted ? "deleted" : "written")} at {revision}");
+                    _world.Fail(
+                        $"key {key} as of revision {at} was seen as written at {modified}, but it was {(value == Deleted ? "deleted" : "written")} at {revision}"
+                    );
             }
         }
     }

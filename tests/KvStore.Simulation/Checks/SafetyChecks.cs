@@ -37,7 +37,9 @@ public sealed class SafetyChecks
         if (_committed.TryAdd(entry.Index, (entry.Term, data)))
             MustBeOnAQuorum(member, entry);
         else if (_committed[entry.Index] != (entry.Term, data))
-            _world.Fail($"member {member} applies another entry at {entry.Index}: term {entry.Term}, first was {_committed[entry.Index].Term}");
+            _world.Fail(
+                $"member {member} applies another entry at {entry.Index}: term {entry.Term}, first was {_committed[entry.Index].Term}"
+            );
     }
 
     /// <summary>D4, M15: once an entry is visible, it must survive any crash.</summary>
@@ -51,7 +53,9 @@ public sealed class SafetyChecks
         }
 
         if (holders <= _logs.Count / 2)
-            _world.Fail($"member {member} applies entry {entry.Index} of term {entry.Term}, which only {holders} of {_logs.Count} have on disk");
+            _world.Fail(
+                $"member {member} applies entry {entry.Index} of term {entry.Term}, which only {holders} of {_logs.Count} have on disk"
+            );
     }
 
     public void OnApplied(MemberId member, LogIndex index, uint stateHash)

@@ -30,7 +30,9 @@ public sealed class StateChecks
     {
         var state = (view.Current, HashOf(view));
         if (!_states.TryAdd(index, state) && _states[index] != state)
-            _world.Fail($"member {member} at entry {index} has revision {state.Current} and hash {state.Item2:x8}, another had {_states[index]}");
+            _world.Fail(
+                $"member {member} at entry {index} has revision {state.Current} and hash {state.Item2:x8}, another had {_states[index]}"
+            );
     }
 
     private uint HashOf(MvccView view)

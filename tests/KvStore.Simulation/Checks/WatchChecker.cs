@@ -9,7 +9,15 @@ namespace KvStore.Simulation;
 /// Checks each response of one watcher, across all its streams and members: no gap, no reorder, no duplicate, no revision split, nothing before its
 /// start, prev_kv right, progress true (W1 to W5).
 /// </summary>
-public sealed class WatchChecker(SimulatedWorld world, EventHistory history, string name, string key, string end, WatchFilters filters, bool wantsPrevious)
+public sealed class WatchChecker(
+    SimulatedWorld world,
+    EventHistory history,
+    string name,
+    string key,
+    string end,
+    WatchFilters filters,
+    bool wantsPrevious
+)
 {
     private Revision _createdAt;
     private int _ofRevision;
@@ -53,7 +61,8 @@ public sealed class WatchChecker(SimulatedWorld world, EventHistory history, str
     }
 
     /// <summary>True when everything that happened has come.</summary>
-    public bool IsComplete => Next > Revision.Zero && (!history.IsWhole(Next) || Expected(history.PositionOf(Next)) is null);
+    public bool IsComplete =>
+        Next > Revision.Zero && (!history.IsWhole(Next) || Expected(history.PositionOf(Next)) is null);
 
     private void OnCreated(WatchResponse response)
     {
@@ -85,7 +94,9 @@ public sealed class WatchChecker(SimulatedWorld world, EventHistory history, str
     {
         world.Sometimes("a watcher was overtaken by compaction");
         if (Next >= compacted || compacted > history.Compacted)
-            Fail($"was told that {compacted} is compacted; it waits for {Next}, and the compaction is at {history.Compacted}");
+            Fail(
+                $"was told that {compacted} is compacted; it waits for {Next}, and the compaction is at {history.Compacted}"
+            );
         Next = compacted;
         Interrupt();
     }
@@ -129,7 +140,9 @@ public sealed class WatchChecker(SimulatedWorld world, EventHistory history, str
         var isDelete = received.Type == Event.Types.EventType.Delete;
         if (expected.IsDelete != isDelete || !expected.KeyValue.Equals(received.Kv))
         {
-            Fail($"got {received.Kv.Key.ToStringUtf8()} of {received.Kv.ModRevision}, where {expected.Key} of {expected.At.Main} was next");
+            Fail(
+                $"got {received.Kv.Key.ToStringUtf8()} of {received.Kv.ModRevision}, where {expected.Key} of {expected.At.Main} was next"
+            );
             return;
         }
 
@@ -137,7 +150,9 @@ public sealed class WatchChecker(SimulatedWorld world, EventHistory history, str
         if (received.PrevKv is null && (previous is null || expected.At.Main <= history.Compacted))
             return;
         if (expected.PreviousIsKnown && !Equals(previous, received.PrevKv))
-            Fail($"got {expected.Key} of {expected.At.Main} with prev_kv of {received.PrevKv?.ModRevision}, but it was {previous?.ModRevision}");
+            Fail(
+                $"got {expected.Key} of {expected.At.Main} with prev_kv of {received.PrevKv?.ModRevision}, but it was {previous?.ModRevision}"
+            );
     }
 
     private EventHistory.Change? Expected(int position) => history.At(Skip(position));

@@ -26,7 +26,8 @@ internal sealed class CatchUpPhase(NodeRun run)
     private SimulatedWorld World => run.World;
 
     /// <summary>The end of a segment stays empty if the next put does not fit into it.</summary>
-    private long PutBytesOnDisk => run.Options.Wal.SegmentBytes / (run.Options.Wal.SegmentBytes / (ValueBytes + AroundValueBytes));
+    private long PutBytesOnDisk =>
+        run.Options.Wal.SegmentBytes / (run.Options.Wal.SegmentBytes / (ValueBytes + AroundValueBytes));
 
     public void Run()
     {
@@ -46,7 +47,10 @@ internal sealed class CatchUpPhase(NodeRun run)
 
         var snapshotsMax = IsLogKept(leader) ? 0 : 1;
         run.Network.SlowDown(late.Id, Math.Max(LinkBytesPerSecondMin, leader.Sizes.TotalBytes / 5));
-        run.Must(() => HasCaughtUp(late) || late.SnapshotsInstalled > installed, "a member gets neither the log nor a snapshot");
+        run.Must(
+            () => HasCaughtUp(late) || late.SnapshotsInstalled > installed,
+            "a member gets neither the log nor a snapshot"
+        );
         if (!HasCaughtUp(late) && World.Chance.Chance(1, 2))
             ReplaceLeader(first, voters.First(member => member != first && member != late));
         run.Must(() => HasCaughtUp(late), "a member behind a slow link does not catch up");
@@ -55,28 +59,38 @@ internal sealed class CatchUpPhase(NodeRun run)
 
         var snapshots = late.SnapshotsBegun - begun;
         if (snapshots > snapshotsMax)
-            World.Fail($"member {late.Id} needed {snapshots} snapshots after {absence}, where {snapshotsMax} are enough");
+            World.Fail(
+                $"member {late.Id} needed {snapshots} snapshots after {absence}, where {snapshotsMax} are enough"
+            );
         World.Sometimes(snapshots > 0 ? "a member caught up with one snapshot" : "a member caught up from the log");
         if (snapshotsMax == 0)
             World.Sometimes("a member had to catch up from the log");
     }
 
-    private bool IsLogKept(KvNode leader) => run.Options is { CatchUpEntries: null } options && _neededBytes <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
+    private bool IsLogKept(KvNode leader) =>
+        run.Options is { CatchUpEntries: null } options
+        && _neededBytes <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
 
     /// <summary>These segments have other entries, too, also overwritten ones. The name of a segment ends with its first index.</summary>
     private long SegmentBytesFrom(NodeMember member, LogIndex first)
     {
         var (disk, folder) = (member.Disk.CopyOfDurable(), run.Options.WalDirectory);
-        var names = disk.List(folder).Where(static name => name.EndsWith(".wal", StringComparison.Ordinal)).Order(StringComparer.Ordinal).ToList();
+        var names = disk.List(folder)
+            .Where(static name => name.EndsWith(".wal", StringComparison.Ordinal))
+            .Order(StringComparer.Ordinal)
+            .ToList();
         var earlier = names.Skip(1).TakeWhile(name => Convert.ToUInt64(name[^20..^4], 16) <= first.Value).Count();
-        return names.Skip(earlier).Sum(name =>
-        {
-            using var segment = disk.Open(Path.Combine(folder, name));
-            return Math.Max(segment.Length, run.Options.Wal.SegmentBytes);
-        });
+        return names
+            .Skip(earlier)
+            .Sum(name =>
+            {
+                using var segment = disk.Open(Path.Combine(folder, name));
+                return Math.Max(segment.Length, run.Options.Wal.SegmentBytes);
+            });
     }
 
-    private bool HasCaughtUp(NodeMember late) => late.IsUp && run.Leader?.Node!.Status.LastIndex <= late.Node!.Status.AppliedIndex;
+    private bool HasCaughtUp(NodeMember late) =>
+        late.IsUp && run.Leader?.Node!.Status.LastIndex <= late.Node!.Status.AppliedIndex;
 
     private void ReplaceLeader(NodeMember leader, NodeMember successor)
     {
@@ -84,21 +98,25 @@ internal sealed class CatchUpPhase(NodeRun run)
         if (World.Chance.Chance(1, 2))
             leader.Kill();
         else
-            leader.Process!.Run(() => leader.Node!.TryAsk(AnyRequest(), new NodeRequest.TransferLeadership(successor.Id)));
+            leader.Process!.Run(() =>
+                leader.Node!.TryAsk(AnyRequest(), new NodeRequest.TransferLeadership(successor.Id))
+            );
     }
 
     private void WriteOn() => World.After(_writePause, () =>
-    {
-        if (_isOver)
-            return;
-        WriteOn();
-        if (run.Leader is not { } leader)
-            return;
-        var (request, value) = (AnyRequest(), new byte[ValueBytes]);
-        World.Chance.Fill(value);
-        _neededBytes += PutBytesOnDisk;
-        leader.Process!.Run(() => leader.Node!.TryPropose(request, ClientCalls.Put(request, NodeClients.Keys, value)));
-    });
+        {
+            if (_isOver)
+                return;
+            WriteOn();
+            if (run.Leader is not { } leader)
+                return;
+            var (request, value) = (AnyRequest(), new byte[ValueBytes]);
+            World.Chance.Fill(value);
+            _neededBytes += PutBytesOnDisk;
+            leader.Process!.Run(() =>
+                leader.Node!.TryPropose(request, ClientCalls.Put(request, NodeClients.Keys, value))
+            );
+        });
 
     private RequestId AnyRequest() => new(World.Chance.NextUInt64() | (1UL << 63));
 }

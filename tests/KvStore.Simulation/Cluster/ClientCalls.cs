@@ -11,7 +11,8 @@ internal static class ClientCalls
     public static byte[] Put(RequestId request, int key, ulong value, int ballast, LeaseId lease) =>
         Command(request, CommandKind.Put, PutBody(key, value, ballast, lease));
 
-    public static byte[] Put(RequestId request, int key, byte[] value) => Command(request, CommandKind.Put, PutBody(key, value, default));
+    public static byte[] Put(RequestId request, int key, byte[] value) =>
+        Command(request, CommandKind.Put, PutBody(key, value, default));
 
     /// <summary>A put of exactly so many bytes.</summary>
     public static byte[] LargestPut(RequestId request, int key, ulong value, int commandBytes)
@@ -25,7 +26,9 @@ internal static class ClientCalls
         }
 
         // A length that takes a byte more when it grows can jump over the aim.
-        return command.Length == commandBytes ? command : Put(request, key, value, ballast - (command.Length - commandBytes), default);
+        return command.Length == commandBytes
+            ? command
+            : Put(request, key, value, ballast - (command.Length - commandBytes), default);
     }
 
     public static byte[] Delete(RequestId request, int key)

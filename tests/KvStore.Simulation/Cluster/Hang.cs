@@ -24,9 +24,10 @@ internal sealed record Hang(string Name, string[] Lanes)
     public static Hang Any(Prng chance) => _all[chance.Below(_all.Length)];
 
     /// <summary>Seconds, and rarely minutes.</summary>
-    public static TimeSpan AnyDuration(SimulatedWorld world) => world.Chance.Chance(1, 40)
-        ? world.Between(TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(3))
-        : world.Between(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(12));
+    public static TimeSpan AnyDuration(SimulatedWorld world) =>
+        world.Chance.Chance(1, 40)
+            ? world.Between(TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(3))
+            : world.Between(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(12));
 
     public void Begin(SimulatedProcess process, TimeSpan duration)
     {

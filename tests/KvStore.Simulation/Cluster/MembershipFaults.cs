@@ -50,12 +50,22 @@ internal sealed class MembershipFaults(NodeRun run)
         if (run.Leader is not { } leader)
             return;
         var members = leader.Node!.Status.Members;
-        if (members.FirstOrDefault(static member => member.IsReadReplica) is { } replica && run.Sites.DrawReplica() && run.Sites.DrawReplica())
+        if (
+            members.FirstOrDefault(static member => member.IsReadReplica) is { } replica
+            && run.Sites.DrawReplica()
+            && run.Sites.DrawReplica()
+        )
         {
             if (run.Sites.DrawReplica())
                 Ask(leader, MembershipRequestKind.Adopt, replica.Id, "made a plain learner", static () => { });
             else
-                Ask(leader, MembershipRequestKind.Promote, replica.Id, "promoted after it was a read replica", static () => { });
+                Ask(
+                    leader,
+                    MembershipRequestKind.Promote,
+                    replica.Id,
+                    "promoted after it was a read replica",
+                    static () => { }
+                );
             return;
         }
 
@@ -73,43 +83,69 @@ internal sealed class MembershipFaults(NodeRun run)
     /// Nothing is left in the middle: no answer that may still let a process join, no process that is about to, no joint membership, and no member
     /// that runs waits for its promotion.
     /// </summary>
-    public bool IsDone => _joining == 0 && (_asked.Count == 0 || World.Now >= _lastAsked + AnsweredWithin) && run.Active.All(member => member is { IsUp: true, Node.Status: var status }
-        && status.Members.All(info => info.Stage == MemberStage.Settled && !(info is { IsLearner: true, AutoPromote: true } && info.Id == status.Self)));
+    public bool IsDone =>
+        _joining == 0
+        && (_asked.Count == 0 || World.Now >= _lastAsked + AnsweredWithin)
+        && run.Active.All(member =>
+            member is { IsUp: true, Node.Status: var status }
+            && status.Members.All(info =>
+                info.Stage == MemberStage.Settled
+                && !(info is { IsLearner: true, AutoPromote: true } && info.Id == status.Self)
+            )
+        );
 
     /// <summary>Switches off who was removed; from the beginning to the end of a run.</summary>
     public void Watch() => World.After(LookAgain, () =>
-    {
-        foreach (var member in run.Active)
         {
-            if (member is not { IsUp: true, Node: { } node })
-                continue;
-            // The leader may promote a learner automatically at any time.
-            if (node.Status.Members.Any(static info => info is { IsLearner: true, AutoPromote: true } || info.Stage != MemberStage.Settled))
-                LastChange = World.Now;
-            // As kvctl's word: a leader that stays. In a cluster of one, the successor alone may still need the vote of who goes.
-            if (!node.Status.IsLeader || node.Status.RemovedMembers.Contains(node.Status.Self))
-                continue;
-            foreach (var removed in node.Status.RemovedMembers)
+            foreach (var member in run.Active)
             {
-                if (_removed.Add(removed))
-                    World.After(World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(3)), () => run.Retire(removed));
+                if (member is not { IsUp: true, Node: { } node })
+                    continue;
+                // The leader may promote a learner automatically at any time.
+                if (
+                    node.Status.Members.Any(static info =>
+                        info is { IsLearner: true, AutoPromote: true } || info.Stage != MemberStage.Settled
+                    )
+                )
+                    LastChange = World.Now;
+                // As kvctl's word: a leader that stays. In a cluster of one, the successor alone may still need the vote of who goes.
+                if (!node.Status.IsLeader || node.Status.RemovedMembers.Contains(node.Status.Self))
+                    continue;
+                foreach (var removed in node.Status.RemovedMembers)
+                {
+                    if (_removed.Add(removed))
+                        World.After(World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(3)), () => run.Retire(removed));
+                }
             }
-        }
 
-        Watch();
-    });
+            Watch();
+        });
 
     private void Add(NodeMember leader, List<Member> voters)
     {
         var id = new MemberId(FirstAdded + _added++);
         if (run.Sites.DrawReplica())
         {
-            Ask(leader, MembershipRequestKind.AddLearner, id, "added as a read replica", () => Join(id), isReplica: true);
+            Ask(
+                leader,
+                MembershipRequestKind.AddLearner,
+                id,
+                "added as a read replica",
+                () => Join(id),
+                isReplica: true
+            );
             return;
         }
 
         var replaces = World.Chance.Chance(1, 2) ? voters[World.Chance.Below(voters.Count)].Id : MemberId.None;
-        Ask(leader, MembershipRequestKind.AddLearner, id, replaces.IsNone ? "added" : "added for another", () => Join(id), replaces);
+        Ask(
+            leader,
+            MembershipRequestKind.AddLearner,
+            id,
+            replaces.IsNone ? "added" : "added for another",
+            () => Join(id),
+            replaces
+        );
     }
 
     private void Join(MemberId id)
@@ -120,26 +156,40 @@ internal sealed class MembershipFaults(NodeRun run)
 
     /// <summary>A process that joins asks the members who they are, until one of them knows it.</summary>
     private void JoinWhenKnown(MemberId id) => World.After(World.Between(TimeSpan.Zero, LookAgain), () =>
-    {
-        foreach (var member in run.Active)
         {
-            if (member is not { IsUp: true, Node.Status: var known } || known.Members.All(other => other.Id != id))
-                continue;
-            run.Join(BootstrapPlan.Join(known.Cluster, id, known.Members));
-            _joining--;
-            return;
-        }
+            foreach (var member in run.Active)
+            {
+                if (member is not { IsUp: true, Node.Status: var known } || known.Members.All(other => other.Id != id))
+                    continue;
+                run.Join(BootstrapPlan.Join(known.Cluster, id, known.Members));
+                _joining--;
+                return;
+            }
 
-        if (_removed.Contains(id))
-            _joining--;
-        else
-            JoinWhenKnown(id);
-    });
+            if (_removed.Contains(id))
+                _joining--;
+            else
+                JoinWhenKnown(id);
+        });
 
     private void Remove(NodeMember leader, MemberId member) =>
-        Ask(leader, MembershipRequestKind.Remove, member, member == leader.Id ? "removed itself as leader" : "removed", static () => { });
+        Ask(
+            leader,
+            MembershipRequestKind.Remove,
+            member,
+            member == leader.Id ? "removed itself as leader" : "removed",
+            static () => { }
+        );
 
-    private void Ask(NodeMember leader, MembershipRequestKind kind, MemberId member, string probe, Action done, MemberId replaces = default, bool isReplica = false)
+    private void Ask(
+        NodeMember leader,
+        MembershipRequestKind kind,
+        MemberId member,
+        string probe,
+        Action done,
+        MemberId replaces = default,
+        bool isReplica = false
+    )
     {
         var request = new RequestId(World.Chance.NextUInt64() | (1UL << 63));
         LastChange = _lastAsked = World.Now;
@@ -151,10 +201,19 @@ internal sealed class MembershipFaults(NodeRun run)
             World.Sometimes("a member was " + probe);
             done();
         };
-        leader.Process!.Run(() => leader.Node!.TryAsk(request, new MembershipRequest
-        {
-            Kind = kind, Member = member, PeerUrls = OddAddresses.Of(request, member), AutoPromote = !replaces.IsNone, Replaces = replaces,
-            IsReadReplica = isReplica,
-        }));
+        leader.Process!.Run(() =>
+            leader.Node!.TryAsk(
+                request,
+                new MembershipRequest
+                {
+                    Kind = kind,
+                    Member = member,
+                    PeerUrls = OddAddresses.Of(request, member),
+                    AutoPromote = !replaces.IsNone,
+                    Replaces = replaces,
+                    IsReadReplica = isReplica,
+                }
+            )
+        );
     }
 }

@@ -49,20 +49,23 @@ internal sealed class NodeClients(NodeRun run)
     {
         using var view = member.Node!.OpenView();
         if (view.Current < History.Heard)
-            World.Fail($"member {member.Id} ended at revision {view.Current}, but a client had heard of {History.Heard}");
+            World.Fail(
+                $"member {member.Id} ended at revision {view.Current}, but a client had heard of {History.Heard}"
+            );
         run.Events.MustEqual(view, view.Current, $"member {member.Id} at the end");
         for (var key = 0; key < Keys; key++)
             Observe(view, key);
     }
 
-    private void AskLater() => World.After(World.Between(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(300)), () =>
-    {
-        if (!_asking)
-            return;
-        if (run.AnyMember() is { IsUp: true } member)
-            member.Process!.Run(() => Ask(member));
-        AskLater();
-    });
+    private void AskLater() =>
+        World.After(World.Between(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(300)), () =>
+        {
+            if (!_asking)
+                return;
+            if (run.AnyMember() is { IsUp: true } member)
+                member.Process!.Run(() => Ask(member));
+            AskLater();
+        });
 
     private void Ask(NodeMember member)
     {
@@ -109,13 +112,19 @@ internal sealed class NodeClients(NodeRun run)
             return;
         }
 
-        Propose(node, request, ClientCalls.Put(request, key, value, World.Chance.Chance(1, 5) ? World.Chance.Below(3000) : 0, lease));
+        Propose(
+            node,
+            request,
+            ClientCalls.Put(request, key, value, World.Chance.Chance(1, 5) ? World.Chance.Below(3000) : 0, lease)
+        );
     }
 
     private void PutIfUnchanged(KvNode node, int key)
     {
         using var view = node.OpenView();
-        var modified = view.TryGet(ClientCalls.Key(key), Revision.Zero, out var version) ? version.Modified.Main : Revision.Zero;
+        var modified = view.TryGet(ClientCalls.Key(key), Revision.Zero, out var version)
+            ? version.Modified.Main
+            : Revision.Zero;
         var value = ++_nextValue;
         var request = Begin(isWrite: false, (_, reply) =>
         {
@@ -140,7 +149,11 @@ internal sealed class NodeClients(NodeRun run)
         if (History.Heard.Value < 20)
             return;
         var request = Begin(isWrite: false, static (_, _) => { });
-        Propose(node, request, ClientCalls.Compact(request, new Revision(History.Heard.Value - World.Chance.Below(20))));
+        Propose(
+            node,
+            request,
+            ClientCalls.Compact(request, new Revision(History.Heard.Value - World.Chance.Below(20)))
+        );
     }
 
     private void Grant(KvNode node)
@@ -164,7 +177,9 @@ internal sealed class NodeClients(NodeRun run)
         {
             History.Forget(request);
             var ttlSeconds = ClientCalls.TimeToLive(reply.Body.Span);
-            World.Sometimes(ttlSeconds > 0 ? "a lease was kept alive" : "a lease was gone when it should be kept alive");
+            World.Sometimes(
+                ttlSeconds > 0 ? "a lease was kept alive" : "a lease was gone when it should be kept alive"
+            );
             if (ttlSeconds > 0)
                 Leases.OnRenewed(lease, asked, ttlSeconds);
         };
@@ -240,7 +255,13 @@ internal sealed class NodeClients(NodeRun run)
     private void Propose(KvNode node, RequestId request, byte[] command)
     {
         // Both ways in, without a draw that would change the runs of all seeds.
-        if (!(request.Value % 2 == 0 ? node.TryPropose(request, command) : node.TryPropose([new Proposal(request, command)])))
+        if (
+            !(
+                request.Value % 2 == 0
+                    ? node.TryPropose(request, command)
+                    : node.TryPropose([new Proposal(request, command)])
+            )
+        )
             GiveUp(request);
     }
 

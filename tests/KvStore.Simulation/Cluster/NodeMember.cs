@@ -24,7 +24,10 @@ internal sealed class NodeMember : IReplies<Reply>
         Disk = new SimulatedDisk(run.World.Chance.Fork());
         Disk.CreateDirectory(run.Options.DataDirectory);
         Disk.SyncDirectory("/");
-        _stores = new SimulatedStoreProvider(run.World.Chance.Fork(), new SimulatedStoreOptions { BeforeCall = BeforeStoreCall });
+        _stores = new SimulatedStoreProvider(
+            run.World.Chance.Fork(),
+            new SimulatedStoreOptions { BeforeCall = BeforeStoreCall }
+        );
     }
 
     public MemberId Id { get; }
@@ -52,12 +55,23 @@ internal sealed class NodeMember : IReplies<Reply>
         if (IsRetired || Process is { IsAlive: true })
             return;
         Node = null;
-        var process = new SimulatedProcess(_run.World, Id, OnEnded) { LaneDelay = _run.LaneDelay, LaneCapacity = _run.LaneCapacity };
+        var process = new SimulatedProcess(_run.World, Id, OnEnded)
+        {
+            LaneDelay = _run.LaneDelay,
+            LaneCapacity = _run.LaneCapacity,
+        };
         Process = process;
         _run.World.Note($"member {Id} starts");
         process.Run(() =>
         {
-            var node = KvNode.Start(DoorsOf(process), _run.Options with { Priority = _run.Sites.PriorityOf(Id) }, _plan);
+            var node = KvNode.Start(
+                DoorsOf(process),
+                _run.Options with
+                {
+                    Priority = _run.Sites.PriorityOf(Id),
+                },
+                _plan
+            );
             Node = node;
             Shown = Revision.Zero;
             using (var view = node.OpenView())
@@ -114,24 +128,25 @@ internal sealed class NodeMember : IReplies<Reply>
         _run.Archive?.OnApplied(Id, node, index);
     }
 
-    private NodePlatform DoorsOf(SimulatedProcess process) => new()
-    {
-        Files = Disk,
-        Stores = _stores,
-        Network = _run.Network.LinkOf(process),
-        Lanes = new SimulatedLanes(process),
-        Replies = this,
-        Trace = new NodeTrace(this, _run),
-        Changes = _run.Archive?.Observe(process, Disk),
-        Now = () => process.Now,
-        Seed = _run.World.Chance.NextUInt64(),
-    };
+    private NodePlatform DoorsOf(SimulatedProcess process) =>
+        new()
+        {
+            Files = Disk,
+            Stores = _stores,
+            Network = _run.Network.LinkOf(process),
+            Lanes = new SimulatedLanes(process),
+            Replies = this,
+            Trace = new NodeTrace(this, _run),
+            Changes = _run.Archive?.Observe(process, Disk),
+            Now = () => process.Now,
+            Seed = _run.World.Chance.NextUInt64(),
+        };
 
     private void TickLater(SimulatedProcess process, KvNode node) => process.After(_run.Options.TickInterval, () =>
-    {
-        node.Tick(process.Now);
-        TickLater(process, node);
-    });
+        {
+            node.Tick(process.Now);
+            TickLater(process, node);
+        });
 
     private void BeforeStoreCall(StoreCall call)
     {
@@ -183,7 +198,9 @@ internal sealed class NodeMember : IReplies<Reply>
     /// </summary>
     private void RotBit()
     {
-        var segments = Disk.List(_run.Options.WalDirectory).Where(static name => name.EndsWith(".wal", StringComparison.Ordinal)).ToList();
+        var segments = Disk.List(_run.Options.WalDirectory)
+            .Where(static name => name.EndsWith(".wal", StringComparison.Ordinal))
+            .ToList();
         if (segments.Count < 2)
             return;
         var path = _run.Options.WalDirectory + "/" + segments[_run.World.Chance.Below(segments.Count - 1)];
@@ -206,7 +223,8 @@ internal sealed class NodeMember : IReplies<Reply>
 
     private sealed class Inbox(KvNode node) : IPeerInbox
     {
-        public bool TryReceive(MemberId from, PeerChannel channel, ReadOnlyMemory<byte> frame) => node.TryReceive(from, channel, frame);
+        public bool TryReceive(MemberId from, PeerChannel channel, ReadOnlyMemory<byte> frame) =>
+            node.TryReceive(from, channel, frame);
 
         public void OnUnreachable(MemberId member) => node.OnUnreachable(member);
     }

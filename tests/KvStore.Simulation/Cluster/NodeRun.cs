@@ -69,7 +69,14 @@ public sealed class NodeRun
             _watchers.Add(new WatchClient(this, i));
         var founders = new List<Member>();
         for (var i = 1; i <= Plan.Members; i++)
-            founders.Add(new Member { Id = new MemberId((ulong)i), Name = $"m{i}", PeerUrls = [$"http://m{i}:2380"] });
+            founders.Add(
+                new Member
+                {
+                    Id = new MemberId((ulong)i),
+                    Name = $"m{i}",
+                    PeerUrls = [$"http://m{i}:2380"],
+                }
+            );
         foreach (var founder in founders)
             _members[founder.Id] = new NodeMember(this, BootstrapPlan.Found(new ClusterId(0xC1), founder.Id, founders));
         _active.AddRange(_members.Values);
@@ -127,14 +134,25 @@ public sealed class NodeRun
         run.Archive?.Finish();
         run.History.CheckSightings(run.Events);
         return new RunResult(
-            seed, run.World.Failure, run.World.Transcript.Hash, run.World.Transcript.Events, run.States.Terms, run.States.States,
-            run.History.Asked, run.History.Answered, run._crashes, run.World.Reached);
+            seed,
+            run.World.Failure,
+            run.World.Transcript.Hash,
+            run.World.Transcript.Events,
+            run.States.Terms,
+            run.States.States,
+            run.History.Asked,
+            run.History.Answered,
+            run._crashes,
+            run.World.Reached
+        );
     }
 
     internal void OnEnded(MemberId member, string why)
     {
         _crashes++;
-        World.Sometimes("a process ended: " + (why.StartsWith("storage", StringComparison.Ordinal) ? "storage failed" : why));
+        World.Sometimes(
+            "a process ended: " + (why.StartsWith("storage", StringComparison.Ordinal) ? "storage failed" : why)
+        );
         World.Note($"member {member} ended: {why}");
         LearnVoters(_members[member]);
     }
@@ -196,11 +214,18 @@ public sealed class NodeRun
         if (_sick.LaneDelay(lane) is { } slow)
             return slow;
         if (lane == "log")
-            return World.Between(TimeSpan.FromMicroseconds(50), IsHealed ? TimeSpan.FromMilliseconds(2) : Plan.SlowSync + TimeSpan.FromMilliseconds(1));
-        return World.Between(TimeSpan.FromMicroseconds(1), !IsHealed && lane == Faults.SlowLane ? Faults.SlowLaneDelay : TimeSpan.FromMicroseconds(200));
+            return World.Between(
+                TimeSpan.FromMicroseconds(50),
+                IsHealed ? TimeSpan.FromMilliseconds(2) : Plan.SlowSync + TimeSpan.FromMilliseconds(1)
+            );
+        return World.Between(
+            TimeSpan.FromMicroseconds(1),
+            !IsHealed && lane == Faults.SlowLane ? Faults.SlowLaneDelay : TimeSpan.FromMicroseconds(200)
+        );
     }
 
-    internal int LaneCapacity(string lane, int capacity) => Faults.LaneCapacityMax is { } max ? Math.Min(max, capacity) : capacity;
+    internal int LaneCapacity(string lane, int capacity) =>
+        Faults.LaneCapacityMax is { } max ? Math.Min(max, capacity) : capacity;
 
     private void RunSafetyPhase()
     {
@@ -211,7 +236,9 @@ public sealed class NodeRun
             watcher.Begin();
         _operator.Watch();
         Repeat(Faults.MembershipEvery, _operator.Change);
-        Repeat(Faults.DiskFullEvery, () => AnyMember().FillDisk(World.Between(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(8))));
+        Repeat(Faults.DiskFullEvery, () =>
+            AnyMember().FillDisk(World.Between(TimeSpan.FromMilliseconds(100), TimeSpan.FromSeconds(8)))
+        );
         Repeat(Plan.CrashEvery, () => AnyMember().Kill());
         Repeat(Plan.DiskFaultEvery, BreakADisk);
         Repeat(Plan.CutEvery, () => Network.CutSome(_members.Keys, World.Chance));
@@ -220,7 +247,13 @@ public sealed class NodeRun
         Repeat(Faults.HangEvery, HangOne);
         Repeat(Faults.SlowLinkEvery, SlowDownALink);
         Repeat(Faults.LongAbsenceEvery, SendOneAway);
-        Repeat(Plan.TransferEvery, () => AnyMember().Node?.TryAsk(new RequestId(World.Chance.NextUInt64() | (1UL << 63)), new NodeRequest.TransferLeadership(AnyMember().Id)));
+        Repeat(Plan.TransferEvery, () =>
+            AnyMember()
+                .Node?.TryAsk(
+                    new RequestId(World.Chance.NextUInt64() | (1UL << 63)),
+                    new NodeRequest.TransferLeadership(AnyMember().Id)
+                )
+        );
         World.RunUntil(new Instant(SafetyPhase.Ticks));
     }
 
@@ -280,11 +313,23 @@ public sealed class NodeRun
         && _active.Select(m => m.Node!.Status.AppliedIndex).Distinct().Count() == 1;
 
     /// <summary>True if all members follow one leader, no replacement goes on, the removed ones are switched off, and no earlier fault will have an effect any more.</summary>
-    private bool HasSettled() => World.Now > _faultsEnd && _operator.IsDone && Leader?.Node!.Status is { } leader
-        && _active.TrueForAll(m => m.IsUp && m.Node!.Status.Leader == leader.Self && !leader.RemovedMembers.Contains(m.Id));
+    private bool HasSettled() =>
+        World.Now > _faultsEnd
+        && _operator.IsDone
+        && Leader?.Node!.Status is { } leader
+        && _active.TrueForAll(m =>
+            m.IsUp && m.Node!.Status.Leader == leader.Self && !leader.RemovedMembers.Contains(m.Id)
+        );
 
-    private string Where() => string.Join(' ', _active.Select(m =>
-        $"{m.Id}:{(m.IsUp ? "up" : "down")} leader {m.Node?.Status.Leader} applied {m.Node?.Status.AppliedIndex}/{m.Node?.Status.CommitIndex} {m.Node?.Status.Quarantine}").Concat(_watchers.Select(static w => w.Where)));
+    private string Where() =>
+        string.Join(
+            ' ',
+            _active
+                .Select(m =>
+                    $"{m.Id}:{(m.IsUp ? "up" : "down")} leader {m.Node?.Status.Leader} applied {m.Node?.Status.AppliedIndex}/{m.Node?.Status.CommitIndex} {m.Node?.Status.Quarantine}"
+                )
+                .Concat(_watchers.Select(static w => w.Where))
+        );
 
     private void BreakADisk()
     {
@@ -342,42 +387,52 @@ public sealed class NodeRun
     internal NodeMember AnyMember() => _active[World.Chance.Below(_active.Count)];
 
     /// <summary>Derived from numbers that were drawn, so that known seeds keep their runs.</summary>
-    private static NodeOptions WithLittleMemory(NodeOptions drawn) => drawn.SweepVersionsMax % 2 == 0 ? drawn : drawn with
-    {
-        LogChunkEntriesMax = 1 + (drawn.SweepVersionsMax % 7),
-        LoadedLogBytesMax = drawn.SnapshotChunkBytes,
-        Wal = drawn.Wal with { LoadedBytesMax = drawn.SnapshotChunkBytes },
-        Watch = drawn.Watch with { LiveBytesMax = drawn.Watch.SliceBytesMax },
-    };
+    private static NodeOptions WithLittleMemory(NodeOptions drawn) =>
+        drawn.SweepVersionsMax % 2 == 0
+            ? drawn
+            : drawn with
+            {
+                LogChunkEntriesMax = 1 + (drawn.SweepVersionsMax % 7),
+                LoadedLogBytesMax = drawn.SnapshotChunkBytes,
+                Wal = drawn.Wal with { LoadedBytesMax = drawn.SnapshotChunkBytes },
+                Watch = drawn.Watch with { LiveBytesMax = drawn.Watch.SliceBytesMax },
+            };
 
-    private static NodeOptions DrawOptions(Prng chance) => new()
-    {
-        CommandBytesMax = chance.Chance(1, 100) ? new NodeOptions { DataDirectory = "any" }.CommandBytesMax : 1 << (int)chance.Between(12, 16),
-        DataDirectory = "/data",
-        Wal = new Wal.WalOptions { SegmentBytes = 4096L << chance.Below(5), BufferBytesMax = 1 << (int)chance.Between(10, 16) },
-        CatchUpBytes = 1L << (int)chance.Between(11, 16),
-        CatchUpEntries = chance.Chance(1, 2) ? (ulong)chance.Between(5, 100) : null,
-        CompactLogEvery = (ulong)chance.Between(5, 100),
-        FlushInterval = TimeSpan.FromMilliseconds(chance.Between(200, 5000)),
-        FlushAfterEntries = (ulong)chance.Between(20, 500),
-        SnapshotChunkBytes = 1 << (int)chance.Between(8, 14),
-        SnapshotChunkBytesMax = 1 << (int)chance.Between(14, 16),
-        ConsensusBatchMax = chance.Chance(1, 4) ? 1 : 64,
-        ApplyBatchMax = chance.Chance(1, 4) ? 1 : 64,
-        SweepVersionsMax = (int)chance.Between(1, 64),
-        BacklogBytesMax = chance.Chance(1, 2) ? 1L << (int)chance.Between(12, 18) : 64L << 20,
-        PreVote = chance.Chance(3, 4),
-        Watch = new WatchLaneOptions
+    private static NodeOptions DrawOptions(Prng chance) =>
+        new()
         {
-            Prng = new Prng(0),
-            StreamFramesMax = (int)chance.Between(1, 30),
-            StreamBytesMax = 1 << (int)chance.Between(6, 20),
-            FrameBytesMax = 1 << (int)chance.Between(6, 18),
-            FragmentBytes = 1 << (int)chance.Between(7, 14),
-            SliceRevisionsMax = (int)chance.Between(1, 50),
-            SliceBytesMax = 1 << (int)chance.Between(6, 20),
-            SliceWatchersMax = (int)chance.Between(1, 8),
-            ProgressInterval = TimeSpan.FromMilliseconds(chance.Between(100, 5000)),
-        },
-    };
+            CommandBytesMax = chance.Chance(1, 100)
+                ? new NodeOptions { DataDirectory = "any" }.CommandBytesMax
+                : 1 << (int)chance.Between(12, 16),
+            DataDirectory = "/data",
+            Wal = new Wal.WalOptions
+            {
+                SegmentBytes = 4096L << chance.Below(5),
+                BufferBytesMax = 1 << (int)chance.Between(10, 16),
+            },
+            CatchUpBytes = 1L << (int)chance.Between(11, 16),
+            CatchUpEntries = chance.Chance(1, 2) ? (ulong)chance.Between(5, 100) : null,
+            CompactLogEvery = (ulong)chance.Between(5, 100),
+            FlushInterval = TimeSpan.FromMilliseconds(chance.Between(200, 5000)),
+            FlushAfterEntries = (ulong)chance.Between(20, 500),
+            SnapshotChunkBytes = 1 << (int)chance.Between(8, 14),
+            SnapshotChunkBytesMax = 1 << (int)chance.Between(14, 16),
+            ConsensusBatchMax = chance.Chance(1, 4) ? 1 : 64,
+            ApplyBatchMax = chance.Chance(1, 4) ? 1 : 64,
+            SweepVersionsMax = (int)chance.Between(1, 64),
+            BacklogBytesMax = chance.Chance(1, 2) ? 1L << (int)chance.Between(12, 18) : 64L << 20,
+            PreVote = chance.Chance(3, 4),
+            Watch = new WatchLaneOptions
+            {
+                Prng = new Prng(0),
+                StreamFramesMax = (int)chance.Between(1, 30),
+                StreamBytesMax = 1 << (int)chance.Between(6, 20),
+                FrameBytesMax = 1 << (int)chance.Between(6, 18),
+                FragmentBytes = 1 << (int)chance.Between(7, 14),
+                SliceRevisionsMax = (int)chance.Between(1, 50),
+                SliceBytesMax = 1 << (int)chance.Between(6, 20),
+                SliceWatchersMax = (int)chance.Between(1, 8),
+                ProgressInterval = TimeSpan.FromMilliseconds(chance.Between(100, 5000)),
+            },
+        };
 }

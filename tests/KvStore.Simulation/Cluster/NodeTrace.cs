@@ -12,7 +12,9 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
     public void Emit(in TraceEvent traceEvent)
     {
         run.World.Sometimes(traceEvent.Kind.ToString());
-        run.World.Note($"member {member.Id} {traceEvent.Kind} {traceEvent.A} {traceEvent.B} {traceEvent.C} {traceEvent.Detail}");
+        run.World.Note(
+            $"member {member.Id} {traceEvent.Kind} {traceEvent.A} {traceEvent.B} {traceEvent.C} {traceEvent.Detail}"
+        );
         switch (traceEvent.Kind)
         {
             case TraceKind.BecameLeader:
@@ -31,7 +33,8 @@ internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
                 run.World.Sometimes("a member entered a joint membership");
                 break;
             // N-12. One process applies each index once, so a request that it sees again is in the log twice.
-            case TraceKind.EntryApplied when CommandFields.TryRead(traceEvent.Data.Span, out var command) && !command.Request.IsNone:
+            case TraceKind.EntryApplied
+                when CommandFields.TryRead(traceEvent.Data.Span, out var command) && !command.Request.IsNone:
                 if (!_applied.Add(command.Request))
                     run.World.Fail($"member {member.Id} has applied request {command.Request} twice");
                 break;

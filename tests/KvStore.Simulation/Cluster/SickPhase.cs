@@ -41,7 +41,8 @@ internal sealed class SickPhase(NodeRun run)
     }
 
     /// <summary>Null if the lane has its usual speed.</summary>
-    public TimeSpan? LaneDelay(string lane) => lane == _slowLane ? World.Between(TimeSpan.FromSeconds(1.1), TimeSpan.FromSeconds(2.5)) : null;
+    public TimeSpan? LaneDelay(string lane) =>
+        lane == _slowLane ? World.Between(TimeSpan.FromSeconds(1.1), TimeSpan.FromSeconds(2.5)) : null;
 
     public void Run()
     {
@@ -66,7 +67,9 @@ internal sealed class SickPhase(NodeRun run)
         var sick = new List<NodeMember>();
         while (sick.Count < count)
         {
-            sick.Add(sick.Count == 0 && World.Chance.Chance(2, 3) ? run.Leader! : sound[World.Chance.Below(sound.Count)]);
+            sick.Add(
+                sick.Count == 0 && World.Chance.Chance(2, 3) ? run.Leader! : sound[World.Chance.Below(sound.Count)]
+            );
             sound.Remove(sick[^1]);
         }
 
@@ -98,7 +101,9 @@ internal sealed class SickPhase(NodeRun run)
         World.Note($"member {odd.Id} can only {(isDeaf ? "send" : "receive")}");
         foreach (var other in run.Active)
             run.Network.Cut(isDeaf ? other.Id : odd.Id, isDeaf ? odd.Id : other.Id);
-        CheckFor(TimeSpan.FromSeconds(12), () => MustBeAnswered(isDeaf && leads ? _waitMaxOneWay : _waitMax, "a member is cut off one way"));
+        CheckFor(TimeSpan.FromSeconds(12), () =>
+            MustBeAnswered(isDeaf && leads ? _waitMaxOneWay : _waitMax, "a member is cut off one way")
+        );
         if (!leads && sound[0].Node!.Status.Term != term)
             World.Fail("a follower that is cut off one way has caused an election");
         run.Network.Heal();
@@ -117,7 +122,7 @@ internal sealed class SickPhase(NodeRun run)
     /// <summary>Runs the check in each tick.</summary>
     private void CheckFor(TimeSpan duration, Action check)
     {
-        for (var end = World.Now + duration; World.Failure is null && World.Now < end;)
+        for (var end = World.Now + duration; World.Failure is null && World.Now < end; )
         {
             World.RunUntil(World.Now + run.Options.TickInterval);
             check();
@@ -126,14 +131,23 @@ internal sealed class SickPhase(NodeRun run)
 
     private void MustBeAnswered(TimeSpan waitMax, string fault)
     {
-        if (_clients.Select(static client => client.LongestWait).FirstOrDefault(wait => wait?.Time > waitMax) is var (what, time))
+        if (
+            _clients.Select(static client => client.LongestWait).FirstOrDefault(wait => wait?.Time > waitMax)
+            is var (what, time)
+        )
             World.Fail($"a {what} at a sound member has waited for {time}, while {fault}");
     }
 
     /// <summary>The services end streams after two election timeouts.</summary>
     private void MustKeepClients(List<NodeMember> members)
     {
-        if (members.Find(member => member.Node!.Stall is { IsHang: true, SendsClientsAway: true } stall && stall.Duration >= 2 * run.Options.ElectionTimeout) is { } sick)
+        if (
+            members.Find(member =>
+                member.Node!.Stall is { IsHang: true, SendsClientsAway: true } stall
+                && stall.Duration >= 2 * run.Options.ElectionTimeout
+            ) is
+            { } sick
+        )
             World.Fail($"member {sick.Id} sends its clients away, although no other member is better");
     }
 

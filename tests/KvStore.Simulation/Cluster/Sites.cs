@@ -42,8 +42,13 @@ internal sealed class Sites
     {
         var zone = _chance.Below(Zones);
         World.Sometimes("fault: a site is cut off");
-        foreach (var (inside, outside) in _run.Active.Where(member => ZoneOf(member.Id) == zone).SelectMany(
-            inside => _run.Active.Where(member => ZoneOf(member.Id) != zone).Select(outside => (inside.Id, outside.Id))))
+        foreach (
+            var (inside, outside) in _run
+                .Active.Where(member => ZoneOf(member.Id) == zone)
+                .SelectMany(inside =>
+                    _run.Active.Where(member => ZoneOf(member.Id) != zone).Select(outside => (inside.Id, outside.Id))
+                )
+        )
         {
             _run.Network.Cut(inside, outside);
             _run.Network.Cut(outside, inside);
@@ -67,6 +72,11 @@ internal sealed class Sites
 
     private static int ZoneOf(MemberId member) => (int)(member.Value % Zones);
 
-    private bool IsLedByTheBest() => _run.Leader?.Node!.Status is { } leader && _run.Active.All(member => member.Node!.Status is var status
-        && status.Leader == leader.Self && (status.Role == NodeRole.Learner || PriorityOf(member.Id) <= PriorityOf(leader.Self)));
+    private bool IsLedByTheBest() =>
+        _run.Leader?.Node!.Status is { } leader
+        && _run.Active.All(member =>
+            member.Node!.Status is var status
+            && status.Leader == leader.Self
+            && (status.Role == NodeRole.Learner || PriorityOf(member.Id) <= PriorityOf(leader.Self))
+        );
 }

@@ -24,7 +24,9 @@ internal sealed class SteadyClient(NodeRun run, NodeMember member)
 
     /// <summary>The call that has waited longest, if any waits.</summary>
     public (string What, TimeSpan Time)? LongestWait =>
-        _waitingSince.Count > 0 && _waitingSince.MinBy(static call => call.Value.Ticks) is var (what, since) ? (what, World.Now - since) : null;
+        _waitingSince.Count > 0 && _waitingSince.MinBy(static call => call.Value.Ticks) is var (what, since)
+            ? (what, World.Now - since)
+            : null;
 
     public bool IsIdle => _waitingSince.Count == 0;
 
@@ -35,11 +37,11 @@ internal sealed class SteadyClient(NodeRun run, NodeMember member)
         Propose("grant", request => ClientCalls.LeaseGrant(request, lease, TtlSeconds), then);
 
     public void Begin(LeaseId lease) => Grant(lease, () =>
-    {
-        Lease = lease;
-        Write();
-        Renew();
-    });
+        {
+            Lease = lease;
+            Write();
+            Renew();
+        });
 
     public void Stop() => _isStopped = true;
 
@@ -52,7 +54,11 @@ internal sealed class SteadyClient(NodeRun run, NodeMember member)
     }
 
     private void Write() =>
-        Propose("write", static request => ClientCalls.Put(request, NodeClients.Keys, request.Value, 0, default), () => Later(Write));
+        Propose(
+            "write",
+            static request => ClientCalls.Put(request, NodeClients.Keys, request.Value, 0, default),
+            () => Later(Write)
+        );
 
     private void Propose(string what, Func<RequestId, byte[]> command, Action then)
     {
@@ -85,17 +91,19 @@ internal sealed class SteadyClient(NodeRun run, NodeMember member)
         }
 
         var request = Expect(OnRenewed);
-        leader.Process!.Run(() => RefuseUnless(leader.Node!.TryAsk(request, new NodeRequest.KeepAlive(Lease)), request));
+        leader.Process!.Run(() =>
+            RefuseUnless(leader.Node!.TryAsk(request, new NodeRequest.KeepAlive(Lease)), request)
+        );
         FollowLeader(request, id);
     }
 
     private void FollowLeader(RequestId request, MemberId asked) => World.After(_retry, () =>
-    {
-        if (member.Node!.Status.Leader != asked)
-            OnReply(request, Reply.Refused(request, EtcdErrors.LeaderChanged));
-        else if (_calls.ContainsKey(request))
-            FollowLeader(request, asked);
-    });
+        {
+            if (member.Node!.Status.Leader != asked)
+                OnReply(request, Reply.Refused(request, EtcdErrors.LeaderChanged));
+            else if (_calls.ContainsKey(request))
+                FollowLeader(request, asked);
+        });
 
     private void OnRenewed(Reply reply)
     {
@@ -126,8 +134,8 @@ internal sealed class SteadyClient(NodeRun run, NodeMember member)
     }
 
     private void Later(Action next) => World.After(_pause, () =>
-    {
-        if (!_isStopped)
-            next();
-    });
+        {
+            if (!_isStopped)
+                next();
+        });
 }

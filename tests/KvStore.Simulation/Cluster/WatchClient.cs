@@ -30,16 +30,22 @@ internal sealed class WatchClient(NodeRun run, int number)
 
     public bool IsComplete => _watchers.TrueForAll(static watcher => watcher.IsComplete);
 
-    public string Where => string.Join(' ', _watchers.Where(static w => !w.IsComplete).Select(w => $"client {number} [{w.Key},{w.End}) waits for {w.Next} on {_session?.Member}"));
+    public string Where =>
+        string.Join(
+            ' ',
+            _watchers
+                .Where(static w => !w.IsComplete)
+                .Select(w => $"client {number} [{w.Key},{w.End}) waits for {w.Next} on {_session?.Member}")
+        );
 
     public void Begin() => World.After(World.Between(TimeSpan.Zero, LookAgain), () =>
-    {
-        if (_session is not { IsAlive: true } || (!_run.IsHealed && Chance(20)))
-            Resume();
-        else if (Chance(5))
-            _session.RequestProgress();
-        Begin();
-    });
+        {
+            if (_session is not { IsAlive: true } || (!_run.IsHealed && Chance(20)))
+                Resume();
+            else if (Chance(5))
+                _session.RequestProgress();
+            Begin();
+        });
 
     private void Resume()
     {
@@ -56,7 +62,8 @@ internal sealed class WatchClient(NodeRun run, int number)
             _watchers.RemoveAt(World.Chance.Below(_watchers.Count));
         while (_watchers.Count == 0 || (!_run.IsHealed && _watchers.Count < WatchersMax && Chance(2)))
             _watchers.Add(MakeWatcher());
-        _slowness = _run.IsHealed || Chance(2) ? Prompt : World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1));
+        _slowness =
+            _run.IsHealed || Chance(2) ? Prompt : World.Between(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1));
         var attempt = ++_attempts;
         if (_run.AnyMember() is not { IsUp: true } member)
             return;
@@ -76,8 +83,21 @@ internal sealed class WatchClient(NodeRun run, int number)
             1 => (KeyName(World.Chance.Below(NodeClients.Keys)), "\0"),
             _ => (KeyName(World.Chance.Below(3)), KeyName(3 + World.Chance.Below(NodeClients.Keys - 3))),
         };
-        var filters = World.Chance.Below(6) switch { 0 => WatchFilters.NoPut, 1 => WatchFilters.NoDelete, _ => WatchFilters.None };
-        var judge = new WatchChecker(World, _run.Events, $"{number}.{++_made}", key, end, filters, wantsPrevious: Chance(2));
+        var filters = World.Chance.Below(6) switch
+        {
+            0 => WatchFilters.NoPut,
+            1 => WatchFilters.NoDelete,
+            _ => WatchFilters.None,
+        };
+        var judge = new WatchChecker(
+            World,
+            _run.Events,
+            $"{number}.{++_made}",
+            key,
+            end,
+            filters,
+            wantsPrevious: Chance(2)
+        );
         switch (World.Chance.Below(4))
         {
             case 0:
@@ -86,7 +106,11 @@ internal sealed class WatchClient(NodeRun run, int number)
                 judge.StartAt(new Revision(_run.Events.Known.Value + World.Chance.Between(1, 30)));
                 break;
             default:
-                judge.StartAt(new Revision(World.Chance.Between(Math.Max(1, _run.Events.Compacted.Value), _run.Events.Known.Value)));
+                judge.StartAt(
+                    new Revision(
+                        World.Chance.Between(Math.Max(1, _run.Events.Compacted.Value), _run.Events.Known.Value)
+                    )
+                );
                 World.Sometimes("a watcher began in the past");
                 break;
         }
@@ -163,36 +187,39 @@ internal sealed class WatchClient(NodeRun run, int number)
             return true;
         }
 
-        public void Flush()
-        {
-        }
+        public void Flush() { }
 
         public WatchCredit AskForCredit() => _credit.Ask();
 
-        public void GiveUp()
-        {
-        }
+        public void GiveUp() { }
 
         private void Create(WatchChecker judge)
         {
             var watchId = _judges.Count + 1L;
             _judges[watchId] = judge;
-            Post(WatchMessage.CreateWatcher(_id, new WatcherRequest(
-                System.Text.Encoding.Latin1.GetBytes(judge.Key),
-                System.Text.Encoding.Latin1.GetBytes(judge.End),
-                judge.Next,
-                watchId,
-                judge.Filters,
-                judge.WantsPrevious,
-                WantsProgress: _client.Chance(2),
-                MayFragment: _client.Chance(2))));
+            Post(
+                WatchMessage.CreateWatcher(
+                    _id,
+                    new WatcherRequest(
+                        System.Text.Encoding.Latin1.GetBytes(judge.Key),
+                        System.Text.Encoding.Latin1.GetBytes(judge.End),
+                        judge.Next,
+                        watchId,
+                        judge.Filters,
+                        judge.WantsPrevious,
+                        WantsProgress: _client.Chance(2),
+                        MayFragment: _client.Chance(2)
+                    )
+                )
+            );
         }
 
-        private void SendLater(WatchCredit credit) => Later(() =>
-        {
-            if (!_credit.TryKeep(credit))
-                Return(credit);
-        });
+        private void SendLater(WatchCredit credit) =>
+            Later(() =>
+            {
+                if (!_credit.TryKeep(credit))
+                    Return(credit);
+            });
 
         private void Return(WatchCredit credit)
         {
@@ -200,7 +227,11 @@ internal sealed class WatchClient(NodeRun run, int number)
                 Later(() => Return(credit));
         }
 
-        private void Later(Action act) => _process.After(_client.World.Between(TimeSpan.Zero, _client._run.IsHealed ? Prompt : _client._slowness), act);
+        private void Later(Action act) =>
+            _process.After(
+                _client.World.Between(TimeSpan.Zero, _client._run.IsHealed ? Prompt : _client._slowness),
+                act
+            );
 
         /// <summary>A member that refuses a message of a stream loses the stream: nothing on it may be missing.</summary>
         private void Post(in WatchMessage message)

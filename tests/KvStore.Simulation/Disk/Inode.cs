@@ -127,7 +127,7 @@ internal sealed class Inode : DiskNode
             yield break;
         }
 
-        for (var from = 0; from < change.Bytes.Length;)
+        for (var from = 0; from < change.Bytes.Length; )
         {
             var inSector = SectorBytes - (int)((change.Offset + from) % SectorBytes);
             var to = Math.Min(change.Bytes.Length, from + inSector);

@@ -4,7 +4,5 @@ namespace KvStore.Simulation;
 public sealed class SimulatedCrashException : Exception
 {
     public SimulatedCrashException()
-        : base("the simulated process has ended")
-    {
-    }
+        : base("the simulated process has ended") { }
 }

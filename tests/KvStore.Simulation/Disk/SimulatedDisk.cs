@@ -148,53 +148,56 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     public void CreateDirectory(string path) => Call(DiskCall.CreateDirectory, path, () =>
-    {
-        var node = _root;
-        foreach (var part in Parts(path))
         {
-            if (!node.Names.TryGetValue(part, out var next))
+            var node = _root;
+            foreach (var part in Parts(path))
             {
-                next = new DirectoryNode();
-                node.Set(part, next);
-            }
+                if (!node.Names.TryGetValue(part, out var next))
+                {
+                    next = new DirectoryNode();
+                    node.Set(part, next);
+                }
 
-            node = next as DirectoryNode ?? throw new StorageException(StorageFailure.Io, $"create directory {path}: {part} is a file");
-        }
-    });
+                node =
+                    next as DirectoryNode
+                    ?? throw new StorageException(StorageFailure.Io, $"create directory {path}: {part} is a file");
+            }
+        });
 
     public void Rename(string from, string to) => Call(DiskCall.Rename, from, () =>
-    {
-        var (source, oldName) = Parent(from);
-        var (target, newName) = Parent(to);
-        if (!source.Names.TryGetValue(oldName, out var node))
-            throw new StorageException(StorageFailure.NotFound, $"rename {from}: not found");
-        if (ReferenceEquals(source, target))
         {
-            source.Rename(oldName, newName, node);
-            return;
-        }
+            var (source, oldName) = Parent(from);
+            var (target, newName) = Parent(to);
+            if (!source.Names.TryGetValue(oldName, out var node))
+                throw new StorageException(StorageFailure.NotFound, $"rename {from}: not found");
+            if (ReferenceEquals(source, target))
+            {
+                source.Rename(oldName, newName, node);
+                return;
+            }
 
-        target.Set(newName, node);
-        source.Remove(oldName);
-    });
+            target.Set(newName, node);
+            source.Remove(oldName);
+        });
 
     public void Delete(string path) => Call(DiskCall.Delete, path, () =>
-    {
-        if (TryFind(path) is not Inode)
-            return;
-        var (directory, name) = Parent(path);
-        directory.Remove(name);
-    });
+        {
+            if (TryFind(path) is not Inode)
+                return;
+            var (directory, name) = Parent(path);
+            directory.Remove(name);
+        });
 
     public void DeleteDirectory(string path) => Call(DiskCall.DeleteDirectory, path, () =>
-    {
-        if (TryFind(path) is not DirectoryNode)
-            return;
-        var (directory, name) = Parent(path);
-        directory.Remove(name);
-    });
+        {
+            if (TryFind(path) is not DirectoryNode)
+                return;
+            var (directory, name) = Parent(path);
+            directory.Remove(name);
+        });
 
-    public void SyncDirectory(string path) => Call(DiskCall.SyncDirectory, path, () => Find<DirectoryNode>(path).Sync());
+    public void SyncDirectory(string path) =>
+        Call(DiskCall.SyncDirectory, path, () => Find<DirectoryNode>(path).Sync());
 
     public IDisposable Lock(string path)
     {
@@ -297,7 +300,8 @@ public sealed class SimulatedDisk : IFileSystem
         return sum;
     }
 
-    private static string[] Parts(string path) => path == "." ? [] : path.Split('/', StringSplitOptions.RemoveEmptyEntries);
+    private static string[] Parts(string path) =>
+        path == "." ? [] : path.Split('/', StringSplitOptions.RemoveEmptyEntries);
 
     private DiskNode? TryFind(string path)
     {

@@ -19,7 +19,10 @@ internal sealed class ElectionMember : IReplies<Reply>, ITraceSink
         var disk = new SimulatedDisk(run.World.Chance.Fork());
         disk.CreateDirectory("data");
         disk.SyncDirectory("/");
-        Process = new SimulatedProcess(run.World, Id, (_, why) => run.World.Fail($"member {Id} ended: {why}")) { LaneDelay = run.LaneDelay };
+        Process = new SimulatedProcess(run.World, Id, (_, why) => run.World.Fail($"member {Id} ended: {why}"))
+        {
+            LaneDelay = run.LaneDelay,
+        };
         var options = new NodeOptions { DataDirectory = "data", Name = Id.ToString() };
         var platform = new NodePlatform
         {
@@ -62,13 +65,19 @@ internal sealed class ElectionMember : IReplies<Reply>, ITraceSink
     {
         var command = new ByteWriter();
         var put = new PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("key") };
-        CommandWriter.Write(command, request, default, CommandKind.Put, Google.Protobuf.MessageExtensions.ToByteArray(put));
+        CommandWriter.Write(
+            command,
+            request,
+            default,
+            CommandKind.Put,
+            Google.Protobuf.MessageExtensions.ToByteArray(put)
+        );
         Process.Run(() => Node.TryPropose(request, command.ToArray()));
     }
 
     private void TickLater(TimeSpan interval) => Process.After(interval, () =>
-    {
-        Node.Tick(Process.Now);
-        TickLater(interval);
-    });
+        {
+            Node.Tick(Process.Now);
+            TickLater(interval);
+        });
 }

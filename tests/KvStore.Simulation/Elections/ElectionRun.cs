@@ -45,10 +45,21 @@ public sealed class ElectionRun
 
     internal SimulatedNetwork Network { get; }
 
-    private ElectionMember? Leader => _members.Find(member => member.Node.Status.IsLeader && _members.TrueForAll(other => other.Node.Status.Leader == member.Id));
+    private ElectionMember? Leader =>
+        _members.Find(member =>
+            member.Node.Status.IsLeader && _members.TrueForAll(other => other.Node.Status.Leader == member.Id)
+        );
 
     /// <summary>Loses the leader so many times, with all members well in between.</summary>
-    public static ElectionFigures LoseLeaders(ulong seed, int members, TimeSpan delay, TimeSpan jitter, int times, LeaderLoss loss, TextWriter? lines = null)
+    public static ElectionFigures LoseLeaders(
+        ulong seed,
+        int members,
+        TimeSpan delay,
+        TimeSpan jitter,
+        int times,
+        LeaderLoss loss,
+        TextWriter? lines = null
+    )
     {
         var run = new ElectionRun(seed, members, delay, jitter, lines);
         var figures = new ElectionFigures();
@@ -68,9 +79,10 @@ public sealed class ElectionRun
         return run._stoodFor.Count - before;
     }
 
-    internal TimeSpan LaneDelay(string lane) => lane == "log"
-        ? World.Between(TimeSpan.FromMicroseconds(200), TimeSpan.FromMilliseconds(5))
-        : World.Between(TimeSpan.FromMicroseconds(1), TimeSpan.FromMicroseconds(200));
+    internal TimeSpan LaneDelay(string lane) =>
+        lane == "log"
+            ? World.Between(TimeSpan.FromMicroseconds(200), TimeSpan.FromMilliseconds(5))
+            : World.Between(TimeSpan.FromMicroseconds(1), TimeSpan.FromMicroseconds(200));
 
     internal void OnTraced(ElectionMember member, in TraceEvent traced)
     {
@@ -78,7 +90,14 @@ public sealed class ElectionRun
             _stoodFor.Add(new Term(traced.A));
         else if (traced.Kind == TraceKind.BecameLeader)
             _led.Add(new Term(traced.A));
-        if (traced.Kind is TraceKind.BecamePreCandidate or TraceKind.BecameCandidate or TraceKind.BecameLeader or TraceKind.BecameFollower or TraceKind.LeaderChanged)
+        if (
+            traced.Kind
+            is TraceKind.BecamePreCandidate
+                or TraceKind.BecameCandidate
+                or TraceKind.BecameLeader
+                or TraceKind.BecameFollower
+                or TraceKind.LeaderChanged
+        )
             World.Note($"member {member.Id} {traced.Kind} {traced.A} {traced.B}");
     }
 

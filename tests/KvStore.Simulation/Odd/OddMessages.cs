@@ -13,7 +13,18 @@ public sealed class OddMessages(Prng prng)
 {
     private const int DepthMax = 4;
 
-    private static readonly string[] _texts = ["", "a", "b", "root", "\0", "\u00ff\ud7ff", "http://a:1", "http://:1", new('x', 300)];
+    private static readonly string[] _texts =
+    [
+        "",
+        "a",
+        "b",
+        "root",
+        "\0",
+        "\u00ff\ud7ff",
+        "http://a:1",
+        "http://:1",
+        new('x', 300),
+    ];
     private static readonly long[] _edges = [0, -1, int.MaxValue, (long)int.MaxValue + 1, long.MaxValue, long.MinValue];
 
     public T Make<T>()
@@ -80,19 +91,20 @@ public sealed class OddMessages(Prng prng)
         }
     }
 
-    private object? Value(FieldDescriptor field, int depth) => field.FieldType switch
-    {
-        FieldType.Message => depth < DepthMax ? Make(field.MessageType, depth + 1) : null,
-        FieldType.Enum => Enum.ToObject(field.EnumType.ClrType, prng.Chance(1, 8) ? (int)Number() : prng.Below(6)),
-        FieldType.Bytes => ByteString.CopyFromUtf8(Text()),
-        FieldType.String => Text(),
-        FieldType.Bool => prng.Chance(1, 3),
-        FieldType.UInt32 or FieldType.Fixed32 => (uint)Number(),
-        FieldType.Int32 => (int)Number(),
-        FieldType.UInt64 => (ulong)Number(),
-        FieldType.Int64 => Number(),
-        _ => null,
-    };
+    private object? Value(FieldDescriptor field, int depth) =>
+        field.FieldType switch
+        {
+            FieldType.Message => depth < DepthMax ? Make(field.MessageType, depth + 1) : null,
+            FieldType.Enum => Enum.ToObject(field.EnumType.ClrType, prng.Chance(1, 8) ? (int)Number() : prng.Below(6)),
+            FieldType.Bytes => ByteString.CopyFromUtf8(Text()),
+            FieldType.String => Text(),
+            FieldType.Bool => prng.Chance(1, 3),
+            FieldType.UInt32 or FieldType.Fixed32 => (uint)Number(),
+            FieldType.Int32 => (int)Number(),
+            FieldType.UInt64 => (ulong)Number(),
+            FieldType.Int64 => Number(),
+            _ => null,
+        };
 
     private string Text() => _texts[prng.Chance(2, 3) ? 1 + prng.Below(3) : prng.Below(_texts.Length)];
 

@@ -21,5 +21,7 @@ internal sealed class FrameTable
     }
 
     public object? Get(ReadOnlySpan<byte> frame) =>
-        BinaryPrimitives.ReadUInt32LittleEndian(frame[8..]) == Crc32C.Of(frame[..8]) ? _objects[(int)BinaryPrimitives.ReadInt64LittleEndian(frame)] : null;
+        BinaryPrimitives.ReadUInt32LittleEndian(frame[8..]) == Crc32C.Of(frame[..8])
+            ? _objects[(int)BinaryPrimitives.ReadInt64LittleEndian(frame)]
+            : null;
 }

@@ -6,7 +6,8 @@ namespace KvStore.Simulation;
 /// <summary>A message to a replica's Log lane.</summary>
 internal abstract record LogWork
 {
-    public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark? Mark) : LogWork;
+    public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark? Mark)
+        : LogWork;
 
     public sealed record Start(SnapshotMetadata Snapshot, bool RemovePrefix) : LogWork;
 }

@@ -49,11 +49,21 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
         _snapshotIndex = _state.Applied;
         var log = OpenLog(files, run, out var recovered);
         durable.Restart(recovered.Start.Index, recovered.Entries);
-        _raft = new RaftCore(RaftOptions(), Restored(log, durable, recovered, run.Membership), process.World.Chance.Fork());
+        _raft = new RaftCore(
+            RaftOptions(),
+            Restored(log, durable, recovered, run.Membership),
+            process.World.Chance.Fork()
+        );
         _commitSeen = _raft.CommitIndex;
         var lanes = new SimulatedLanes(process);
         _consensus = lanes.Create("consensus", _options.InboxMax, _options.BatchMax, this, LaneRunPolicy.AnyPoster);
-        _log = lanes.Create("log", int.MaxValue, _options.BatchMax, new ReplicaLogLane(this, log, durable), LaneRunPolicy.OwnThread);
+        _log = lanes.Create(
+            "log",
+            int.MaxValue,
+            _options.BatchMax,
+            new ReplicaLogLane(this, log, durable),
+            LaneRunPolicy.OwnThread
+        );
         foreach (var member in run.Membership.Voters)
         {
             if (member != process.Member)
@@ -85,12 +95,13 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
     public void Send(in RaftMessage message) =>
         _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, _frames.Add(message));
 
-    public bool TryReceive(MemberId from, PeerChannel channel, ReadOnlyMemory<byte> frame) => _frames.Get(frame.Span) switch
-    {
-        RaftMessage message => _consensus.TryPost(new ReplicaMessage.Peer(message)),
-        ReplicaMessage.Snapshot snapshot => _consensus.TryPost(snapshot),
-        _ => true,
-    };
+    public bool TryReceive(MemberId from, PeerChannel channel, ReadOnlyMemory<byte> frame) =>
+        _frames.Get(frame.Span) switch
+        {
+            RaftMessage message => _consensus.TryPost(new ReplicaMessage.Peer(message)),
+            ReplicaMessage.Snapshot snapshot => _consensus.TryPost(snapshot),
+            _ => true,
+        };
 
     public void OnUnreachable(MemberId member) => _consensus.TryPost(new ReplicaMessage.Unreachable(member));
 
@@ -119,7 +130,10 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
                 break;
             case ReplicaMessage.Put put:
                 // Not leader-only: forwarding is part of what is tested.
-                if (_raft.Propose(RegisterState.Put(put.Request, put.Key, put.Value, put.Ballast)) is not (ProposeResult.Accepted or ProposeResult.Forwarded))
+                if (
+                    _raft.Propose(RegisterState.Put(put.Request, put.Key, put.Value, put.Ballast))
+                    is not (ProposeResult.Accepted or ProposeResult.Forwarded)
+                )
                     _history.OnRefused(put.Request);
                 break;
             case ReplicaMessage.Get get:
@@ -149,16 +163,29 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
         if (_raft.Role == RaftRole.Leader)
             _checks.OnLeader(_process.Member, _raft.Term);
         if (_raft.CommitIndex < _commitSeen)
-            _process.World.Fail($"member {_process.Member}: the commit index goes back from {_commitSeen} to {_raft.CommitIndex}");
+            _process.World.Fail(
+                $"member {_process.Member}: the commit index goes back from {_commitSeen} to {_raft.CommitIndex}"
+            );
         _commitSeen = _raft.CommitIndex;
         if (ready.LeaderChanged)
             _process.World.Note($"member {_process.Member} term {_raft.Term} follows {_raft.Leader}");
         foreach (var message in ready.MessagesNow)
             Send(message);
-        if (ready.HardState is not null || ready.EntriesToAppend.Count > 0 || ready.MessagesAfterPersist.Count > 0 || ready.NeedsPersist)
+        if (
+            ready.HardState is not null
+            || ready.EntriesToAppend.Count > 0
+            || ready.MessagesAfterPersist.Count > 0
+            || ready.NeedsPersist
+        )
         {
-            var posted = _log.TryPost(new LogWork.Append(
-                ready.HardState, [.. ready.EntriesToAppend], [.. ready.MessagesAfterPersist], ready.NeedsPersist ? ready.PersistMark : null));
+            var posted = _log.TryPost(
+                new LogWork.Append(
+                    ready.HardState,
+                    [.. ready.EntriesToAppend],
+                    [.. ready.MessagesAfterPersist],
+                    ready.NeedsPersist ? ready.PersistMark : null
+                )
+            );
             Check.That(posted, "the log takes everything its own member gives it");
         }
 
@@ -221,9 +248,15 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
     private void SendSnapshot(MemberId peer)
     {
         var snapshot = _state.Mark(_raft.Membership);
-        _network.TrySend(peer, PeerChannel.Snapshot, _frames.Add(new ReplicaMessage.Snapshot(_process.Member, _raft.Term, snapshot, _state.Save())));
+        _network.TrySend(
+            peer,
+            PeerChannel.Snapshot,
+            _frames.Add(new ReplicaMessage.Snapshot(_process.Member, _raft.Term, snapshot, _state.Save()))
+        );
         // Whether it arrives is not known; the probe that follows tells.
-        _process.After(TimeSpan.FromMilliseconds(200), () => MustPost(new ReplicaMessage.SnapshotSent(peer, snapshot.Index, Delivered: true)));
+        _process.After(TimeSpan.FromMilliseconds(200), () =>
+            MustPost(new ReplicaMessage.SnapshotSent(peer, snapshot.Index, Delivered: true))
+        );
     }
 
     private void OnSnapshot(ReplicaMessage.Snapshot snapshot)
@@ -250,9 +283,17 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
     {
         var options = new WalOptions
         {
-            Identity = new WalIdentity(ReplicaRun.Cluster, _process.Member), SegmentBytes = _options.SegmentBytes, BufferBytesMax = 64 << 10,
+            Identity = new WalIdentity(ReplicaRun.Cluster, _process.Member),
+            SegmentBytes = _options.SegmentBytes,
+            BufferBytesMax = 64 << 10,
         };
-        return WriteAheadLog.Open(files, Directory + "/wal", options, new WorldTrace(_process.World, _process.Member), out recovered);
+        return WriteAheadLog.Open(
+            files,
+            Directory + "/wal",
+            options,
+            new WorldTrace(_process.World, _process.Member),
+            out recovered
+        );
     }
 
     // When the state is ahead of the log (a crash between installing a snapshot and marking it in the log), the state wins.
@@ -260,21 +301,29 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
     {
         var snapshot = _state.Mark(membership);
         if (recovered.Start.Index > snapshot.Index)
-            throw new StorageException(StorageFailure.Corrupt, $"the log starts after {recovered.Start.Index}, the state is of {snapshot.Index}");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                $"the log starts after {recovered.Start.Index}, the state is of {snapshot.Index}"
+            );
         if (!Knows(recovered, snapshot))
         {
             if (snapshot.Index.Value > 1)
                 _process.World.Sometimes("the state was ahead of the log");
-            var hardState = recovered.HardState.Term >= snapshot.Term
-                ? recovered.HardState
-                : new HardState(snapshot.Term, MemberId.None, LogIndex.Zero);
+            var hardState =
+                recovered.HardState.Term >= snapshot.Term
+                    ? recovered.HardState
+                    : new HardState(snapshot.Term, MemberId.None, LogIndex.Zero);
             log.MarkSnapshot(snapshot.Index, snapshot.Term);
             log.Append(hardState with { Commit = snapshot.Index }, []);
             log.Sync();
             durable.Restart(snapshot.Index, []);
             return new RaftState
             {
-                HardState = hardState with { Commit = snapshot.Index }, Start = snapshot, Entries = [], Applied = snapshot.Index, Membership = membership,
+                HardState = hardState with { Commit = snapshot.Index },
+                Start = snapshot,
+                Entries = [],
+                Applied = snapshot.Index,
+                Membership = membership,
             };
         }
 
@@ -301,17 +350,18 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
         return false;
     }
 
-    private RaftOptions RaftOptions() => new()
-    {
-        Self = _process.Member,
-        InflightMessagesMax = _options.InflightMax,
-        AppendBytesMax = _options.AppendBytesMax,
-        ApplyBatchBytesMax = _options.AppendBytesMax * 4,
-    };
+    private RaftOptions RaftOptions() =>
+        new()
+        {
+            Self = _process.Member,
+            InflightMessagesMax = _options.InflightMax,
+            AppendBytesMax = _options.AppendBytesMax,
+            ApplyBatchBytesMax = _options.AppendBytesMax * 4,
+        };
 
     private void TickLater() => _process.After(_options.TickInterval, () =>
-    {
-        _consensus.TryPost(new ReplicaMessage.Tick());
-        TickLater();
-    });
+        {
+            _consensus.TryPost(new ReplicaMessage.Tick());
+            TickLater();
+        });
 }

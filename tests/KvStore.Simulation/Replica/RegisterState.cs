@@ -67,7 +67,10 @@ internal sealed class RegisterState
     /// <summary>Null when the bytes are not what <see cref="Save"/> made.</summary>
     public static RegisterState? Load(ReadOnlySpan<byte> saved)
     {
-        if (saved.Length != (3 + KeysMax + 1) * 8 || Crc32C.Of(saved[..^8]) != BinaryPrimitives.ReadUInt64LittleEndian(saved[^8..]))
+        if (
+            saved.Length != (3 + KeysMax + 1) * 8
+            || Crc32C.Of(saved[..^8]) != BinaryPrimitives.ReadUInt64LittleEndian(saved[^8..])
+        )
             return null;
         var state = new RegisterState
         {
@@ -80,5 +83,6 @@ internal sealed class RegisterState
         return state;
     }
 
-    private static void Write(ByteWriter writer, ulong value) => BinaryPrimitives.WriteUInt64LittleEndian(writer.Take(8), value);
+    private static void Write(ByteWriter writer, ulong value) =>
+        BinaryPrimitives.WriteUInt64LittleEndian(writer.Take(8), value);
 }

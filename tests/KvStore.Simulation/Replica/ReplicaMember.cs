@@ -30,10 +30,7 @@ internal sealed class ReplicaMember
     {
         if (IsUp)
             return;
-        var process = new SimulatedProcess(_run.World, Id, OnEnded)
-        {
-            LaneDelay = name => _run.LaneDelay(name),
-        };
+        var process = new SimulatedProcess(_run.World, Id, OnEnded) { LaneDelay = name => _run.LaneDelay(name) };
         Process = process;
         _run.World.Note($"member {Id} starts");
         Replica = null;
@@ -50,15 +47,17 @@ internal sealed class ReplicaMember
     }
 
     public void StartLater(TimeSpan delay) => _run.World.After(delay, () =>
-    {
-        if (!IsUp)
-            Start();
-    });
+        {
+            if (!IsUp)
+                Start();
+        });
 
     private void OnEnded(SimulatedProcess process, string why)
     {
         _run.OnEnded();
-        _run.World.Sometimes("a process ended: " + (why.StartsWith("storage", StringComparison.Ordinal) ? "storage failed" : why));
+        _run.World.Sometimes(
+            "a process ended: " + (why.StartsWith("storage", StringComparison.Ordinal) ? "storage failed" : why)
+        );
         _run.World.Note($"member {Id} ended: {why}");
         Disk.Faults = static (_, _) => DiskFault.None;
         if (_run.World.Chance.Below(100) < _run.Plan.PowerLossPercent)

@@ -29,7 +29,7 @@ public sealed class ReplicaRun
         Options = DrawOptions(World.Chance);
         Network = new SimulatedNetwork(World) { Faults = Plan.Network };
         History = new ClientHistory(World);
-        
+
         var logs = new SortedDictionary<MemberId, DurableLog>();
         for (var i = 1; i <= Plan.Members; i++)
         {
@@ -73,7 +73,10 @@ public sealed class ReplicaRun
     {
         if (lane != "log")
             return World.Between(TimeSpan.FromMicroseconds(1), TimeSpan.FromMicroseconds(200));
-        return World.Between(TimeSpan.FromMicroseconds(50), _healed ? TimeSpan.FromMilliseconds(2) : Plan.SlowSync + TimeSpan.FromMilliseconds(1));
+        return World.Between(
+            TimeSpan.FromMicroseconds(50),
+            _healed ? TimeSpan.FromMilliseconds(2) : Plan.SlowSync + TimeSpan.FromMilliseconds(1)
+        );
     }
 
     private void SafetyPhaseOf()
@@ -85,7 +88,9 @@ public sealed class ReplicaRun
         Repeat(Plan.CrashEvery, () => AnyMember().Crash());
         Repeat(Plan.DiskFaultEvery, () => AnyMember().Disk.FaultSoon(World.Chance));
         Repeat(Plan.CutEvery, () => Network.CutSome(_members.Keys, World.Chance));
-        Repeat(Plan.PauseEvery, () => AnyMember().Process?.Pause(World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(6))));
+        Repeat(Plan.PauseEvery, () =>
+            AnyMember().Process?.Pause(World.Between(TimeSpan.Zero, TimeSpan.FromSeconds(6)))
+        );
         Repeat(Plan.TransferEvery, () => AnyMember().Replica?.TryPost(new ReplicaMessage.Transfer(AnyMember().Id)));
         World.RunUntil(new Instant(SafetyPhase.Ticks));
     }
@@ -110,11 +115,19 @@ public sealed class ReplicaRun
             World.Fail($"the healed cluster does not converge: {Where()}");
     }
 
-    private bool Converged() => History.Waiting == 0 && _members.Values.Select(m => m.Replica!.Applied).Distinct().Count() == 1;
+    private bool Converged() =>
+        History.Waiting == 0 && _members.Values.Select(m => m.Replica!.Applied).Distinct().Count() == 1;
 
-    private string Where() => string.Join(' ', _members.Values.Select(m => $"{m.Id}:up={m.IsUp} applied={m.Replica?.Applied} leader={m.Replica?.Leader} {m.Replica?.Quarantine}"));
+    private string Where() =>
+        string.Join(
+            ' ',
+            _members.Values.Select(m =>
+                $"{m.Id}:up={m.IsUp} applied={m.Replica?.Applied} leader={m.Replica?.Leader} {m.Replica?.Quarantine}"
+            )
+        );
 
-    private void AskLater() => World.After(World.Between(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(200)), Ask);
+    private void AskLater() =>
+        World.After(World.Between(TimeSpan.FromMilliseconds(1), TimeSpan.FromMilliseconds(200)), Ask);
 
     private void Ask()
     {
@@ -127,7 +140,18 @@ public sealed class ReplicaRun
             var isPut = World.Chance.Chance(1, 2);
             var value = isPut ? ++_nextValue : 0;
             var request = isPut ? History.BeginPut(key, value) : History.BeginGet(key);
-            if (!replica.TryPost(isPut ? new ReplicaMessage.Put(request, key, value, World.Chance.Chance(1, 4) ? World.Chance.Below(3000) : 0) : new ReplicaMessage.Get(request, key)))
+            if (
+                !replica.TryPost(
+                    isPut
+                        ? new ReplicaMessage.Put(
+                            request,
+                            key,
+                            value,
+                            World.Chance.Chance(1, 4) ? World.Chance.Below(3000) : 0
+                        )
+                        : new ReplicaMessage.Get(request, key)
+                )
+            )
                 History.OnRefused(request);
             World.After(ClientPatience, () => History.Forget(request));
         }
@@ -150,17 +174,29 @@ public sealed class ReplicaRun
 
     private ReplicaMember AnyMember() => _members[new MemberId((ulong)(1 + World.Chance.Below(_members.Count)))];
 
-    private static ReplicaOptions DrawOptions(Prng chance) => new()
-    {
-        SegmentBytes = 4096L << chance.Below(4),
-        SnapshotEvery = (ulong)chance.Between(10, 300),
-        KeptEntries = (ulong)chance.Below(30),
-        InboxMax = chance.Chance(1, 4) ? 8 : 1000,
-        BatchMax = chance.Chance(1, 4) ? 1 : 64,
-        InflightMax = chance.Chance(1, 4) ? 1 : 16,
-        AppendBytesMax = chance.Chance(1, 4) ? 64 : 4096,
-    };
+    private static ReplicaOptions DrawOptions(Prng chance) =>
+        new()
+        {
+            SegmentBytes = 4096L << chance.Below(4),
+            SnapshotEvery = (ulong)chance.Between(10, 300),
+            KeptEntries = (ulong)chance.Below(30),
+            InboxMax = chance.Chance(1, 4) ? 8 : 1000,
+            BatchMax = chance.Chance(1, 4) ? 1 : 64,
+            InflightMax = chance.Chance(1, 4) ? 1 : 16,
+            AppendBytesMax = chance.Chance(1, 4) ? 64 : 4096,
+        };
 
-    private RunResult Result() => new(
-        World.Seed, World.Failure, World.Transcript.Hash, World.Transcript.Events, Checks.Terms, Checks.Committed, History.Asked, History.Answered, _crashes, World.Reached);
+    private RunResult Result() =>
+        new(
+            World.Seed,
+            World.Failure,
+            World.Transcript.Hash,
+            World.Transcript.Events,
+            Checks.Terms,
+            Checks.Committed,
+            History.Asked,
+            History.Answered,
+            _crashes,
+            World.Reached
+        );
 }

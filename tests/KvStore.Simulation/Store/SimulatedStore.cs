@@ -24,11 +24,12 @@ public sealed class SimulatedStore : IOrderedStore
     {
         var next = Current();
         _provider.Before(StoreCall.Write);
-        for (var records = batch.Read(); records.MoveNext();)
+        for (var records = batch.Read(); records.MoveNext(); )
         {
-            next = records.Operation == StoreBatch.Operation.Put
-                ? SortedBytes.Put(next, records.Key.ToArray(), records.Value.ToArray())
-                : SortedBytes.Delete(next, records.Key);
+            next =
+                records.Operation == StoreBatch.Operation.Put
+                    ? SortedBytes.Put(next, records.Key.ToArray(), records.Value.ToArray())
+                    : SortedBytes.Delete(next, records.Key);
         }
 
         _files.Append(next, _provider.Options.UnflushedBatchesMax);

@@ -54,7 +54,10 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
     internal void AddCheckpoint(string directory, SortedBytes? picture)
     {
         if (!_directories.TryAdd(directory, new SimulatedStoreFiles(picture)))
-            throw new StorageException(StorageFailure.Io, $"{directory}: a checkpoint goes into a directory that does not exist yet");
+            throw new StorageException(
+                StorageFailure.Io,
+                $"{directory}: a checkpoint goes into a directory that does not exist yet"
+            );
     }
 
     private static void RefuseIfOpen(string directory, SimulatedStoreFiles files)

@@ -123,6 +123,5 @@ internal sealed class SortedBytes
             : above.With(Join(below, above._left), above._right);
     }
 
-    private SortedBytes With(SortedBytes? left, SortedBytes? right) =>
-        new(Key, Value, _priority, left, right);
+    private SortedBytes With(SortedBytes? left, SortedBytes? right) => new(Key, Value, _priority, left, right);
 }

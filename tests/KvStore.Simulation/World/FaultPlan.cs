@@ -36,7 +36,12 @@ public sealed record FaultPlan
         var busy = chance.Chance(1, 2);
         return new FaultPlan
         {
-            Members = chance.Below(10) switch { 0 => 1, < 7 => 3, _ => 5 },
+            Members = chance.Below(10) switch
+            {
+                0 => 1,
+                < 7 => 3,
+                _ => 5,
+            },
             Network = new NetworkFaults
             {
                 DroppedPerMille = Some(chance, 200),

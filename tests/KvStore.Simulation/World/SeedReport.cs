@@ -32,7 +32,9 @@ public sealed class SeedReport(IReadOnlyDictionary<string, int> minimums, int an
             if (Seeds < SeedsMin)
                 return lines;
             if (Answered < answeredPerSeed * Seeds)
-                lines.Add($"{Answered} calls answered in {Seeds} seeds: at least {answeredPerSeed} a seed are expected");
+                lines.Add(
+                    $"{Answered} calls answered in {Seeds} seeds: at least {answeredPerSeed} a seed are expected"
+                );
             foreach (var (path, minimum) in minimums.OrderBy(static one => one.Key, StringComparer.Ordinal))
             {
                 var times = _reached.GetValueOrDefault(path);

@@ -14,7 +14,13 @@ internal sealed class SimulatedLane<TMessage> : ILane<TMessage>, ISimulatedLane
     private bool _started;
     private bool _draining;
 
-    public SimulatedLane(SimulatedProcess process, string name, int capacity, int batchMax, ILaneHandler<TMessage> handler)
+    public SimulatedLane(
+        SimulatedProcess process,
+        string name,
+        int capacity,
+        int batchMax,
+        ILaneHandler<TMessage> handler
+    )
     {
         _process = process;
         _name = name;

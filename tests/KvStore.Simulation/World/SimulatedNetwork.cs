@@ -100,7 +100,9 @@ public sealed class SimulatedNetwork
         }
 
         Transmit(sender, to, channel, frame);
-        if (chance.Chance(Faults.DuplicatedPerMille, 1000) && (Faults.DuplicatesLogFrames || channel != PeerChannel.Log))
+        if (
+            chance.Chance(Faults.DuplicatedPerMille, 1000) && (Faults.DuplicatesLogFrames || channel != PeerChannel.Log)
+        )
         {
             _world.Sometimes("fault: frame duplicated");
             Transmit(sender, to, channel, frame);

@@ -28,12 +28,12 @@ internal sealed class SlowLink(SimulatedWorld world, long bytesPerSecond)
     }
 
     private void CarryNext() => world.After(TimeSpan.FromSeconds((double)_waiting.Peek().Bytes / bytesPerSecond), () =>
-    {
-        if (!_waiting.TryDequeue(out var frame))
-            return;
-        _waitingBytes -= frame.Bytes;
-        if (_waiting.Count > 0)
-            CarryNext();
-        frame.Arrive();
-    });
+        {
+            if (!_waiting.TryDequeue(out var frame))
+                return;
+            _waitingBytes -= frame.Bytes;
+            if (_waiting.Count > 0)
+                CarryNext();
+            frame.Arrive();
+        });
 }

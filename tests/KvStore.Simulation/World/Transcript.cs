@@ -19,7 +19,7 @@ public sealed class Transcript
     public void Note(Instant now, string what)
     {
         Events++;
-        var line = string.Create(CultureInfo.InvariantCulture, $"{now.Ticks / 10,12} {what}");
+        var line = string.Create(CultureInfo.InvariantCulture, $"{now.Ticks / 10, 12} {what}");
         Hash = Crc32C.Append(Hash, System.Text.Encoding.UTF8.GetBytes(line));
         _lines?.WriteLine(line);
     }

@@ -9,6 +9,8 @@ public sealed class WorldTrace(SimulatedWorld world, MemberId member) : ITraceSi
     public void Emit(in TraceEvent traceEvent)
     {
         world.Sometimes(traceEvent.Kind.ToString());
-        world.Note($"member {member} {traceEvent.Kind} {traceEvent.A} {traceEvent.B} {traceEvent.C} {traceEvent.Detail}");
+        world.Note(
+            $"member {member} {traceEvent.Kind} {traceEvent.A} {traceEvent.B} {traceEvent.C} {traceEvent.Detail}"
+        );
     }
 }

@@ -36,11 +36,20 @@ public sealed class AlarmTests : IDisposable
         _machine.Alarm(AlarmAction.Activate, 3, AlarmType.Nospace);
         _machine.Restart();
         var put = new PutRequest { Key = Machine.Bytes("b") };
-        var nested = new TxnRequest { Failure = { new RequestOp { RequestTxn = new TxnRequest { Success = { new RequestOp { RequestPut = put } } } } } };
+        var nested = new TxnRequest
+        {
+            Failure =
+            {
+                new RequestOp { RequestTxn = new TxnRequest { Success = { new RequestOp { RequestPut = put } } } },
+            },
+        };
         _machine.Apply(CommandKind.Put, put).Error.Should().Be(EtcdErrors.NoSpace);
         _machine.Txn(nested).Error.Should().Be(EtcdErrors.NoSpace);
         _machine.Grant(2, 10).Error.Should().Be(EtcdErrors.NoSpace);
-        var deletes = new TxnRequest { Success = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes("z") } } } };
+        var deletes = new TxnRequest
+        {
+            Success = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes("z") } } },
+        };
         _machine.Txn(deletes).Error.Should().BeNull();
         _machine.RangeDone("a").Count.Should().Be(1);
         _machine.Compact(2).Error.Should().BeNull();
@@ -75,7 +84,10 @@ public sealed class AlarmTests : IDisposable
     {
         var command = new Primitives.ByteWriter();
         CommandWriter.Write(command, new Primitives.RequestId(1), default, CommandKind.Alarm, [0x08]);
-        _machine.Apply(new Primitives.LogEntry(new(1), new(1), Primitives.LogEntryKind.Command, command.ToArray())).Error.Should().Be(EtcdErrors.MalformedRequest);
+        _machine
+            .Apply(new Primitives.LogEntry(new(1), new(1), Primitives.LogEntryKind.Command, command.ToArray()))
+            .Error.Should()
+            .Be(EtcdErrors.MalformedRequest);
     }
 
     [Theory]
@@ -83,7 +95,16 @@ public sealed class AlarmTests : IDisposable
     [InlineData(true)]
     public void Alarm_BlamesMemory_OnlyIfItsRequestDoes(bool isOfMemory)
     {
-        _machine.Apply(CommandKind.Alarm, new AlarmRequest { Action = AlarmAction.Activate, MemberID = 7, Alarm = AlarmType.Nospace, IsOfMemory = isOfMemory });
+        _machine.Apply(
+            CommandKind.Alarm,
+            new AlarmRequest
+            {
+                Action = AlarmAction.Activate,
+                MemberID = 7,
+                Alarm = AlarmType.Nospace,
+                IsOfMemory = isOfMemory,
+            }
+        );
         _machine.Applier.OutOfMemory.Should().HaveCount(isOfMemory ? 1 : 0);
     }
 
@@ -92,5 +113,7 @@ public sealed class AlarmTests : IDisposable
         _machine.Alarm((AlarmAction)5, 1, AlarmType.Nospace).Error.Should().Be(EtcdErrors.UnknownMethod);
 
     private IEnumerable<(ulong Member, AlarmType Alarm)> Answer(AlarmAction action, ulong member, AlarmType alarm) =>
-        AlarmResponse.Parser.ParseFrom(_machine.Alarm(action, member, alarm).Body.Span).Alarms.Select(on => (on.MemberID, on.Alarm));
+        AlarmResponse
+            .Parser.ParseFrom(_machine.Alarm(action, member, alarm).Body.Span)
+            .Alarms.Select(on => (on.MemberID, on.Alarm));
 }

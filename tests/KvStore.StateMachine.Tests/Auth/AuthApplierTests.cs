@@ -25,7 +25,9 @@ public sealed class AuthApplierTests : IDisposable
         Refusal(CommandKind.AuthEnable, new AuthEnableRequest()).Should().Be(EtcdErrors.RootUserNotExist);
         Refusal(CommandKind.UserAdd, new AuthUserAddRequest { Name = "root" }).Should().BeNull();
         Refusal(CommandKind.AuthEnable, new AuthEnableRequest()).Should().Be(EtcdErrors.RootRoleNotExist);
-        Refusal(CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "root" }).Should().BeNull();
+        Refusal(CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "root", Role = "root" })
+            .Should()
+            .BeNull();
         Refusal(CommandKind.AuthEnable, new AuthEnableRequest()).Should().BeNull();
         Table.IsEnabled.Should().BeTrue();
     }
@@ -54,20 +56,56 @@ public sealed class AuthApplierTests : IDisposable
         Expect(EtcdErrors.UserEmpty, CommandKind.UserAdd, new AuthUserAddRequest());
         Expect(null, CommandKind.UserAdd, new AuthUserAddRequest { Name = "a" });
         Expect(EtcdErrors.UserAlreadyExists, CommandKind.UserAdd, new AuthUserAddRequest { Name = "a" });
-        Expect(EtcdErrors.PasswordForNoPasswordUser, CommandKind.UserAdd, new AuthUserAddRequest { Name = "b", HashedPassword = "no base64" });
+        Expect(
+            EtcdErrors.PasswordForNoPasswordUser,
+            CommandKind.UserAdd,
+            new AuthUserAddRequest { Name = "b", HashedPassword = "no base64" }
+        );
         Expect(EtcdErrors.UserNotFound, CommandKind.UserDelete, new AuthUserDeleteRequest { Name = "b" });
-        Expect(EtcdErrors.UserNotFound, CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "b" });
-        Expect(EtcdErrors.UserNotFound, CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "b", Role = "root" });
-        Expect(EtcdErrors.RoleNotFound, CommandKind.UserGrantRole, new AuthUserGrantRoleRequest { User = "a", Role = "r" });
+        Expect(
+            EtcdErrors.UserNotFound,
+            CommandKind.UserChangePassword,
+            new AuthUserChangePasswordRequest { Name = "b" }
+        );
+        Expect(
+            EtcdErrors.UserNotFound,
+            CommandKind.UserGrantRole,
+            new AuthUserGrantRoleRequest { User = "b", Role = "root" }
+        );
+        Expect(
+            EtcdErrors.RoleNotFound,
+            CommandKind.UserGrantRole,
+            new AuthUserGrantRoleRequest { User = "a", Role = "r" }
+        );
         Expect(EtcdErrors.RoleEmpty, CommandKind.RoleAdd, new AuthRoleAddRequest());
         Expect(null, CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "r" });
         Expect(EtcdErrors.RoleAlreadyExists, CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "r" });
-        Expect(EtcdErrors.UserNotFound, CommandKind.UserRevokeRole, new AuthUserRevokeRoleRequest { Name = "b", Role = "r" });
-        Expect(EtcdErrors.RoleNotGranted, CommandKind.UserRevokeRole, new AuthUserRevokeRoleRequest { Name = "a", Role = "r" });
-        Expect(EtcdErrors.PermissionNotGiven, CommandKind.RoleGrantPermission, new AuthRoleGrantPermissionRequest { Name = "r" });
+        Expect(
+            EtcdErrors.UserNotFound,
+            CommandKind.UserRevokeRole,
+            new AuthUserRevokeRoleRequest { Name = "b", Role = "r" }
+        );
+        Expect(
+            EtcdErrors.RoleNotGranted,
+            CommandKind.UserRevokeRole,
+            new AuthUserRevokeRoleRequest { Name = "a", Role = "r" }
+        );
+        Expect(
+            EtcdErrors.PermissionNotGiven,
+            CommandKind.RoleGrantPermission,
+            new AuthRoleGrantPermissionRequest { Name = "r" }
+        );
         Expect(EtcdErrors.RoleNotFound, CommandKind.RoleGrantPermission, Granting("s", Type.Read, "k", ""));
-        Expect(EtcdErrors.RoleNotFound, CommandKind.RoleRevokePermission, new AuthRoleRevokePermissionRequest { Role = "s" });
-        Expect(EtcdErrors.PermissionNotGranted, CommandKind.RoleRevokePermission, new AuthRoleRevokePermissionRequest { Role = "r" });
+        Expect(
+            EtcdErrors.RoleNotFound,
+            CommandKind.RoleRevokePermission,
+            new AuthRoleRevokePermissionRequest { Role = "s" }
+        );
+        Expect(
+            EtcdErrors.PermissionNotGranted,
+            CommandKind.RoleRevokePermission,
+            new AuthRoleRevokePermissionRequest { Role = "r" }
+        );
         Expect(EtcdErrors.RoleNotFound, CommandKind.RoleDelete, new AuthRoleDeleteRequest { Role = "s" });
         Expect(EtcdErrors.AuthNotEnabled, CommandKind.Authenticate, new TokenGrant { User = "a", TokenPrefix = "p" });
     }
@@ -89,7 +127,11 @@ public sealed class AuthApplierTests : IDisposable
         Expect(null, CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "root" });
         _state.Enable();
         Expect(EtcdErrors.InvalidAuthManagement, CommandKind.UserDelete, new AuthUserDeleteRequest { Name = "root" });
-        Expect(EtcdErrors.InvalidAuthManagement, CommandKind.UserRevokeRole, new AuthUserRevokeRoleRequest { Name = "root", Role = "root" });
+        Expect(
+            EtcdErrors.InvalidAuthManagement,
+            CommandKind.UserRevokeRole,
+            new AuthUserRevokeRoleRequest { Name = "root", Role = "root" }
+        );
         Expect(EtcdErrors.InvalidAuthManagement, CommandKind.RoleDelete, new AuthRoleDeleteRequest { Role = "root" });
         Expect(null, CommandKind.AuthDisable, new AuthDisableRequest());
         Expect(null, CommandKind.RoleDelete, new AuthRoleDeleteRequest { Role = "root" });
@@ -103,9 +145,16 @@ public sealed class AuthApplierTests : IDisposable
         _state.Grant("r", Type.Readwrite, "k", "m");
         _state.Grant("r", Type.Read, "k", "l");
         _state.Grant("r", Type.Read, "k", "m");
-        Table.PermissionsOf("r").Select(one => $"{one.Key.ToStringUtf8()}-{one.RangeEnd.ToStringUtf8()} {one.PermType}").Should().Equal("k-m Read", "k-l Read");
+        Table
+            .PermissionsOf("r")
+            .Select(one => $"{one.Key.ToStringUtf8()}-{one.RangeEnd.ToStringUtf8()} {one.PermType}")
+            .Should()
+            .Equal("k-m Read", "k-l Read");
         _state.Enable();
-        _state.Refusal("a", CommandKind.Put, new PutRequest { Key = Machine.Bytes("k") }).Should().Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("a", CommandKind.Put, new PutRequest { Key = Machine.Bytes("k") })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
     }
 
     [Fact]
@@ -118,7 +167,10 @@ public sealed class AuthApplierTests : IDisposable
         Expect(null, CommandKind.RoleDelete, new AuthRoleDeleteRequest { Role = "r" });
         Expect(null, CommandKind.RoleAdd, new AuthRoleAddRequest { Name = "r" });
         _state.Grant("r", Type.Readwrite, "k");
-        _state.Refusal("a", CommandKind.Put, new PutRequest { Key = Machine.Bytes("k") }).Should().Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("a", CommandKind.Put, new PutRequest { Key = Machine.Bytes("k") })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
     }
 
     [Fact]
@@ -126,10 +178,18 @@ public sealed class AuthApplierTests : IDisposable
     {
         _state.AddUser("a", "r");
         _state.Enable();
-        var assigned = _state.Machine.ApplyAs(Caller.None, CommandKind.Authenticate, new TokenGrant { User = "a", TokenPrefix = "letters" });
+        var assigned = _state.Machine.ApplyAs(
+            Caller.None,
+            CommandKind.Authenticate,
+            new TokenGrant { User = "a", TokenPrefix = "letters" }
+        );
         var index = _state.Machine.Applier.State.Index;
         AuthenticateResponse.Parser.ParseFrom(assigned.Body.Span).Token.Should().Be($"letters.{index}");
-        Expect(null, CommandKind.UserChangePassword, new AuthUserChangePasswordRequest { Name = "a", HashedPassword = "b3RoZXI=" });
+        Expect(
+            null,
+            CommandKind.UserChangePassword,
+            new AuthUserChangePasswordRequest { Name = "a", HashedPassword = "b3RoZXI=" }
+        );
         Expect(null, CommandKind.UserDelete, new AuthUserDeleteRequest { Name = "a" });
         Expect(EtcdErrors.AuthFailed, CommandKind.Authenticate, new TokenGrant { User = "a", TokenPrefix = "p" });
         Expect(null, CommandKind.AuthDisable, new AuthDisableRequest());
@@ -142,7 +202,15 @@ public sealed class AuthApplierTests : IDisposable
     {
         _state.AddUser("a", "r");
         _state.Grant("r", Type.Write, "k", "\0");
-        Expect(null, CommandKind.UserAdd, new AuthUserAddRequest { Name = "c", Options = new UserAddOptions { NoPassword = true } });
+        Expect(
+            null,
+            CommandKind.UserAdd,
+            new AuthUserAddRequest
+            {
+                Name = "c",
+                Options = new UserAddOptions { NoPassword = true },
+            }
+        );
         _state.Enable();
         var revision = Table.Revision;
         _state.Machine.Restart();
@@ -152,7 +220,10 @@ public sealed class AuthApplierTests : IDisposable
         System.Text.Encoding.UTF8.GetString(Table.FindUser("a")!.PasswordHash.Span).Should().Be("hash");
         Table.FindUser("c")!.HasNoPassword.Should().BeTrue();
         _state.Refusal("a", CommandKind.Put, new PutRequest { Key = Machine.Bytes("z") }).Should().BeNull();
-        _state.Refusal("a", CommandKind.Put, new PutRequest { Key = Machine.Bytes("a") }).Should().Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("a", CommandKind.Put, new PutRequest { Key = Machine.Bytes("a") })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
     }
 
     /// <summary>The hash that members compare is of the keys: users and roles are no part of it.</summary>
@@ -178,19 +249,32 @@ public sealed class AuthApplierTests : IDisposable
     {
         using var view = _state.Machine.Keys.OpenView();
         var hash = view.BeginHash(KvStore.Primitives.Revision.Zero);
-        while (!hash.Next(100))
-        {
-        }
+        while (!hash.Next(100)) { }
 
         return hash.Value;
     }
 
-    private static AuthRoleGrantPermissionRequest Granting(string role, Permission.Types.Type type, string key, string end) =>
-        new() { Name = role, Perm = new Permission { PermType = type, Key = Machine.Bytes(key), RangeEnd = Machine.Bytes(end) } };
+    private static AuthRoleGrantPermissionRequest Granting(
+        string role,
+        Permission.Types.Type type,
+        string key,
+        string end
+    ) =>
+        new()
+        {
+            Name = role,
+            Perm = new Permission
+            {
+                PermType = type,
+                Key = Machine.Bytes(key),
+                RangeEnd = Machine.Bytes(end),
+            },
+        };
 
     private EtcdError? Refusal(CommandKind kind, IMessage request) => _state.Refusal("root", kind, request);
 
-    private void Expect(EtcdError? refusal, CommandKind kind, IMessage request) => Refusal(kind, request).Should().Be(refusal);
+    private void Expect(EtcdError? refusal, CommandKind kind, IMessage request) =>
+        Refusal(kind, request).Should().Be(refusal);
 
     private sealed class TokenLog : ITokenAssignments
     {

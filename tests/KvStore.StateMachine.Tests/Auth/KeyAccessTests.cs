@@ -62,17 +62,32 @@ public sealed class KeyAccessTests : IDisposable
         // C13: an outdated revision is refused by every member alike.
         var outdated = new Caller("alice", new AuthRevision(1));
         _state.Machine.ApplyAs(outdated, CommandKind.Put, put).Error.Should().Be(EtcdErrors.AuthOldRevision);
-        _state.Machine.ApplyAs(new Caller("root", new AuthRevision(1)), CommandKind.Put, put).Error.Should().Be(EtcdErrors.AuthOldRevision);
+        _state
+            .Machine.ApplyAs(new Caller("root", new AuthRevision(1)), CommandKind.Put, put)
+            .Error.Should()
+            .Be(EtcdErrors.AuthOldRevision);
     }
 
     [Fact]
     public void PreviousValue_NeedsReadPermission()
     {
         _state.Refusal("alice", CommandKind.Put, new PutRequest { Key = Machine.Bytes("w") }).Should().BeNull();
-        _state.Refusal("alice", CommandKind.Put, new PutRequest { Key = Machine.Bytes("w"), PrevKv = true }).Should().Be(EtcdErrors.PermissionDenied);
-        _state.Refusal("alice", CommandKind.DeleteRange, new DeleteRangeRequest { Key = Machine.Bytes("w") }).Should().BeNull();
-        _state.Refusal("alice", CommandKind.DeleteRange, new DeleteRangeRequest { Key = Machine.Bytes("w"), PrevKv = true })
-            .Should().Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("alice", CommandKind.Put, new PutRequest { Key = Machine.Bytes("w"), PrevKv = true })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("alice", CommandKind.DeleteRange, new DeleteRangeRequest { Key = Machine.Bytes("w") })
+            .Should()
+            .BeNull();
+        _state
+            .Refusal(
+                "alice",
+                CommandKind.DeleteRange,
+                new DeleteRangeRequest { Key = Machine.Bytes("w"), PrevKv = true }
+            )
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
     }
 
     /// <summary>
@@ -86,7 +101,16 @@ public sealed class KeyAccessTests : IDisposable
         foreach (var (kind, op) in Operations())
         {
             var alone = _state.Refusal("alice", kind, OperationOf(op));
-            foreach (var txn in new[] { Success(op), Failure(op), Success(Nested(Success(op))), Failure(Nested(Failure(op))), Success(Nested(Success(Nested(Failure(op))))) })
+            foreach (
+                var txn in new[]
+                {
+                    Success(op),
+                    Failure(op),
+                    Success(Nested(Success(op))),
+                    Failure(Nested(Failure(op))),
+                    Success(Nested(Success(Nested(Failure(op))))),
+                }
+            )
             {
                 var together = _state.Refusal("alice", CommandKind.Txn, txn);
                 // Other errors of an operation in the branch not taken are never detected.
@@ -100,12 +124,21 @@ public sealed class KeyAccessTests : IDisposable
     {
         _state.Refusal("alice", CommandKind.Txn, WithWrite(Compare("r"))).Should().BeNull();
         _state.Refusal("alice", CommandKind.Txn, WithWrite(Compare("w"))).Should().Be(EtcdErrors.PermissionDenied);
-        _state.Refusal("alice", CommandKind.Txn, WithWrite(Compare("r", "\0"))).Should().Be(EtcdErrors.PermissionDenied);
-        _state.Refusal("alice", CommandKind.Txn, WithWrite(Success(Nested(Compare("secret"))))).Should().Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("alice", CommandKind.Txn, WithWrite(Compare("r", "\0")))
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("alice", CommandKind.Txn, WithWrite(Success(Nested(Compare("secret")))))
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
         var range = new RequestOp { RequestRange = new RangeRequest { Key = Machine.Bytes("secret") } };
         _state.Refusal("alice", CommandKind.Txn, WithWrite(Failure(range))).Should().Be(EtcdErrors.PermissionDenied);
         // CVE-2026-33343: READ on one key is not READ from it on.
-        var open = new RequestOp { RequestRange = new RangeRequest { Key = Machine.Bytes("r"), RangeEnd = Machine.Bytes("\0") } };
+        var open = new RequestOp
+        {
+            RequestRange = new RangeRequest { Key = Machine.Bytes("r"), RangeEnd = Machine.Bytes("\0") },
+        };
         _state.Refusal("alice", CommandKind.Txn, WithWrite(Success(open))).Should().Be(EtcdErrors.PermissionDenied);
     }
 
@@ -138,7 +171,11 @@ public sealed class KeyAccessTests : IDisposable
             switch (prng.Below(40))
             {
                 case 0:
-                    _state.Done("root", CommandKind.DeleteRange, new DeleteRangeRequest { Key = Machine.Bytes("two/"), RangeEnd = Machine.Bytes("two0") });
+                    _state.Done(
+                        "root",
+                        CommandKind.DeleteRange,
+                        new DeleteRangeRequest { Key = Machine.Bytes("two/"), RangeEnd = Machine.Bytes("two0") }
+                    );
                     break;
                 case 1:
                     _state.Grant("writes-one", Type.Readwrite, prng.Below(2) == 0 ? "two/5" : "two/7");
@@ -155,7 +192,8 @@ public sealed class KeyAccessTests : IDisposable
                     var access = applier.Auth.AccessOf(_state.Caller(user));
                     var keys = new List<ReadOnlyMemory<byte>>();
                     applier.Leases.CopyKeysTo(new LeaseId(7), keys);
-                    var expected = keys.Select(attached => access.CheckWrite(attached.Span, default)).FirstOrDefault(static error => error is not null);
+                    var expected = keys.Select(attached => access.CheckWrite(attached.Span, default))
+                        .FirstOrDefault(static error => error is not null);
                     access.CheckLeaseWrite(new LeaseId(7), applier.Leases).Should().Be(expected);
                     (allowed, refused) = expected is null ? (allowed + 1, refused) : (allowed, refused + 1);
                     break;
@@ -188,12 +226,27 @@ public sealed class KeyAccessTests : IDisposable
         _state.LeaseWithForeignKey(7);
         _state.Done("root", CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 8, TTL = 100 });
         _state.Done("alice", CommandKind.Put, new PutRequest { Key = Machine.Bytes("a/1"), Lease = 8 });
-        _state.Refusal("alice", CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 7 }).Should().Be(EtcdErrors.PermissionDenied);
-        _state.Refusal("alice", CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 9 }).Should().Be(EtcdErrors.LeaseNotFound);
+        _state
+            .Refusal("alice", CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 7 })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("alice", CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 9 })
+            .Should()
+            .Be(EtcdErrors.LeaseNotFound);
         _state.Refusal("alice", CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 8 }).Should().BeNull();
         // The primary, when it has expired.
-        _state.Machine.Apply(Machine.Entry(_state.Machine.Applier.State.Index.Value + 1, CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = 7 }, id: 0)).Error
-            .Should().BeNull();
+        _state
+            .Machine.Apply(
+                Machine.Entry(
+                    _state.Machine.Applier.State.Index.Value + 1,
+                    CommandKind.LeaseRevoke,
+                    new LeaseRevokeRequest { ID = 7 },
+                    id: 0
+                )
+            )
+            .Error.Should()
+            .BeNull();
         _state.Machine.Leases.Count.Should().Be(0);
     }
 
@@ -204,11 +257,20 @@ public sealed class KeyAccessTests : IDisposable
     public void Alarm_MakesNoCallerMatterLess(AlarmType alarm)
     {
         _state.Machine.Alarm(AlarmRequest.Types.AlarmAction.Activate, 1, alarm);
-        _state.Refusal("alice", CommandKind.AuthDisable, new AuthDisableRequest()).Should().Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("alice", CommandKind.AuthDisable, new AuthDisableRequest())
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
         _state.Machine.Apply(CommandKind.AuthDisable, new AuthDisableRequest()).Error.Should().Be(EtcdErrors.UserEmpty);
-        _state.Refusal("alice", CommandKind.UserAdd, new AuthUserAddRequest { Name = "x" }).Should().Be(EtcdErrors.PermissionDenied);
+        _state
+            .Refusal("alice", CommandKind.UserAdd, new AuthUserAddRequest { Name = "x" })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
         var refused = alarm == AlarmType.Nospace ? EtcdErrors.PermissionDenied : EtcdErrors.Corrupt;
-        _state.Refusal("alice", CommandKind.DeleteRange, new DeleteRangeRequest { Key = Machine.Bytes("secret") }).Should().Be(refused);
+        _state
+            .Refusal("alice", CommandKind.DeleteRange, new DeleteRangeRequest { Key = Machine.Bytes("secret") })
+            .Should()
+            .Be(refused);
     }
 
     [Fact]
@@ -228,13 +290,23 @@ public sealed class KeyAccessTests : IDisposable
             {
                 foreach (var lease in new[] { 0L, 7L })
                 {
-                    var put = new PutRequest { Key = Machine.Bytes(key), PrevKv = previous, Lease = lease };
+                    var put = new PutRequest
+                    {
+                        Key = Machine.Bytes(key),
+                        PrevKv = previous,
+                        Lease = lease,
+                    };
                     yield return (CommandKind.Put, new RequestOp { RequestPut = put });
                 }
 
                 foreach (var end in new[] { "", "a0", "\0" })
                 {
-                    var delete = new DeleteRangeRequest { Key = Machine.Bytes(key), RangeEnd = Machine.Bytes(end), PrevKv = previous };
+                    var delete = new DeleteRangeRequest
+                    {
+                        Key = Machine.Bytes(key),
+                        RangeEnd = Machine.Bytes(end),
+                        PrevKv = previous,
+                    };
                     yield return (CommandKind.DeleteRange, new RequestOp { RequestDeleteRange = delete });
                 }
             }
@@ -251,10 +323,19 @@ public sealed class KeyAccessTests : IDisposable
 
     private static TxnRequest Failure(RequestOp op) => new() { Failure = { op } };
 
-    private static TxnRequest Compare(string key, string end = "") => new()
-    {
-        Compare = { new Compare { Key = Machine.Bytes(key), RangeEnd = Machine.Bytes(end), Target = Protocol.Etcd.Compare.Types.CompareTarget.Version } },
-    };
+    private static TxnRequest Compare(string key, string end = "") =>
+        new()
+        {
+            Compare =
+            {
+                new Compare
+                {
+                    Key = Machine.Bytes(key),
+                    RangeEnd = Machine.Bytes(end),
+                    Target = Protocol.Etcd.Compare.Types.CompareTarget.Version,
+                },
+            },
+        };
 
     private static TxnRequest WithWrite(TxnRequest txn)
     {

@@ -21,14 +21,36 @@ public sealed class RequestsTarget : FuzzTarget
         for (var seed = 1UL; seed <= 8; seed++)
         {
             var (odd, users) = (new OddMessages(new Prng(seed)), new AuthEntries(new Prng(seed)));
-            var put = new PutRequest { Key = Machine.Bytes("a"), Value = Machine.Bytes("v"), Lease = 1 };
+            var put = new PutRequest
+            {
+                Key = Machine.Bytes("a"),
+                Value = Machine.Bytes("v"),
+                Lease = 1,
+            };
             yield return Parts.Join(
-                Command(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 1, TTL = 60 }), Command(CommandKind.Put, put),
-                Command(CommandKind.Txn, new TxnRequest { Compare = { odd.Make<Compare>() }, Success = { new RequestOp { RequestPut = put } }, Failure = { odd.Make<RequestOp>() } }),
-                Command(CommandKind.Txn, new TxnRequest { Success = { new RequestOp { RequestRange = odd.Make<RangeRequest>() } } }),
-                Command(CommandKind.DeleteRange, odd.Make<DeleteRangeRequest>()), Command(CommandKind.Compaction, new CompactionRequest { Revision = 2 }));
+                Command(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = 1, TTL = 60 }),
+                Command(CommandKind.Put, put),
+                Command(
+                    CommandKind.Txn,
+                    new TxnRequest
+                    {
+                        Compare = { odd.Make<Compare>() },
+                        Success = { new RequestOp { RequestPut = put } },
+                        Failure = { odd.Make<RequestOp>() },
+                    }
+                ),
+                Command(
+                    CommandKind.Txn,
+                    new TxnRequest { Success = { new RequestOp { RequestRange = odd.Make<RangeRequest>() } } }
+                ),
+                Command(CommandKind.DeleteRange, odd.Make<DeleteRangeRequest>()),
+                Command(CommandKind.Compaction, new CompactionRequest { Revision = 2 })
+            );
             yield return Parts.Join(Enumerable.Range(1, 8).Select(index => users.Next((ulong)index).Data.ToArray()));
-            yield return Parts.Join([MembershipMark, .. odd.Make<Protocol.Snapshots.MembershipCommand>().ToByteArray()], odd.Make<Protocol.Commands.Command>().ToByteArray());
+            yield return Parts.Join(
+                [MembershipMark, .. odd.Make<Protocol.Snapshots.MembershipCommand>().ToByteArray()],
+                odd.Make<Protocol.Commands.Command>().ToByteArray()
+            );
         }
     }
 
@@ -37,7 +59,9 @@ public sealed class RequestsTarget : FuzzTarget
         using var machine = new Machine();
         foreach (var part in Parts.Split(input))
         {
-            var (kind, data) = part is [MembershipMark, .. var change] ? (LogEntryKind.Membership, change) : (LogEntryKind.Command, part);
+            var (kind, data) = part is [MembershipMark, .. var change]
+                ? (LogEntryKind.Membership, change)
+                : (LogEntryKind.Command, part);
             if (kind == LogEntryKind.Command && CommandFields.TryRead(data, out var command))
             {
                 // A command of a later release stops the member on purpose.
@@ -68,11 +92,21 @@ public sealed class RequestsTarget : FuzzTarget
     {
         switch (kind)
         {
-            case CommandKind.Put: CompareFlat(PutRequest.Parser, encoded, ReadPut); break;
-            case CommandKind.DeleteRange: CompareFlat(DeleteRangeRequest.Parser, encoded, ReadDelete); break;
-            case CommandKind.Compaction: CompareFlat(CompactionRequest.Parser, encoded, ReadCompaction); break;
-            case CommandKind.LeaseGrant: CompareFlat(LeaseGrantRequest.Parser, encoded, ReadGrant); break;
-            case CommandKind.Txn: CompareTxn(encoded, depth: 0); break;
+            case CommandKind.Put:
+                CompareFlat(PutRequest.Parser, encoded, ReadPut);
+                break;
+            case CommandKind.DeleteRange:
+                CompareFlat(DeleteRangeRequest.Parser, encoded, ReadDelete);
+                break;
+            case CommandKind.Compaction:
+                CompareFlat(CompactionRequest.Parser, encoded, ReadCompaction);
+                break;
+            case CommandKind.LeaseGrant:
+                CompareFlat(LeaseGrantRequest.Parser, encoded, ReadGrant);
+                break;
+            case CommandKind.Txn:
+                CompareTxn(encoded, depth: 0);
+                break;
         }
     }
 
@@ -86,18 +120,25 @@ public sealed class RequestsTarget : FuzzTarget
         if (Parse(TxnRequest.Parser, encoded) is { } theirs)
         {
             Assert.True(TxnFields.TryRead(theirs.ToByteArray(), out var ours));
-            Assert.Equal((theirs.Compare.Count, theirs.Success.Count, theirs.Failure.Count), (ours.CompareCount, ours.SuccessCount, ours.FailureCount));
+            Assert.Equal(
+                (theirs.Compare.Count, theirs.Success.Count, theirs.Failure.Count),
+                (ours.CompareCount, ours.SuccessCount, ours.FailureCount)
+            );
         }
 
         foreach (var compare in txn.Compares)
-            CompareFlat(Compare.Parser, compare, ReadCompare, static read => CompareOf(read, read.Target switch
-            {
-                Compare.Types.CompareTarget.Version => read.Version,
-                Compare.Types.CompareTarget.Create => read.CreateRevision,
-                Compare.Types.CompareTarget.Mod => read.ModRevision,
-                Compare.Types.CompareTarget.Lease => read.Lease,
-                _ => 0,
-            }, read.Value));
+            CompareFlat(Compare.Parser, compare, ReadCompare, static read => CompareOf(
+                    read,
+                    read.Target switch
+                    {
+                        Compare.Types.CompareTarget.Version => read.Version,
+                        Compare.Types.CompareTarget.Create => read.CreateRevision,
+                        Compare.Types.CompareTarget.Mod => read.ModRevision,
+                        Compare.Types.CompareTarget.Lease => read.Lease,
+                        _ => 0,
+                    },
+                    read.Value
+                ));
         foreach (var op in txn.Success)
             CompareOp(op, depth);
         foreach (var op in txn.Failure)
@@ -107,20 +148,36 @@ public sealed class RequestsTarget : FuzzTarget
     private static void CompareOp(ReadOnlySpan<byte> encoded, int depth)
     {
         if (Parse(RequestOp.Parser, encoded) is { } theirs)
-            Assert.Equal((true, (int)theirs.RequestCase), (OpFields.TryRead(theirs.ToByteArray(), out var ours), (int)ours.Kind));
+            Assert.Equal(
+                (true, (int)theirs.RequestCase),
+                (OpFields.TryRead(theirs.ToByteArray(), out var ours), (int)ours.Kind)
+            );
         if (!OpFields.TryRead(encoded, out var op))
             return;
         switch (op.Kind)
         {
-            case OpKind.Range: CompareFlat(RangeRequest.Parser, op.Request, ReadRange); break;
-            case OpKind.Put: CompareFlat(PutRequest.Parser, op.Request, ReadPut); break;
-            case OpKind.DeleteRange: CompareFlat(DeleteRangeRequest.Parser, op.Request, ReadDelete); break;
-            case OpKind.Txn: CompareTxn(op.Request, depth + 1); break;
+            case OpKind.Range:
+                CompareFlat(RangeRequest.Parser, op.Request, ReadRange);
+                break;
+            case OpKind.Put:
+                CompareFlat(PutRequest.Parser, op.Request, ReadPut);
+                break;
+            case OpKind.DeleteRange:
+                CompareFlat(DeleteRangeRequest.Parser, op.Request, ReadDelete);
+                break;
+            case OpKind.Txn:
+                CompareTxn(op.Request, depth + 1);
+                break;
         }
     }
 
     /// <summary>We may refuse more, such as groups and lengths of over 32 bits, but nothing that Google.Protobuf writes.</summary>
-    private static void CompareFlat<T>(MessageParser<T> parser, ReadOnlySpan<byte> encoded, Reader<T> read, Func<T, T>? normal = null)
+    private static void CompareFlat<T>(
+        MessageParser<T> parser,
+        ReadOnlySpan<byte> encoded,
+        Reader<T> read,
+        Func<T, T>? normal = null
+    )
         where T : class, IMessage<T>
     {
         var theirs = Parse(parser, encoded);
@@ -144,33 +201,73 @@ public sealed class RequestsTarget : FuzzTarget
         }
     }
 
-    private static PutRequest? ReadPut(ReadOnlySpan<byte> encoded) => !PutFields.TryRead(encoded, out var put) ? null : new()
-    {
-        Key = ByteString.CopyFrom(put.Key), Value = ByteString.CopyFrom(put.Value), Lease = put.Lease.Value, PrevKv = put.PreviousWanted,
-        IgnoreValue = put.IgnoreValue, IgnoreLease = put.IgnoreLease,
-    };
+    private static PutRequest? ReadPut(ReadOnlySpan<byte> encoded) =>
+        !PutFields.TryRead(encoded, out var put)
+            ? null
+            : new()
+            {
+                Key = ByteString.CopyFrom(put.Key),
+                Value = ByteString.CopyFrom(put.Value),
+                Lease = put.Lease.Value,
+                PrevKv = put.PreviousWanted,
+                IgnoreValue = put.IgnoreValue,
+                IgnoreLease = put.IgnoreLease,
+            };
 
-    private static DeleteRangeRequest? ReadDelete(ReadOnlySpan<byte> encoded) => !DeleteRangeFields.TryRead(encoded, out var delete) ? null
-        : new() { Key = ByteString.CopyFrom(delete.Key), RangeEnd = ByteString.CopyFrom(delete.End), PrevKv = delete.PreviousWanted };
+    private static DeleteRangeRequest? ReadDelete(ReadOnlySpan<byte> encoded) =>
+        !DeleteRangeFields.TryRead(encoded, out var delete)
+            ? null
+            : new()
+            {
+                Key = ByteString.CopyFrom(delete.Key),
+                RangeEnd = ByteString.CopyFrom(delete.End),
+                PrevKv = delete.PreviousWanted,
+            };
 
     private static CompactionRequest? ReadCompaction(ReadOnlySpan<byte> encoded) =>
-        !CompactionFields.TryRead(encoded, out var compaction) ? null : new() { Revision = compaction.Revision.Value, Physical = compaction.IsPhysical };
+        !CompactionFields.TryRead(encoded, out var compaction)
+            ? null
+            : new() { Revision = compaction.Revision.Value, Physical = compaction.IsPhysical };
 
     private static LeaseGrantRequest? ReadGrant(ReadOnlySpan<byte> encoded) =>
-        !LeaseGrantFields.TryRead(encoded, out var grant) ? null : new() { ID = grant.Lease.Value, TTL = grant.TtlSeconds };
+        !LeaseGrantFields.TryRead(encoded, out var grant)
+            ? null
+            : new() { ID = grant.Lease.Value, TTL = grant.TtlSeconds };
 
-    private static RangeRequest? ReadRange(ReadOnlySpan<byte> encoded) => !RangeFields.TryRead(encoded, out var range) ? null : new()
-    {
-        Key = ByteString.CopyFrom(range.Key), RangeEnd = ByteString.CopyFrom(range.End), Limit = range.Limit, Revision = range.Revision.Value,
-        SortOrder = (RangeRequest.Types.SortOrder)range.SortOrder, SortTarget = (RangeRequest.Types.SortTarget)range.SortTarget,
-        Serializable = range.Serializable, KeysOnly = range.KeysOnly, CountOnly = range.CountOnly, MinModRevision = range.MinModRevision,
-        MaxModRevision = range.MaxModRevision, MinCreateRevision = range.MinCreateRevision, MaxCreateRevision = range.MaxCreateRevision,
-    };
+    private static RangeRequest? ReadRange(ReadOnlySpan<byte> encoded) =>
+        !RangeFields.TryRead(encoded, out var range)
+            ? null
+            : new()
+            {
+                Key = ByteString.CopyFrom(range.Key),
+                RangeEnd = ByteString.CopyFrom(range.End),
+                Limit = range.Limit,
+                Revision = range.Revision.Value,
+                SortOrder = (RangeRequest.Types.SortOrder)range.SortOrder,
+                SortTarget = (RangeRequest.Types.SortTarget)range.SortTarget,
+                Serializable = range.Serializable,
+                KeysOnly = range.KeysOnly,
+                CountOnly = range.CountOnly,
+                MinModRevision = range.MinModRevision,
+                MaxModRevision = range.MaxModRevision,
+                MinCreateRevision = range.MinCreateRevision,
+                MaxCreateRevision = range.MaxCreateRevision,
+            };
 
-    private static Compare? ReadCompare(ReadOnlySpan<byte> encoded) => !CompareFields.TryRead(encoded, out var read) ? null : CompareOf(
-        new() { Result = (Compare.Types.CompareResult)read.Result, Target = (Compare.Types.CompareTarget)read.Target, Key = ByteString.CopyFrom(read.Key), RangeEnd = ByteString.CopyFrom(read.End) },
-        read.Number,
-        ByteString.CopyFrom(read.Value));
+    private static Compare? ReadCompare(ReadOnlySpan<byte> encoded) =>
+        !CompareFields.TryRead(encoded, out var read)
+            ? null
+            : CompareOf(
+                new()
+                {
+                    Result = (Compare.Types.CompareResult)read.Result,
+                    Target = (Compare.Types.CompareTarget)read.Target,
+                    Key = ByteString.CopyFrom(read.Key),
+                    RangeEnd = ByteString.CopyFrom(read.End),
+                },
+                read.Number,
+                ByteString.CopyFrom(read.Value)
+            );
 
     /// <summary>With only the operand that its target uses. Any number stands in the field of the version.</summary>
     private static Compare CompareOf(Compare read, long number, ByteString value) =>

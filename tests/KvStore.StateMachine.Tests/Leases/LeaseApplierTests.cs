@@ -44,9 +44,18 @@ public sealed class LeaseApplierTests : IDisposable
     [Fact]
     public void Resolve_RaisesTheTtlAndChoosesAPositiveId()
     {
-        LeaseRules.Resolve(new LeaseGrantFields(-3, default), 2, 5).Should().Be(new LeaseGrantFields(2, new LeaseId(5)));
-        LeaseRules.Resolve(new LeaseGrantFields(9, default), 2, 1UL << 63).Should().Be(new LeaseGrantFields(9, new LeaseId(1)));
-        LeaseRules.Resolve(new LeaseGrantFields(9, new LeaseId(-4)), 2, 5).Should().Be(new LeaseGrantFields(9, new LeaseId(-4)));
+        LeaseRules
+            .Resolve(new LeaseGrantFields(-3, default), 2, 5)
+            .Should()
+            .Be(new LeaseGrantFields(2, new LeaseId(5)));
+        LeaseRules
+            .Resolve(new LeaseGrantFields(9, default), 2, 1UL << 63)
+            .Should()
+            .Be(new LeaseGrantFields(9, new LeaseId(1)));
+        LeaseRules
+            .Resolve(new LeaseGrantFields(9, new LeaseId(-4)), 2, 5)
+            .Should()
+            .Be(new LeaseGrantFields(9, new LeaseId(-4)));
     }
 
     [Fact]
@@ -63,7 +72,11 @@ public sealed class LeaseApplierTests : IDisposable
 
         reply.Error.Should().BeNull();
         reply.Revision.Value.Should().Be(7);
-        batch.Events.ToArray().Select(change => System.Text.Encoding.UTF8.GetString(change.Key.Span)).Should().Equal("a", "b", "c", "d");
+        batch
+            .Events.ToArray()
+            .Select(change => System.Text.Encoding.UTF8.GetString(change.Key.Span))
+            .Should()
+            .Equal("a", "b", "c", "d");
         Assert.All(batch.Events.ToArray(), change => change.Revision.Main.Value.Should().Be(7));
         _machine.RangeDone("\0", "\0").Count.Should().Be(1);
     }

@@ -206,7 +206,12 @@ public sealed class LessorTests : IDisposable
         for (var lease = 1; lease <= 1024; lease++)
             Leases.Grant(new LeaseId(lease), 10 * lease, Now);
         _machine.Revoke(1);
-        Leases.CopyTtls().Select(static lease => (lease.Id.Value, lease.TtlSeconds)).Order().Should().Equal(Enumerable.Range(2, 1023).Select(static id => ((long)id, 10L * id)));
+        Leases
+            .CopyTtls()
+            .Select(static lease => (lease.Id.Value, lease.TtlSeconds))
+            .Order()
+            .Should()
+            .Equal(Enumerable.Range(2, 1023).Select(static id => ((long)id, 10L * id)));
     }
 
     [Fact]

@@ -22,8 +22,15 @@ public sealed class LimitApplierTests
             machine.Put("a3", "other");
         machine.Revoke(7).Error.Should().BeNull();
         machine.Delete("a2").Deleted.Should().Be(1);
-        machine.Apply(CommandKind.Put, new PutRequest { Key = Bytes("a4") }).Error.Should().Be(new EtcdError(
-            GrpcCode.ResourceExhausted, "kvstore: size limit exceeded for prefix \"a\": it would have 9 bytes, the limit is 3; delete keys or raise the limit"));
+        machine
+            .Apply(CommandKind.Put, new PutRequest { Key = Bytes("a4") })
+            .Error.Should()
+            .Be(
+                new EtcdError(
+                    GrpcCode.ResourceExhausted,
+                    "kvstore: size limit exceeded for prefix \"a\": it would have 9 bytes, the limit is 3; delete keys or raise the limit"
+                )
+            );
     }
 
     [Fact]
@@ -46,7 +53,10 @@ public sealed class LimitApplierTests
     {
         using var machine = new Machine();
         Set(machine, "a", 1).Should().BeNull();
-        machine.Apply(CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = Bytes("ab") }).Error.Should().Be(LimitErrors.NotFound);
+        machine
+            .Apply(CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = Bytes("ab") })
+            .Error.Should()
+            .Be(LimitErrors.NotFound);
         machine.Store.TryGet("aqa"u8, new Primitives.ByteWriter()).Should().BeTrue();
         machine.Apply(CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = Bytes("a") }).Error.Should().BeNull();
         machine.Store.TryGet("aqa"u8, new Primitives.ByteWriter()).Should().BeFalse();
@@ -68,7 +78,13 @@ public sealed class LimitApplierTests
     public void ByteRate_IsStored_InARecordThatReleasesWithoutItRefuse()
     {
         using var machine = new Machine();
-        EtcdError? SetRate(long rate) => machine.Apply(CommandKind.LimitSetWithByteRate, new LimitSetRequest { Prefix = Bytes("a"), BytesPerSecond = rate }).Error;
+        EtcdError? SetRate(long rate) =>
+            machine
+                .Apply(
+                    CommandKind.LimitSetWithByteRate,
+                    new LimitSetRequest { Prefix = Bytes("a"), BytesPerSecond = rate }
+                )
+                .Error;
         SetRate(-1).Should().Be(LimitErrors.Negative);
         SetRate(7).Should().BeNull();
         SetRate(0).Should().Be(LimitErrors.NothingLimited);
@@ -88,8 +104,23 @@ public sealed class LimitApplierTests
         using var machine = new Machine();
         machine.Put("a1", "value");
         Set(machine, "a", bytes: 7).Should().BeNull();
-        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("a1"), RangeEnd = Bytes("a2") } };
-        TxnRequest Replace(string value) => new() { Success = { delete, delete, new RequestOp { RequestPut = new PutRequest { Key = Bytes("a3"), Value = Bytes(value) } } } };
+        var delete = new RequestOp
+        {
+            RequestDeleteRange = new DeleteRangeRequest { Key = Bytes("a1"), RangeEnd = Bytes("a2") },
+        };
+        TxnRequest Replace(string value) =>
+            new()
+            {
+                Success =
+                {
+                    delete,
+                    delete,
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest { Key = Bytes("a3"), Value = Bytes(value) },
+                    },
+                },
+            };
         machine.Txn(Replace("longer")).Error!.Code.Should().Be(GrpcCode.ResourceExhausted);
         machine.Txn(Replace("other")).Error.Should().BeNull();
     }
@@ -104,9 +135,15 @@ public sealed class LimitApplierTests
         auth.Refusal("alice", CommandKind.LimitSet, limit).Should().Be(EtcdErrors.PermissionDenied);
         auth.Refusal("alice", CommandKind.LimitSetWithByteRate, limit).Should().Be(EtcdErrors.PermissionDenied);
         auth.Done("root", CommandKind.LimitSet, limit);
-        auth.Refusal("alice", CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = Bytes("a") }).Should().Be(EtcdErrors.PermissionDenied);
-        auth.Refusal("alice", CommandKind.Put, new PutRequest { Key = Bytes("a1") }).Should().Be(EtcdErrors.PermissionDenied);
-        auth.Refusal("root", CommandKind.Put, new PutRequest { Key = Bytes("a1") })!.Code.Should().Be(GrpcCode.ResourceExhausted);
+        auth.Refusal("alice", CommandKind.LimitRemove, new LimitRemoveRequest { Prefix = Bytes("a") })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
+        auth.Refusal("alice", CommandKind.Put, new PutRequest { Key = Bytes("a1") })
+            .Should()
+            .Be(EtcdErrors.PermissionDenied);
+        auth.Refusal("root", CommandKind.Put, new PutRequest { Key = Bytes("a1") })!
+            .Code.Should()
+            .Be(GrpcCode.ResourceExhausted);
     }
 
     private static byte[] Stored(Machine machine)

@@ -15,7 +15,19 @@ public sealed class ClusterTests : IDisposable
     public ClusterTests()
     {
         var batch = new StoreBatch();
-        MemberTable.Found(batch, new ClusterId(99), [new Member { Id = new MemberId(1), Name = "m1", PeerUrls = ["http://b", "http://a"] }], removed: []);
+        MemberTable.Found(
+            batch,
+            new ClusterId(99),
+            [
+                new Member
+                {
+                    Id = new MemberId(1),
+                    Name = "m1",
+                    PeerUrls = ["http://b", "http://a"],
+                },
+            ],
+            removed: []
+        );
         _machine.Store.Write(batch);
         _machine.Restart();
     }
@@ -82,7 +94,15 @@ public sealed class ClusterTests : IDisposable
     public void Everything_SurvivesARestart()
     {
         // C3
-        _machine.Apply(CommandKind.MemberAttributes, new MemberAttributes { MemberId = 1, Name = "new", ClientUrls = { "http://x" } });
+        _machine.Apply(
+            CommandKind.MemberAttributes,
+            new MemberAttributes
+            {
+                MemberId = 1,
+                Name = "new",
+                ClientUrls = { "http://x" },
+            }
+        );
         _machine.Apply(CommandKind.MemberAttributes, new MemberAttributes { MemberId = 8, Name = "nobody" });
         _machine.Apply(CommandKind.ClusterVersion, new ClusterVersion { Version = "3.7.0" });
         _machine.Apply(CommandKind.Downgrade, new Downgrade { Enabled = true, TargetVersion = "3.6.0" });
@@ -99,7 +119,9 @@ public sealed class ClusterTests : IDisposable
     [Fact]
     public void EmptyMembershipEntry_ChangesNothing()
     {
-        var reply = _machine.Apply(new LogEntry(new Term(1), _machine.Applier.State.Index.Next, LogEntryKind.Membership, default));
+        var reply = _machine.Apply(
+            new LogEntry(new Term(1), _machine.Applier.State.Index.Next, LogEntryKind.Membership, default)
+        );
         (reply.Error, reply.Request.IsNone).Should().Be((null, true));
     }
 
@@ -170,14 +192,35 @@ public sealed class ClusterTests : IDisposable
         _machine.Change(Replacement(2, 1));
         var forced = new MembershipCommand { Forced = true, Steps = { Step(Kind.Remove, goes) } };
         _machine.Change(forced).Error.Should().BeNull();
-        (_machine.Applier.Cluster.Members.Members.Should().ContainSingle().Which.Id.Value, Get(stays).Stage).Should().Be((stays, MemberStage.Settled));
+        (_machine.Applier.Cluster.Members.Members.Should().ContainSingle().Which.Id.Value, Get(stays).Stage)
+            .Should()
+            .Be((stays, MemberStage.Settled));
     }
 
     private static MembershipStep Learner(ulong id, ulong replaces, string url) =>
-        new() { Kind = Kind.AddLearner, Member = new MemberRecord { Id = id, PeerUrls = { url }, AutoPromote = true, Replaces = replaces } };
+        new()
+        {
+            Kind = Kind.AddLearner,
+            Member = new MemberRecord
+            {
+                Id = id,
+                PeerUrls = { url },
+                AutoPromote = true,
+                Replaces = replaces,
+            },
+        };
 
     private static MembershipStep Adoption(ulong id, ulong replaces) =>
-        new() { Kind = Kind.Adopt, Member = new MemberRecord { Id = id, AutoPromote = true, Replaces = replaces } };
+        new()
+        {
+            Kind = Kind.Adopt,
+            Member = new MemberRecord
+            {
+                Id = id,
+                AutoPromote = true,
+                Replaces = replaces,
+            },
+        };
 
     private static MembershipCommand Replacement(ulong promoted, ulong removed) =>
         new() { Joint = true, Steps = { Step(Kind.Promote, promoted), Step(Kind.Remove, removed) } };
@@ -185,5 +228,9 @@ public sealed class ClusterTests : IDisposable
     private Member Get(ulong id) => _machine.Applier.Cluster.Members.Find(new MemberId(id))!;
 
     private static MembershipStep Step(Kind kind, ulong id, params string[] urls) =>
-        new() { Kind = kind, Member = new MemberRecord { Id = id, PeerUrls = { urls } } };
+        new()
+        {
+            Kind = kind,
+            Member = new MemberRecord { Id = id, PeerUrls = { urls } },
+        };
 }

@@ -78,7 +78,8 @@ public sealed class RangeEvaluatorTests : IDisposable
     [InlineData("b", "\0", 2)]
     [InlineData("\0", "\0", 3)]
     [InlineData("b", "", 1)]
-    public void RangeForms(string key, string end, int count) => _machine.RangeDone(key, end).Kvs.Should().HaveCount(count);
+    public void RangeForms(string key, string end, int count) =>
+        _machine.RangeDone(key, end).Kvs.Should().HaveCount(count);
 
     [Fact]
     public void AnswerBeyondItsLimit_IsRefused()
@@ -107,7 +108,10 @@ public sealed class RangeEvaluatorTests : IDisposable
 
         (body.Capacity - body.WrittenCount).Should().BeLessThan(64);
         var tooSmall = new ByteWriter();
-        RangeEvaluator.Evaluate(view, range, tooSmall, body.WrittenCount - 100).Should().Be(EtcdErrors.ResponseTooLarge);
+        RangeEvaluator
+            .Evaluate(view, range, tooSmall, body.WrittenCount - 100)
+            .Should()
+            .Be(EtcdErrors.ResponseTooLarge);
         tooSmall.Capacity.Should().BeLessThan(1000);
     }
 
@@ -120,5 +124,6 @@ public sealed class RangeEvaluatorTests : IDisposable
         return response;
     }
 
-    private static IEnumerable<string> KeysOf(RangeResponse response) => response.Kvs.Select(pair => pair.Key.ToStringUtf8());
+    private static IEnumerable<string> KeysOf(RangeResponse response) =>
+        response.Kvs.Select(pair => pair.Key.ToStringUtf8());
 }

@@ -51,12 +51,16 @@ public sealed class RangeLengthTests : IDisposable
     [InlineData("other", "v")]
     public void Pieces_FromAStoreWithOtherPairs_AreAnError(string key, string value)
     {
-        using Machine damaged = new(), repaired = new();
+        using Machine damaged = new(),
+            repaired = new();
         damaged.Put("k", "v");
         repaired.Put(key, value);
         using var measured = damaged.Keys.OpenView();
         using var renewed = repaired.Keys.OpenView();
-        RangePieces.Measure(measured, new RangeRequest { Key = Machine.Bytes("k") }.ToByteArray(), out var pieces).Should().BeNull();
+        RangePieces
+            .Measure(measured, new RangeRequest { Key = Machine.Bytes("k") }.ToByteArray(), out var pieces)
+            .Should()
+            .BeNull();
 
         pieces!.Next(renewed, new ByteWriter(), 1000).Should().Be(EtcdErrors.Corrupt);
     }
@@ -68,13 +72,29 @@ public sealed class RangeLengthTests : IDisposable
         for (var round = 0; round < 300; round++)
         {
             var request = RandomRange();
-            (request.SortTarget, request.SortOrder) = ((RangeRequest.Types.SortTarget)_random.Next(5), (RangeRequest.Types.SortOrder)_random.Next(3));
+            (request.SortTarget, request.SortOrder) = (
+                (RangeRequest.Types.SortTarget)_random.Next(5),
+                (RangeRequest.Types.SortOrder)_random.Next(3)
+            );
             RangeFields.TryRead(request.ToByteArray(), out var range).Should().BeTrue();
-            RangeEvaluator.Evaluate(view, range, new ByteWriter(), (int)RangeLength.BytesToBuild(view, range)).Should().BeNull(request.ToString());
+            RangeEvaluator
+                .Evaluate(view, range, new ByteWriter(), (int)RangeLength.BytesToBuild(view, range))
+                .Should()
+                .BeNull(request.ToString());
 
-            var both = new TxnRequest { Success = { new RequestOp { RequestRange = RandomRange() }, new RequestOp { RequestRange = request } } };
+            var both = new TxnRequest
+            {
+                Success =
+                {
+                    new RequestOp { RequestRange = RandomRange() },
+                    new RequestOp { RequestRange = request },
+                },
+            };
             TxnFields.TryRead(both.ToByteArray(), out var txn).Should().BeTrue();
-            ReadOnlyTxn.Evaluate(view, txn, new ByteWriter(), (int)ReadOnlyTxn.BytesToBuild(view, txn), out _).Should().BeNull(both.ToString());
+            ReadOnlyTxn
+                .Evaluate(view, txn, new ByteWriter(), (int)ReadOnlyTxn.BytesToBuild(view, txn), out _)
+                .Should()
+                .BeNull(both.ToString());
         }
     }
 
@@ -89,26 +109,39 @@ public sealed class RangeLengthTests : IDisposable
         return (body.ToArray(), pieces!);
     }
 
-    private RangeRequest RandomRange() => new()
-    {
-        Key = Machine.Bytes(RandomKey()),
-        RangeEnd = Machine.Bytes(_random.Next(8) switch { 0 => "", 1 => RandomKey(), _ => "\0" }),
-        Limit = Sometimes(Keys),
-        Revision = Sometimes(Keys),
-        KeysOnly = _random.Next(3) == 0,
-        MinModRevision = Sometimes(2 * Keys),
-        MaxCreateRevision = Sometimes(2 * Keys),
-    };
+    private RangeRequest RandomRange() =>
+        new()
+        {
+            Key = Machine.Bytes(RandomKey()),
+            RangeEnd = Machine.Bytes(
+                _random.Next(8) switch
+                {
+                    0 => "",
+                    1 => RandomKey(),
+                    _ => "\0",
+                }
+            ),
+            Limit = Sometimes(Keys),
+            Revision = Sometimes(Keys),
+            KeysOnly = _random.Next(3) == 0,
+            MinModRevision = Sometimes(2 * Keys),
+            MaxCreateRevision = Sometimes(2 * Keys),
+        };
 
     private int Sometimes(int below) => _random.Next(3) == 0 ? _random.Next(below) : 0;
 
-    private string RandomKey() => $"{_random.Next(Keys):d3}" is var number && number[2] == '7' ? number.PadRight(150, '.') : number;
+    private string RandomKey() =>
+        $"{_random.Next(Keys):d3}" is var number && number[2] == '7' ? number.PadRight(150, '.') : number;
 
     private void Change()
     {
         if (_random.Next(8) == 0)
             _machine.Delete(RandomKey());
         else
-            _machine.Put(RandomKey(), new string('v', _random.Next(1 << _random.Next(14))), lease: _random.Next(2) * long.MaxValue);
+            _machine.Put(
+                RandomKey(),
+                new string('v', _random.Next(1 << _random.Next(14))),
+                lease: _random.Next(2) * long.MaxValue
+            );
     }
 }

@@ -28,16 +28,26 @@ public sealed class RangeSortTests : IDisposable
     [InlineData(40, true)]
     public void WithALimit_NeedsMemoryOnlyForThatMany(int limit, bool keysOnly)
     {
-        foreach (var (target, order) in Enum.GetValues<SortTarget>().SelectMany(static target => new[] { (target, SortOrder.Ascend), (target, SortOrder.Descend) }))
+        foreach (
+            var (target, order) in Enum.GetValues<SortTarget>()
+                .SelectMany(static target => new[] { (target, SortOrder.Ascend), (target, SortOrder.Descend) })
+        )
         {
-            var request = new RangeRequest(All()) { SortTarget = target, SortOrder = order, KeysOnly = keysOnly };
+            var request = new RangeRequest(All())
+            {
+                SortTarget = target,
+                SortOrder = order,
+                KeysOnly = keysOnly,
+            };
             var whole = Evaluate(request, int.MaxValue, out _);
             request.Limit = limit;
 
             var first = Evaluate(request, bytesMax: 8000, out var error);
 
             error.Should().BeNull();
-            (first.Kvs.SequenceEqual(whole.Kvs.Take(limit)), first.More, first.Count).Should().Be((true, true, Keys), $"{target} {order}");
+            (first.Kvs.SequenceEqual(whole.Kvs.Take(limit)), first.More, first.Count)
+                .Should()
+                .Be((true, true, Keys), $"{target} {order}");
         }
     }
 
@@ -53,7 +63,8 @@ public sealed class RangeSortTests : IDisposable
         error.Should().Be(EtcdErrors.ResponseTooLarge);
     }
 
-    private static RangeRequest All() => new() { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") };
+    private static RangeRequest All() =>
+        new() { Key = ByteString.CopyFromUtf8("k"), RangeEnd = ByteString.CopyFromUtf8("l") };
 
     private RangeResponse Evaluate(RangeRequest request, int bytesMax, out EtcdError? error)
     {

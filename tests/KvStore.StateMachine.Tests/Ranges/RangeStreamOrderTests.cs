@@ -21,14 +21,23 @@ public sealed class RangeStreamOrderTests : IDisposable
     {
         for (var i = 0; i < keys; i++)
             _machine.Put($"k{i:d3}", $"{keys - i:d3}");
-        var request = new RangeRequest { Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l"), Limit = limit, SortTarget = RangeRequest.Types.SortTarget.Value };
+        var request = new RangeRequest
+        {
+            Key = Machine.Bytes("k"),
+            RangeEnd = Machine.Bytes("l"),
+            Limit = limit,
+            SortTarget = RangeRequest.Types.SortTarget.Value,
+        };
         var (_, range) = _machine.Range(request);
         var merged = Stream(request, bytesTarget: 10_000);
         (merged.Count, merged.More).Should().Be((range!.Count, range.More));
         if (isSorted)
             merged.Kvs.Should().Equal(range.Kvs);
         else
-            merged.Kvs.Select(pair => pair.Key.ToStringUtf8()).Should().Equal(Enumerable.Range(0, range.Kvs.Count).Select(i => $"k{i:d3}"));
+            merged
+                .Kvs.Select(pair => pair.Key.ToStringUtf8())
+                .Should()
+                .Equal(Enumerable.Range(0, range.Kvs.Count).Select(i => $"k{i:d3}"));
     }
 
     /// <summary>A chunk has a size: what is too large for one is not held to be sorted.</summary>
@@ -37,7 +46,12 @@ public sealed class RangeStreamOrderTests : IDisposable
     {
         foreach (var key in new[] { "k1", "k2", "k3" })
             _machine.Put(key, new string((char)('z' - key[1]), 1_000));
-        var request = new RangeRequest { Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l"), SortTarget = RangeRequest.Types.SortTarget.Value };
+        var request = new RangeRequest
+        {
+            Key = Machine.Bytes("k"),
+            RangeEnd = Machine.Bytes("l"),
+            SortTarget = RangeRequest.Types.SortTarget.Value,
+        };
         Stream(request, bytesTarget: 500).Kvs.Select(pair => pair.Key.ToStringUtf8()).Should().Equal("k1", "k2", "k3");
     }
 

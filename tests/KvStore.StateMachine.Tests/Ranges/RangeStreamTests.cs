@@ -26,7 +26,11 @@ public sealed class RangeStreamTests : IDisposable
         Fill(100);
         var request = new RangeRequest
         {
-            Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l"), Limit = limit, Revision = revision, KeysOnly = keysOnly,
+            Key = Machine.Bytes("k"),
+            RangeEnd = Machine.Bytes("l"),
+            Limit = limit,
+            Revision = revision,
+            KeysOnly = keysOnly,
         };
         var (error, expected) = _machine.Range(request);
         error.Should().BeNull();
@@ -55,11 +59,16 @@ public sealed class RangeStreamTests : IDisposable
     public void Writes_DuringTheStream_AreNotSeen()
     {
         Fill(30);
-        var chunks = Chunks(new RangeRequest { Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l") }, 1000, out var stream, () =>
-        {
-            _machine.Put("k0150", "new");
-            _machine.Delete("k029");
-        });
+        var chunks = Chunks(
+            new RangeRequest { Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l") },
+            1000,
+            out var stream,
+            () =>
+            {
+                _machine.Put("k0150", "new");
+                _machine.Delete("k029");
+            }
+        );
         stream.HeaderRevision.Value.Should().Be(31);
         Merge(chunks).Kvs.Should().HaveCount(30);
         Merge(chunks).Count.Should().Be(30);
@@ -92,15 +101,30 @@ public sealed class RangeStreamTests : IDisposable
     {
         for (var i = 0; i < 1000; i++)
             _machine.Put($"z{i:000}", new string('v', 100));
-        Chunks(new RangeRequest { Key = Machine.Bytes("z"), RangeEnd = Machine.Bytes("zz") }, bytesTarget: 10_000, out _)
-            .Max(static chunk => chunk.CalculateSize()).Should().BeInRange(5_000, 10_000);
+        Chunks(
+                new RangeRequest { Key = Machine.Bytes("z"), RangeEnd = Machine.Bytes("zz") },
+                bytesTarget: 10_000,
+                out _
+            )
+            .Max(static chunk => chunk.CalculateSize())
+            .Should()
+            .BeInRange(5_000, 10_000);
     }
 
     [Fact]
     public void CountOnly_IsOneChunk()
     {
         Fill(30);
-        var chunks = Chunks(new RangeRequest { Key = Machine.Bytes("k"), RangeEnd = Machine.Bytes("l"), CountOnly = true }, 1000, out _);
+        var chunks = Chunks(
+            new RangeRequest
+            {
+                Key = Machine.Bytes("k"),
+                RangeEnd = Machine.Bytes("l"),
+                CountOnly = true,
+            },
+            1000,
+            out _
+        );
         chunks.Should().Equal(new RangeResponse { Count = 30 });
     }
 
@@ -118,7 +142,12 @@ public sealed class RangeStreamTests : IDisposable
         return merged;
     }
 
-    private List<RangeResponse> Chunks(RangeRequest request, int bytesTarget, out RangeStream stream, Action? between = null)
+    private List<RangeResponse> Chunks(
+        RangeRequest request,
+        int bytesTarget,
+        out RangeStream stream,
+        Action? between = null
+    )
     {
         stream = Open(request, bytesTarget);
         var chunks = new List<RangeResponse>();

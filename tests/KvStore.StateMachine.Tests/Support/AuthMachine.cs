@@ -15,7 +15,8 @@ internal sealed class AuthMachine : IDisposable
     public Caller Caller(string user) => new(user, Machine.Applier.Auth.Revision);
 
     /// <summary>Why a request of a user's is refused; null when it is carried out.</summary>
-    public EtcdError? Refusal(string user, CommandKind kind, IMessage request) => Machine.ApplyAs(Caller(user), kind, request).Error;
+    public EtcdError? Refusal(string user, CommandKind kind, IMessage request) =>
+        Machine.ApplyAs(Caller(user), kind, request).Error;
 
     public void Done(string user, CommandKind kind, IMessage request) => Refusal(user, kind, request).Should().BeNull();
 
@@ -28,10 +29,20 @@ internal sealed class AuthMachine : IDisposable
     }
 
     public void Grant(string role, Permission.Types.Type type, string key, string end = "") =>
-        Done("root", CommandKind.RoleGrantPermission, new AuthRoleGrantPermissionRequest
-        {
-            Name = role, Perm = new Permission { PermType = type, Key = Machine.Bytes(key), RangeEnd = Machine.Bytes(end) },
-        });
+        Done(
+            "root",
+            CommandKind.RoleGrantPermission,
+            new AuthRoleGrantPermissionRequest
+            {
+                Name = role,
+                Perm = new Permission
+                {
+                    PermType = type,
+                    Key = Machine.Bytes(key),
+                    RangeEnd = Machine.Bytes(end),
+                },
+            }
+        );
 
     public void Enable()
     {

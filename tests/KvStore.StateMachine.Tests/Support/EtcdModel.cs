@@ -114,7 +114,9 @@ internal sealed class EtcdModel
     {
         if (put.Lease != 0 && !_leases.Contains(put.Lease))
             return EtcdErrors.LeaseNotFound;
-        return (put.IgnoreValue || put.IgnoreLease) && !_now.ContainsKey(put.Key.ToStringUtf8()) ? EtcdErrors.KeyNotFound : null;
+        return (put.IgnoreValue || put.IgnoreLease) && !_now.ContainsKey(put.Key.ToStringUtf8())
+            ? EtcdErrors.KeyNotFound
+            : null;
     }
 
     private EtcdError? CheckTxn(TxnRequest txn, Queue<bool> path)
@@ -193,13 +195,21 @@ internal sealed class EtcdModel
         var response = new TxnResponse { Header = new ResponseHeader(), Succeeded = succeeded };
         foreach (var op in succeeded ? txn.Success : txn.Failure)
         {
-            response.Responses.Add(op.RequestCase switch
-            {
-                RequestOp.RequestOneofCase.RequestRange => new ResponseOp { ResponseRange = RunRange(op.RequestRange) },
-                RequestOp.RequestOneofCase.RequestPut => new ResponseOp { ResponsePut = RunPut(op.RequestPut) },
-                RequestOp.RequestOneofCase.RequestDeleteRange => new ResponseOp { ResponseDeleteRange = RunDelete(op.RequestDeleteRange) },
-                _ => new ResponseOp { ResponseTxn = RunTxn(op.RequestTxn, path) },
-            });
+            response.Responses.Add(
+                op.RequestCase switch
+                {
+                    RequestOp.RequestOneofCase.RequestRange => new ResponseOp
+                    {
+                        ResponseRange = RunRange(op.RequestRange),
+                    },
+                    RequestOp.RequestOneofCase.RequestPut => new ResponseOp { ResponsePut = RunPut(op.RequestPut) },
+                    RequestOp.RequestOneofCase.RequestDeleteRange => new ResponseOp
+                    {
+                        ResponseDeleteRange = RunDelete(op.RequestDeleteRange),
+                    },
+                    _ => new ResponseOp { ResponseTxn = RunTxn(op.RequestTxn, path) },
+                }
+            );
         }
 
         return response;
@@ -241,16 +251,25 @@ internal sealed class EtcdModel
         if (range.CountOnly)
             return response;
         IEnumerable<KeyValue> pairs = all;
-        var filtered = range.MinModRevision != 0 || range.MaxModRevision != 0 || range.MinCreateRevision != 0 || range.MaxCreateRevision != 0;
-        var inKeyOrder = range.SortOrder == RangeRequest.Types.SortOrder.None
-            || (range.SortTarget == RangeRequest.Types.SortTarget.Key && range.SortOrder == RangeRequest.Types.SortOrder.Ascend);
+        var filtered =
+            range.MinModRevision != 0
+            || range.MaxModRevision != 0
+            || range.MinCreateRevision != 0
+            || range.MaxCreateRevision != 0;
+        var inKeyOrder =
+            range.SortOrder == RangeRequest.Types.SortOrder.None
+            || (
+                range.SortTarget == RangeRequest.Types.SortTarget.Key
+                && range.SortOrder == RangeRequest.Types.SortOrder.Ascend
+            );
         if (range.Limit > 0 && inKeyOrder && !filtered)
             pairs = pairs.Take((int)range.Limit + 1);
         pairs = pairs.Where(pair =>
             (range.MaxModRevision == 0 || pair.ModRevision <= range.MaxModRevision)
             && (range.MinModRevision == 0 || pair.ModRevision >= range.MinModRevision)
             && (range.MaxCreateRevision == 0 || pair.CreateRevision <= range.MaxCreateRevision)
-            && (range.MinCreateRevision == 0 || pair.CreateRevision >= range.MinCreateRevision));
+            && (range.MinCreateRevision == 0 || pair.CreateRevision >= range.MinCreateRevision)
+        );
         var result = Sort(range, pairs).ToList();
         if (range.Limit > 0 && result.Count > range.Limit)
         {
@@ -264,14 +283,17 @@ internal sealed class EtcdModel
 
     private static IEnumerable<KeyValue> Sort(RangeRequest range, IEnumerable<KeyValue> pairs)
     {
-        var comparer = Comparer<KeyValue>.Create((left, right) => range.SortTarget switch
-        {
-            RangeRequest.Types.SortTarget.Key => left.Key.Span.SequenceCompareTo(right.Key.Span),
-            RangeRequest.Types.SortTarget.Version => left.Version.CompareTo(right.Version),
-            RangeRequest.Types.SortTarget.Create => left.CreateRevision.CompareTo(right.CreateRevision),
-            RangeRequest.Types.SortTarget.Mod => left.ModRevision.CompareTo(right.ModRevision),
-            _ => left.Value.Span.SequenceCompareTo(right.Value.Span),
-        });
+        var comparer = Comparer<KeyValue>.Create(
+            (left, right) =>
+                range.SortTarget switch
+                {
+                    RangeRequest.Types.SortTarget.Key => left.Key.Span.SequenceCompareTo(right.Key.Span),
+                    RangeRequest.Types.SortTarget.Version => left.Version.CompareTo(right.Version),
+                    RangeRequest.Types.SortTarget.Create => left.CreateRevision.CompareTo(right.CreateRevision),
+                    RangeRequest.Types.SortTarget.Mod => left.ModRevision.CompareTo(right.ModRevision),
+                    _ => left.Value.Span.SequenceCompareTo(right.Value.Span),
+                }
+        );
         // LINQ's orderings are stable.
         return range.SortOrder == RangeRequest.Types.SortOrder.Descend
             ? pairs.OrderDescending(comparer)
@@ -303,9 +325,13 @@ internal sealed class EtcdModel
         var to = end.ToStringUtf8();
         return
         [
-            .. state.Where(pair => to.Length == 0
-                ? pair.Key == from
-                : string.CompareOrdinal(pair.Key, from) >= 0 && (to == "\0" || string.CompareOrdinal(pair.Key, to) < 0))
+            .. state
+                .Where(pair =>
+                    to.Length == 0
+                        ? pair.Key == from
+                        : string.CompareOrdinal(pair.Key, from) >= 0
+                            && (to == "\0" || string.CompareOrdinal(pair.Key, to) < 0)
+                )
                 .Select(pair => pair.Value),
         ];
     }

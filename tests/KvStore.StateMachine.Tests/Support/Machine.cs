@@ -17,7 +17,12 @@ internal sealed class Machine : IDisposable
     private IOrderedStore _store = null!;
     private ulong _nextRequest = 1;
 
-    public Machine(ApplierOptions? options = null, ulong seed = 1, SimulatedStoreOptions? storeOptions = null, long? commandBytesMax = null)
+    public Machine(
+        ApplierOptions? options = null,
+        ulong seed = 1,
+        SimulatedStoreOptions? storeOptions = null,
+        long? commandBytesMax = null
+    )
     {
         _keysOptions = commandBytesMax is { } bytes ? new MvccOptions { ChangeBytesMax = bytes } : new MvccOptions();
         _options = options ?? new ApplierOptions();
@@ -37,7 +42,14 @@ internal sealed class Machine : IDisposable
 
     public Lessor Leases => Applier.Leases;
 
-    public static LogEntry Entry(ulong index, CommandKind kind, IMessage request, ulong id = 1, ulong term = 1, Caller caller = default)
+    public static LogEntry Entry(
+        ulong index,
+        CommandKind kind,
+        IMessage request,
+        ulong id = 1,
+        ulong term = 1,
+        Caller caller = default
+    )
     {
         var command = new ByteWriter();
         var encoded = new ByteWriter();
@@ -70,14 +82,30 @@ internal sealed class Machine : IDisposable
     public Reply Change(MembershipCommand command)
     {
         command.RequestId = _nextRequest++;
-        return Apply(new LogEntry(new Term(1), Applier.State.Index.Next, LogEntryKind.Membership, command.ToByteArray()));
+        return Apply(
+            new LogEntry(new Term(1), Applier.State.Index.Next, LogEntryKind.Membership, command.ToByteArray())
+        );
     }
 
-    public PutResponse Put(string key, string value, long lease = 0) => PutResponse.Parser.ParseFrom(Done(
-        Apply(CommandKind.Put, new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease })));
+    public PutResponse Put(string key, string value, long lease = 0) =>
+        PutResponse.Parser.ParseFrom(
+            Done(
+                Apply(
+                    CommandKind.Put,
+                    new PutRequest
+                    {
+                        Key = Bytes(key),
+                        Value = Bytes(value),
+                        Lease = lease,
+                    }
+                )
+            )
+        );
 
-    public DeleteRangeResponse Delete(string key, string end = "") => DeleteRangeResponse.Parser.ParseFrom(Done(
-        Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = Bytes(key), RangeEnd = Bytes(end) })));
+    public DeleteRangeResponse Delete(string key, string end = "") =>
+        DeleteRangeResponse.Parser.ParseFrom(
+            Done(Apply(CommandKind.DeleteRange, new DeleteRangeRequest { Key = Bytes(key), RangeEnd = Bytes(end) }))
+        );
 
     public Reply Txn(TxnRequest txn) => Apply(CommandKind.Txn, txn);
 
@@ -86,17 +114,33 @@ internal sealed class Machine : IDisposable
     public Reply Compact(long revision, bool physical = false) =>
         Apply(CommandKind.Compaction, new CompactionRequest { Revision = revision, Physical = physical });
 
-    public Reply Grant(long lease, long ttl) => Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = ttl });
+    public Reply Grant(long lease, long ttl) =>
+        Apply(CommandKind.LeaseGrant, new LeaseGrantRequest { ID = lease, TTL = ttl });
 
     public Reply Revoke(long lease) => Apply(CommandKind.LeaseRevoke, new LeaseRevokeRequest { ID = lease });
 
-    public Reply Checkpoint(long lease, long remaining) => Apply(CommandKind.LeaseCheckpoint, new LeaseCheckpointRequest
-    {
-        Checkpoints = { new LeaseCheckpoint { ID = lease, RemainingTTL = remaining } },
-    });
+    public Reply Checkpoint(long lease, long remaining) =>
+        Apply(
+            CommandKind.LeaseCheckpoint,
+            new LeaseCheckpointRequest
+            {
+                Checkpoints =
+                {
+                    new LeaseCheckpoint { ID = lease, RemainingTTL = remaining },
+                },
+            }
+        );
 
     public Reply Alarm(AlarmRequest.Types.AlarmAction action, ulong member, AlarmType alarm) =>
-        Apply(CommandKind.Alarm, new AlarmRequest { Action = action, MemberID = member, Alarm = alarm });
+        Apply(
+            CommandKind.Alarm,
+            new AlarmRequest
+            {
+                Action = action,
+                MemberID = member,
+                Alarm = alarm,
+            }
+        );
 
     /// <summary>Evaluates a Range on a view; the error, or the response.</summary>
     public (Protocol.EtcdError? Error, RangeResponse Response) Range(RangeRequest request)
@@ -110,7 +154,14 @@ internal sealed class Machine : IDisposable
 
     public RangeResponse RangeDone(string key, string end = "", long revision = 0)
     {
-        var (error, response) = Range(new RangeRequest { Key = Bytes(key), RangeEnd = Bytes(end), Revision = revision });
+        var (error, response) = Range(
+            new RangeRequest
+            {
+                Key = Bytes(key),
+                RangeEnd = Bytes(end),
+                Revision = revision,
+            }
+        );
         error.Should().BeNull();
         return response;
     }
@@ -138,9 +189,7 @@ internal sealed class Machine : IDisposable
 
     public void SweepAll()
     {
-        while (Keys.Sweep.Next(1000) is SweepProgress.More or SweepProgress.Finished)
-        {
-        }
+        while (Keys.Sweep.Next(1000) is SweepProgress.More or SweepProgress.Finished) { }
     }
 
     public void Dispose() => _store.Dispose();

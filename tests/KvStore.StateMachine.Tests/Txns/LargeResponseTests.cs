@@ -9,8 +9,16 @@ public sealed class LargeResponseTests
 {
     private const int ValueBytes = 40_000;
 
-    private static readonly DeleteRangeRequest _deleteAll = new() { Key = Machine.Bytes("a"), RangeEnd = Machine.Bytes("d"), PrevKv = true };
-    private static readonly RequestOp _read = new() { RequestRange = new RangeRequest { Key = Machine.Bytes("a"), RangeEnd = Machine.Bytes("d") } };
+    private static readonly DeleteRangeRequest _deleteAll = new()
+    {
+        Key = Machine.Bytes("a"),
+        RangeEnd = Machine.Bytes("d"),
+        PrevKv = true,
+    };
+    private static readonly RequestOp _read = new()
+    {
+        RequestRange = new RangeRequest { Key = Machine.Bytes("a"), RangeEnd = Machine.Bytes("d") },
+    };
 
     private static readonly Dictionary<string, (CommandKind Kind, IMessage Request)> _writes = new()
     {
@@ -18,9 +26,21 @@ public sealed class LargeResponseTests
         ["delete"] = (CommandKind.DeleteRange, _deleteAll),
         ["write, then read"] = (CommandKind.Txn, Txn(Put("w"), _read)),
         ["read, then write"] = (CommandKind.Txn, Txn(_read, Put("w"))),
-        ["delete in a transaction"] = (CommandKind.Txn, Txn(new RequestOp { RequestDeleteRange = _deleteAll }, Put("w"))),
+        ["delete in a transaction"] = (
+            CommandKind.Txn,
+            Txn(new RequestOp { RequestDeleteRange = _deleteAll }, Put("w"))
+        ),
         ["nested"] = (CommandKind.Txn, Txn(Nested(Nested(_read), Put("w")), Nested(Put("a")))),
-        ["sorted"] = (CommandKind.Txn, Txn(Put("w"), new RequestOp { RequestRange = new(_read.RequestRange) { SortTarget = RangeRequest.Types.SortTarget.Value } })),
+        ["sorted"] = (
+            CommandKind.Txn,
+            Txn(
+                Put("w"),
+                new RequestOp
+                {
+                    RequestRange = new(_read.RequestRange) { SortTarget = RangeRequest.Types.SortTarget.Value },
+                }
+            )
+        ),
     };
 
     public static TheoryData<string> Writes => [.. _writes.Keys];
@@ -45,7 +65,9 @@ public sealed class LargeResponseTests
     public void Range_ThatFindsTheHeapFull_DoesNotEndTheMember()
     {
 #pragma warning disable CA2201 // The test plays the runtime.
-        using var machine = Filled(new ApplierOptions { ResponseBytesFree = static _ => throw new OutOfMemoryException() });
+        using var machine = Filled(
+            new ApplierOptions { ResponseBytesFree = static _ => throw new OutOfMemoryException() }
+        );
 #pragma warning restore CA2201
         machine.Txn(Txn(_read, Put("w"))).Error.Should().Be(KvStoreErrors.AppliedWithoutResponse);
         machine.RangeDone("w").Count.Should().Be(1);
@@ -56,7 +78,9 @@ public sealed class LargeResponseTests
     {
         using var machine = Filled(new ApplierOptions { ResponseBytesMax = ValueBytes });
         var reply = machine.Txn(new TxnRequest { Success = { _read }, Failure = { Put("w") } });
-        (reply.Error, reply.Revision.Value, machine.RangeDone("w").Count).Should().Be((EtcdErrors.ResponseTooLarge, 4L, 0L));
+        (reply.Error, reply.Revision.Value, machine.RangeDone("w").Count)
+            .Should()
+            .Be((EtcdErrors.ResponseTooLarge, 4L, 0L));
     }
 
     [Fact]
@@ -66,9 +90,27 @@ public sealed class LargeResponseTests
         var before = machine.RangeDone("a", "z");
         (RequestOp Last, EtcdError Error)[] refusals =
         [
-            (new() { RequestPut = new PutRequest { Key = Machine.Bytes("x"), Lease = 9 } }, EtcdErrors.LeaseNotFound),
-            (new() { RequestPut = new PutRequest { Key = Machine.Bytes("x"), IgnoreValue = true } }, EtcdErrors.KeyNotFound),
-            (new() { RequestRange = new RangeRequest { Key = Machine.Bytes("x"), Revision = 9 } }, EtcdErrors.FutureRevision),
+            (
+                new()
+                {
+                    RequestPut = new PutRequest { Key = Machine.Bytes("x"), Lease = 9 },
+                },
+                EtcdErrors.LeaseNotFound
+            ),
+            (
+                new()
+                {
+                    RequestPut = new PutRequest { Key = Machine.Bytes("x"), IgnoreValue = true },
+                },
+                EtcdErrors.KeyNotFound
+            ),
+            (
+                new()
+                {
+                    RequestRange = new RangeRequest { Key = Machine.Bytes("x"), Revision = 9 },
+                },
+                EtcdErrors.FutureRevision
+            ),
         ];
         foreach (var (last, error) in refusals)
         {
@@ -84,7 +126,12 @@ public sealed class LargeResponseTests
         using var machine = Filled(new ApplierOptions { ResponseBytesFree = static _ => 7 * ValueBytes });
         machine.CommitsEachEntry = false;
         var write = Txn(Put("w"), _read);
-        Enumerable.Range(0, 3).Select(_ => machine.Txn(write).Error).ToList().Should().Equal(null, null, KvStoreErrors.AppliedWithoutResponse);
+        Enumerable
+            .Range(0, 3)
+            .Select(_ => machine.Txn(write).Error)
+            .ToList()
+            .Should()
+            .Equal(null, null, KvStoreErrors.AppliedWithoutResponse);
         machine.Applier.Commit();
         machine.Txn(write).Error.Should().BeNull();
     }
@@ -108,7 +155,11 @@ public sealed class LargeResponseTests
         return machine;
     }
 
-    private static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = Machine.Bytes(key), PrevKv = true } };
+    private static RequestOp Put(string key) =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = Machine.Bytes(key), PrevKv = true },
+        };
 
     private static TxnRequest Txn(params RequestOp[] operations) => new() { Success = { operations } };
 

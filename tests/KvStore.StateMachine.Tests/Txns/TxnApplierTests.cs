@@ -13,13 +13,21 @@ public sealed class TxnApplierTests : IDisposable
     public void InnerHeaders_CarryTheRevisionAtTheirPlace()
     {
         _machine.Put("a", "1");
-        var response = _machine.TxnDone(new TxnRequest
-        {
-            Success =
+        var response = _machine.TxnDone(
+            new TxnRequest
             {
-                Get("a"), Delete("missing"), Put("b", "1"), Get("b"), Delete("a"), Delete("missing"), Nested(new TxnRequest { Success = { Get("a") } }),
-            },
-        });
+                Success =
+                {
+                    Get("a"),
+                    Delete("missing"),
+                    Put("b", "1"),
+                    Get("b"),
+                    Delete("a"),
+                    Delete("missing"),
+                    Nested(new TxnRequest { Success = { Get("a") } }),
+                },
+            }
+        );
         long[] revisions = [2, 2, 3, 3, 3, 3];
         response.Responses.Take(6).Select(RevisionOf).Should().Equal(revisions);
         response.Responses[6].ResponseTxn.Header.Should().Be(new ResponseHeader());
@@ -32,14 +40,23 @@ public sealed class TxnApplierTests : IDisposable
     public void NestedCompares_AreJudgedBeforeAnyOperation()
     {
         // The put before it would make the nested compare hold.
-        var response = _machine.TxnDone(new TxnRequest
-        {
-            Success =
+        var response = _machine.TxnDone(
+            new TxnRequest
             {
-                Put("a", "1"),
-                Nested(new TxnRequest { Compare = { Exists("a") }, Success = { Put("b", "then") }, Failure = { Put("b", "else") } }),
-            },
-        });
+                Success =
+                {
+                    Put("a", "1"),
+                    Nested(
+                        new TxnRequest
+                        {
+                            Compare = { Exists("a") },
+                            Success = { Put("b", "then") },
+                            Failure = { Put("b", "else") },
+                        }
+                    ),
+                },
+            }
+        );
         response.Responses[1].ResponseTxn.Succeeded.Should().BeFalse();
         _machine.RangeDone("b").Kvs[0].Value.ToStringUtf8().Should().Be("else");
     }
@@ -47,7 +64,9 @@ public sealed class TxnApplierTests : IDisposable
     [Fact]
     public void AllWrites_ShareOneRevision()
     {
-        var reply = _machine.Txn(new TxnRequest { Success = { Put("a", "1"), Nested(new TxnRequest { Success = { Put("b", "1") } }) } });
+        var reply = _machine.Txn(
+            new TxnRequest { Success = { Put("a", "1"), Nested(new TxnRequest { Success = { Put("b", "1") } }) } }
+        );
         reply.Revision.Value.Should().Be(2);
         Assert.All(_machine.RangeDone("a", "c").Kvs, pair => pair.ModRevision.Should().Be(2));
     }
@@ -55,7 +74,10 @@ public sealed class TxnApplierTests : IDisposable
     [Fact]
     public void NothingChanged_NoRevisionConsumed()
     {
-        _machine.Txn(new TxnRequest { Success = { Delete("a"), Nested(new TxnRequest()) } }).Revision.Value.Should().Be(1);
+        _machine
+            .Txn(new TxnRequest { Success = { Delete("a"), Nested(new TxnRequest()) } })
+            .Revision.Value.Should()
+            .Be(1);
         (_machine.Put("a", "1") is null ? 0 : _machine.RangeDone("a").Kvs[0].ModRevision).Should().Be(2);
     }
 
@@ -70,7 +92,10 @@ public sealed class TxnApplierTests : IDisposable
         // M4, M7: the range is refused before the preceding put is applied, also on members that send no reply.
         _machine.Put("a", "1");
         _machine.Compact(2);
-        var range = new RequestOp { RequestRange = new RangeRequest { Key = Machine.Bytes("a"), Revision = revision } };
+        var range = new RequestOp
+        {
+            RequestRange = new RangeRequest { Key = Machine.Bytes("a"), Revision = revision },
+        };
         var reply = _machine.Txn(new TxnRequest { Success = { Put("b", "1"), range } });
         (reply.Error?.Text).Should().Be(refusal);
         reply.Revision.Value.Should().Be(refusal is null ? 3 : 2);
@@ -83,15 +108,31 @@ public sealed class TxnApplierTests : IDisposable
     public void RangeWithin_NegativeRevisionBeforeAnyCompaction_AsEtcd(long revision, string? refusal)
     {
         // As etcd 3.5.30 answered.
-        var range = new RequestOp { RequestRange = new RangeRequest { Key = Machine.Bytes("a"), Revision = revision } };
+        var range = new RequestOp
+        {
+            RequestRange = new RangeRequest { Key = Machine.Bytes("a"), Revision = revision },
+        };
         (_machine.Txn(new TxnRequest { Success = { range, Put("a", "1") } }).Error?.Text).Should().Be(refusal);
     }
 
     [Fact]
     public void RefusedOnTheOtherBranch_IsNotChecked()
     {
-        var bad = new RequestOp { RequestPut = new PutRequest { Key = Machine.Bytes("a"), Lease = 99 } };
-        _machine.Txn(new TxnRequest { Compare = { Exists("none") }, Success = { bad }, Failure = { Put("b", "1") } }).Error.Should().BeNull();
+        var bad = new RequestOp
+        {
+            RequestPut = new PutRequest { Key = Machine.Bytes("a"), Lease = 99 },
+        };
+        _machine
+            .Txn(
+                new TxnRequest
+                {
+                    Compare = { Exists("none") },
+                    Success = { bad },
+                    Failure = { Put("b", "1") },
+                }
+            )
+            .Error.Should()
+            .BeNull();
         _machine.Txn(new TxnRequest { Success = { Put("c", "1"), bad } }).Error.Should().Be(EtcdErrors.LeaseNotFound);
         _machine.RangeDone("c").Count.Should().Be(0);
     }
@@ -101,14 +142,16 @@ public sealed class TxnApplierTests : IDisposable
     {
         // M13: put before delete in sibling nested transactions passes the overlap check.
         _machine.Put("a", "1");
-        _machine.TxnDone(new TxnRequest
-        {
-            Success =
+        _machine.TxnDone(
+            new TxnRequest
             {
-                Nested(new TxnRequest { Success = { Put("a", "2") } }),
-                Nested(new TxnRequest { Success = { Delete("a") } }),
-            },
-        });
+                Success =
+                {
+                    Nested(new TxnRequest { Success = { Put("a", "2") } }),
+                    Nested(new TxnRequest { Success = { Delete("a") } }),
+                },
+            }
+        );
         _machine.RangeDone("a").Count.Should().Be(0);
         _machine.Put("a", "3");
         var pair = _machine.RangeDone("a").Kvs[0];
@@ -120,8 +163,14 @@ public sealed class TxnApplierTests : IDisposable
     {
         // The overlap check compares an open-ended delete literally; etcd's members panic on what follows.
         _machine.Put("b", "1");
-        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes("a"), RangeEnd = Machine.Bytes("\0") } };
-        var keep = new RequestOp { RequestPut = new PutRequest { Key = Machine.Bytes("b"), IgnoreValue = true } };
+        var delete = new RequestOp
+        {
+            RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes("a"), RangeEnd = Machine.Bytes("\0") },
+        };
+        var keep = new RequestOp
+        {
+            RequestPut = new PutRequest { Key = Machine.Bytes("b"), IgnoreValue = true },
+        };
         var reply = _machine.Txn(new TxnRequest { Success = { delete, keep } });
         reply.Error.Should().Be(EtcdErrors.KeyNotFound);
         _machine.RangeDone("b").Count.Should().Be(1);
@@ -133,7 +182,13 @@ public sealed class TxnApplierTests : IDisposable
     {
         _machine.Grant(1, 10);
         _machine.Put("a", "1", 1);
-        var keep = new PutRequest { Key = Machine.Bytes("a"), Value = Machine.Bytes("2"), IgnoreLease = true, PrevKv = true };
+        var keep = new PutRequest
+        {
+            Key = Machine.Bytes("a"),
+            Value = Machine.Bytes("2"),
+            IgnoreLease = true,
+            PrevKv = true,
+        };
         var reply = _machine.Apply(CommandKind.Put, keep);
         PutResponse.Parser.ParseFrom(reply.Body.Span).PrevKv.Value.ToStringUtf8().Should().Be("1");
         _machine.KeysOf(1).Should().Equal("a");
@@ -156,16 +211,21 @@ public sealed class TxnApplierTests : IDisposable
     private static RequestOp Get(string key) => new() { RequestRange = new RangeRequest { Key = Machine.Bytes(key) } };
 
     private static RequestOp Put(string key, string value) =>
-        new() { RequestPut = new PutRequest { Key = Machine.Bytes(key), Value = Machine.Bytes(value) } };
+        new()
+        {
+            RequestPut = new PutRequest { Key = Machine.Bytes(key), Value = Machine.Bytes(value) },
+        };
 
-    private static RequestOp Delete(string key) => new() { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes(key) } };
+    private static RequestOp Delete(string key) =>
+        new() { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes(key) } };
 
     private static RequestOp Nested(TxnRequest txn) => new() { RequestTxn = txn };
 
-    private static Compare Exists(string key) => new()
-    {
-        Key = Machine.Bytes(key),
-        Target = Compare.Types.CompareTarget.Version,
-        Result = Compare.Types.CompareResult.Greater,
-    };
+    private static Compare Exists(string key) =>
+        new()
+        {
+            Key = Machine.Bytes(key),
+            Target = Compare.Types.CompareTarget.Version,
+            Result = Compare.Types.CompareResult.Greater,
+        };
 }

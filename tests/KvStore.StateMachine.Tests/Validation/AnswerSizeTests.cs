@@ -7,8 +7,14 @@ namespace KvStore.StateMachine.Tests;
 public sealed class AnswerSizeTests
 {
     private static readonly RequestOp _put = new() { RequestPut = new PutRequest { Key = Machine.Bytes("a") } };
-    private static readonly RequestOp _putWithPrevious = new() { RequestPut = new PutRequest { Key = Machine.Bytes("a"), PrevKv = true } };
-    private static readonly RequestOp _delete = new() { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes("a") } };
+    private static readonly RequestOp _putWithPrevious = new()
+    {
+        RequestPut = new PutRequest { Key = Machine.Bytes("a"), PrevKv = true },
+    };
+    private static readonly RequestOp _delete = new()
+    {
+        RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes("a") },
+    };
     private static readonly RequestOp _range = new() { RequestRange = new RangeRequest { Key = Machine.Bytes("a") } };
 
     [Fact]
@@ -26,7 +32,8 @@ public sealed class AnswerSizeTests
         HasPairs(new TxnRequest { Success = { Nested(_put, _range) } }).Should().BeTrue();
     }
 
-    private static RequestOp Nested(params RequestOp[] ops) => new() { RequestTxn = new TxnRequest { Success = { ops } } };
+    private static RequestOp Nested(params RequestOp[] ops) =>
+        new() { RequestTxn = new TxnRequest { Success = { ops } } };
 
     private static bool HasPairs(TxnRequest request)
     {

@@ -17,12 +17,16 @@ public sealed class RequestValidatorTests
     [InlineData("a", 0, 5, "etcdserver: invalid sort option")]
     [InlineData("a", 0, -1, "etcdserver: invalid sort option")]
     [InlineData("a", 2, 4, null)]
-    public void Range_IsRefusedWith(string key, int order, int target, string? text) => (Range(new RangeRequest
-    {
-        Key = Machine.Bytes(key),
-        SortOrder = (RangeRequest.Types.SortOrder)order,
-        SortTarget = (RangeRequest.Types.SortTarget)target,
-    })?.Text).Should().Be(text);
+    public void Range_IsRefusedWith(string key, int order, int target, string? text) => (
+            Range(
+                new RangeRequest
+                {
+                    Key = Machine.Bytes(key),
+                    SortOrder = (RangeRequest.Types.SortOrder)order,
+                    SortTarget = (RangeRequest.Types.SortTarget)target,
+                }
+            )?.Text
+        ).Should().Be(text);
 
     [Theory]
     [InlineData(0, 3, 0, null)]
@@ -53,11 +57,22 @@ public sealed class RequestValidatorTests
     [InlineData("a", "v", 5, false, true, "etcdserver: lease is provided")]
     [InlineData("a", "v", 5, true, true, "etcdserver: value is provided")]
     [InlineData("a", "v", 0, false, true, null)]
-    public void Put_IsRefusedWith(string key, string value, long lease, bool ignoreValue, bool ignoreLease, string? text)
+    public void Put_IsRefusedWith(
+        string key,
+        string value,
+        long lease,
+        bool ignoreValue,
+        bool ignoreLease,
+        string? text
+    )
     {
         var put = new PutRequest
         {
-            Key = Machine.Bytes(key), Value = Machine.Bytes(value), Lease = lease, IgnoreValue = ignoreValue, IgnoreLease = ignoreLease,
+            Key = Machine.Bytes(key),
+            Value = Machine.Bytes(value),
+            Lease = lease,
+            IgnoreValue = ignoreValue,
+            IgnoreLease = ignoreLease,
         };
         (Txn(new TxnRequest { Failure = { new RequestOp { RequestPut = put } } })?.Text).Should().Be(text);
         PutFields.TryRead(put.ToByteArray(), out var fields).Should().BeTrue();
@@ -69,7 +84,9 @@ public sealed class RequestValidatorTests
     {
         Txn(new TxnRequest { Compare = { new Compare() } }).Should().Be(EtcdErrors.EmptyKey);
         Txn(new TxnRequest { Success = { Delete("") } }).Should().Be(EtcdErrors.EmptyKey);
-        Txn(new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest() } } }).Should().Be(EtcdErrors.EmptyKey);
+        Txn(new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest() } } })
+            .Should()
+            .Be(EtcdErrors.EmptyKey);
         Txn(new TxnRequest { Success = { new RequestOp() } }).Should().Be(EtcdErrors.KeyNotFound);
         Txn(new TxnRequest()).Should().BeNull();
     }
@@ -126,7 +143,9 @@ public sealed class RequestValidatorTests
         Txn(Success(Op(Success(Delete("a"))), Op(Success(Put("a"))))).Should().Be(EtcdErrors.DuplicateKey);
         Txn(Success(Op(Success(Put("a"))), Op(Success(Delete("a"))))).Should().BeNull();
         Txn(Success(Op(new TxnRequest { Success = { Put("a") }, Failure = { Put("a") } }))).Should().BeNull();
-        Txn(Success(Op(Success(Put("b"))), Op(new TxnRequest { Failure = { Put("b") } }))).Should().Be(EtcdErrors.DuplicateKey);
+        Txn(Success(Op(Success(Put("b"))), Op(new TxnRequest { Failure = { Put("b") } })))
+            .Should()
+            .Be(EtcdErrors.DuplicateKey);
     }
 
     [Fact]
@@ -157,8 +176,14 @@ public sealed class RequestValidatorTests
             var valid = TxnFields.TryRead(bytes, out var txn) && RequestValidator.Check(txn, 128) is null;
             var command = new Primitives.ByteWriter();
             CommandWriter.Write(command, new Primitives.RequestId(1), default, CommandKind.Txn, bytes);
-            var reply = machine.Apply(new Primitives.LogEntry(
-                new Primitives.Term(1), machine.Applier.State.Index.Next, Primitives.LogEntryKind.Command, command.ToArray()));
+            var reply = machine.Apply(
+                new Primitives.LogEntry(
+                    new Primitives.Term(1),
+                    machine.Applier.State.Index.Next,
+                    Primitives.LogEntryKind.Command,
+                    command.ToArray()
+                )
+            );
             (valid && reply.Error == EtcdErrors.MalformedRequest).Should().BeFalse();
             if (reply.Error is null)
                 TxnResponse.Parser.ParseFrom(reply.Body.Span).Should().NotBeNull();
@@ -194,5 +219,8 @@ public sealed class RequestValidatorTests
     private static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = Machine.Bytes(key) } };
 
     private static RequestOp Delete(string key, string end = "") =>
-        new() { RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes(key), RangeEnd = Machine.Bytes(end) } };
+        new()
+        {
+            RequestDeleteRange = new DeleteRangeRequest { Key = Machine.Bytes(key), RangeEnd = Machine.Bytes(end) },
+        };
 }

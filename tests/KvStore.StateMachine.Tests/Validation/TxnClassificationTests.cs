@@ -62,7 +62,16 @@ public sealed class TxnClassificationTests
     {
         // M16
         var inner = new TxnRequest { Failure = { Put(), Put() } };
-        var txn = new TxnRequest { Success = { Put(), Get(true), new RequestOp { RequestTxn = inner } }, Failure = { Put() } };
+        var txn = new TxnRequest
+        {
+            Success =
+            {
+                Put(),
+                Get(true),
+                new RequestOp { RequestTxn = inner },
+            },
+            Failure = { Put() },
+        };
         TxnFields.TryRead(txn.ToByteArray(), out var fields).Should().BeTrue();
         Quota.CostOf(fields).Should().Be(3 * (256 + 3 + 5));
         TxnFields.TryRead(new TxnRequest { Success = { Get(true) } }.ToByteArray(), out var reads).Should().BeTrue();
@@ -86,7 +95,14 @@ public sealed class TxnClassificationTests
     }
 
     private static RequestOp Get(bool serializable) =>
-        new() { RequestRange = new RangeRequest { Key = Machine.Bytes("key"), Serializable = serializable } };
+        new()
+        {
+            RequestRange = new RangeRequest { Key = Machine.Bytes("key"), Serializable = serializable },
+        };
 
-    private static RequestOp Put() => new() { RequestPut = new PutRequest { Key = Machine.Bytes("key"), Value = Machine.Bytes("value") } };
+    private static RequestOp Put() =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = Machine.Bytes("key"), Value = Machine.Bytes("value") },
+        };
 }

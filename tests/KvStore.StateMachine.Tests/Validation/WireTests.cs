@@ -27,7 +27,10 @@ public sealed class WireTests
     public void TryReadField_CutAnywhere_IsFalse()
     {
         foreach (var written in All())
-            Enumerable.Range(0, written.Encoded.Length).Should().NotContain(length => IsField(written.Encoded.Take(length).ToArray()));
+            Enumerable
+                .Range(0, written.Encoded.Length)
+                .Should()
+                .NotContain(length => IsField(written.Encoded.Take(length).ToArray()));
     }
 
     [Theory]
@@ -44,17 +47,37 @@ public sealed class WireTests
 
     private static bool IsField(ReadOnlySpan<byte> source) => Wire.TryReadField(ref source, out _, out _, out _, out _);
 
-    private static IEnumerable<Written> All() => Fields.SelectMany(static field => Numbers
-        .SelectMany(number => new Written[]
-        {
-            new(field, Wire.WireType.Varint, number, [], output => output.WriteUInt64(number)),
-            new(field, Wire.WireType.Fixed64, number, [], output => output.WriteFixed64(number)),
-            new(field, Wire.WireType.Fixed32, unchecked((uint)number), [], output => output.WriteFixed32(unchecked((uint)number))),
-        })
-        .Concat(Lengths.Select(static length => Enumerable.Range(1, length).Select(static i => unchecked((byte)i)).ToArray()).Select(bytes =>
-            new Written(field, Wire.WireType.LengthDelimited, 0, bytes, output => output.WriteBytes(ByteString.CopyFrom(bytes))))));
+    private static IEnumerable<Written> All() =>
+        Fields.SelectMany(static field =>
+            Numbers
+                .SelectMany(number =>
+                    new Written[]
+                    {
+                        new(field, Wire.WireType.Varint, number, [], output => output.WriteUInt64(number)),
+                        new(field, Wire.WireType.Fixed64, number, [], output => output.WriteFixed64(number)),
+                        new(field, Wire.WireType.Fixed32, unchecked((uint)number), [], output =>
+                            output.WriteFixed32(unchecked((uint)number))
+                        ),
+                    }
+                )
+                .Concat(
+                    Lengths
+                        .Select(static length =>
+                            Enumerable.Range(1, length).Select(static i => unchecked((byte)i)).ToArray()
+                        )
+                        .Select(bytes => new Written(field, Wire.WireType.LengthDelimited, 0, bytes, output =>
+                            output.WriteBytes(ByteString.CopyFrom(bytes))
+                        ))
+                )
+        );
 
-    private sealed record Written(int Field, Wire.WireType Type, ulong Number, byte[] Bytes, Action<CodedOutputStream> WriteValue)
+    private sealed record Written(
+        int Field,
+        Wire.WireType Type,
+        ulong Number,
+        byte[] Bytes,
+        Action<CodedOutputStream> WriteValue
+    )
     {
         public byte[] Encoded
         {

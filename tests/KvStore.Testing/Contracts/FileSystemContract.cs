@@ -17,7 +17,11 @@ public abstract class FileSystemContract
 
     [Fact]
     public void Open_MissingFile_NotFound() =>
-        Invoking(() => FileSystem.Open(Path("none"))).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NotFound);
+        Invoking(() => FileSystem.Open(Path("none")))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NotFound);
 
     [Fact]
     public void Create_ExistingFile_ReplacedByEmptyOne()
@@ -125,7 +129,11 @@ public abstract class FileSystemContract
 
     [Fact]
     public void Rename_MissingFile_NotFound() =>
-        Invoking(() => FileSystem.Rename(Path("a"), Path("b"))).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.NotFound);
+        Invoking(() => FileSystem.Rename(Path("a"), Path("b")))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.NotFound);
 
     [Fact]
     public void Delete_OpenFile_NameIsGoneAndHandleStaysReadable()
@@ -180,7 +188,11 @@ public abstract class FileSystemContract
     public void Lock_HeldTwice_SecondIsRefusedUntilReleased()
     {
         var held = FileSystem.Lock(Path("LOCK"));
-        Invoking(() => FileSystem.Lock(Path("LOCK"))).Should().ThrowExactly<StorageException>().Which.Failure.Should().Be(StorageFailure.Locked);
+        Invoking(() => FileSystem.Lock(Path("LOCK")))
+            .Should()
+            .ThrowExactly<StorageException>()
+            .Which.Failure.Should()
+            .Be(StorageFailure.Locked);
         held.Dispose();
         FileSystem.Lock(Path("LOCK")).Dispose();
     }

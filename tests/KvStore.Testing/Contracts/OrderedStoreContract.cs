@@ -97,7 +97,17 @@ public abstract class OrderedStoreContract
     public void Scan_Keys_InOrderOfUnsignedBytes()
     {
         using var store = Provider.Open(NewDirectory());
-        byte[][] keys = [[0x00], [0x00, 0x00], [0x7f], [0x80], [0x80, 0xff], [0xff], [0xff, 0x00], [0xff, 0xff]];
+        byte[][] keys =
+        [
+            [0x00],
+            [0x00, 0x00],
+            [0x7f],
+            [0x80],
+            [0x80, 0xff],
+            [0xff],
+            [0xff, 0x00],
+            [0xff, 0xff],
+        ];
         foreach (var index in new[] { 5, 2, 7, 0, 3, 6, 1, 4 })
         {
             var batch = new StoreBatch();
@@ -304,7 +314,10 @@ public abstract class OrderedStoreContract
     {
         using var store = Provider.Open(NewDirectory());
         const int BatchesMax = 2000;
-        var readers = Enumerable.Range(0, 2).Select(_ => Task.Factory.StartNew(() => ReadUntil(store, BatchesMax), TaskCreationOptions.LongRunning)).ToArray();
+        var readers = Enumerable
+            .Range(0, 2)
+            .Select(_ => Task.Factory.StartNew(() => ReadUntil(store, BatchesMax), TaskCreationOptions.LongRunning))
+            .ToArray();
         var batch = new StoreBatch();
         for (var number = 1; number <= BatchesMax; number++)
         {
@@ -358,7 +371,9 @@ public abstract class OrderedStoreContract
     protected static string? Get(IOrderedStore store, string key)
     {
         var destination = new ByteWriter();
-        return store.TryGet(Encoding.UTF8.GetBytes(key), destination) ? Encoding.UTF8.GetString(destination.WrittenSpan) : null;
+        return store.TryGet(Encoding.UTF8.GetBytes(key), destination)
+            ? Encoding.UTF8.GetString(destination.WrittenSpan)
+            : null;
     }
 
     protected static string All(IOrderedStore store) => Text(store.Scan([], []));
@@ -369,7 +384,10 @@ public abstract class OrderedStoreContract
         using (scan)
         {
             while (scan.MoveNext())
-                text.Append(text.Length == 0 ? "" : " ").Append(Encoding.UTF8.GetString(scan.Key)).Append('=').Append(Encoding.UTF8.GetString(scan.Value));
+                text.Append(text.Length == 0 ? "" : " ")
+                    .Append(Encoding.UTF8.GetString(scan.Key))
+                    .Append('=')
+                    .Append(Encoding.UTF8.GetString(scan.Value));
         }
 
         return text.ToString();

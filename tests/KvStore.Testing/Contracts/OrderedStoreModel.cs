@@ -6,7 +6,8 @@ namespace KvStore.Testing;
 /// <summary>The dumb model of an ordered store: a sorted dictionary, and batches that change both alike.</summary>
 public static class OrderedStoreModel
 {
-    public static IComparer<byte[]> ByBytes { get; } = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
+    public static IComparer<byte[]> ByBytes { get; } =
+        Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
 
     /// <summary>Makes a batch of a few random records and applies it to the model.</summary>
     public static StoreBatch RandomBatch(Prng prng, SortedDictionary<byte[], byte[]> model)

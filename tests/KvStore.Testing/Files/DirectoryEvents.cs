@@ -20,13 +20,14 @@ public sealed class DirectoryEvents : IDisposable
 
     private readonly SafeFileHandle _events = new(Init(NonBlockingCloseOnExec), ownsHandle: true);
 
-    public DirectoryEvents(string directory) => AddWatch(_events, Encoding.UTF8.GetBytes(directory + '\0'), Opened | MovedTo | Deleted).Should().BePositive();
+    public DirectoryEvents(string directory) =>
+        AddWatch(_events, Encoding.UTF8.GetBytes(directory + '\0'), Opened | MovedTo | Deleted).Should().BePositive();
 
     /// <summary>The events since the last call, such as "open .", "rename to a" and "delete b". Opened files are left out.</summary>
     public List<string> Take()
     {
         var (buffer, taken) = (new byte[64 * 1024], new List<string>());
-        for (var rest = buffer.AsSpan(0, (int)Math.Max(Read(_events, buffer, buffer.Length), 0)); !rest.IsEmpty;)
+        for (var rest = buffer.AsSpan(0, (int)Math.Max(Read(_events, buffer, buffer.Length), 0)); !rest.IsEmpty; )
         {
             var (mask, length) = (BitConverter.ToUInt32(rest[4..]), BitConverter.ToInt32(rest[12..]));
             var name = Encoding.UTF8.GetString(rest.Slice(HeadBytes, length)).TrimEnd('\0');

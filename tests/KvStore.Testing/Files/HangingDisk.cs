@@ -71,13 +71,15 @@ public sealed class HangingDisk : IDisposable
 
     private readonly TestFolder _folder = new();
 
-    private HangingDisk()
-    {
-    }
+    private HangingDisk() { }
 
     /// <summary>The variables that the process needs.</summary>
     public IReadOnlyDictionary<string, string> Environment =>
-        new Dictionary<string, string> { ["LD_PRELOAD"] = _folder.Combine("hang.so"), ["KVSTORE_HANGING_DISK"] = _folder.Path };
+        new Dictionary<string, string>
+        {
+            ["LD_PRELOAD"] = _folder.Combine("hang.so"),
+            ["KVSTORE_HANGING_DISK"] = _folder.Path,
+        };
 
     /// <summary>The number of threads that hang now.</summary>
     public int HeldThreads => Directory.EnumerateFiles(_folder.Path, "held-*").Count();
@@ -98,7 +100,8 @@ public sealed class HangingDisk : IDisposable
     }
 
     /// <summary>From now on, these calls hang on files whose paths contain one of the parts.</summary>
-    public void Hang(DiskCall call, params string[] pathParts) => File.WriteAllLines(_folder.Combine(call.ToString()), pathParts);
+    public void Hang(DiskCall call, params string[] pathParts) =>
+        File.WriteAllLines(_folder.Combine(call.ToString()), pathParts);
 
     public void HangLog() => Hang(DiskCall.Sync, ".wal");
 
@@ -126,7 +129,14 @@ public sealed class HangingDisk : IDisposable
         using var folder = new TestFolder();
         var (source, library) = (folder.Combine("hang.c"), folder.Combine("hang.so"));
         await File.WriteAllTextAsync(source, Source).ConfigureAwait(false);
-        await RunAsync("sh", "-c", """exec "$(command -v gcc || echo clang)" -shared -fPIC -o "$0" "$1" -ldl""", library, source).ConfigureAwait(false);
+        await RunAsync(
+                "sh",
+                "-c",
+                """exec "$(command -v gcc || echo clang)" -shared -fPIC -o "$0" "$1" -ldl""",
+                library,
+                source
+            )
+            .ConfigureAwait(false);
         return await File.ReadAllBytesAsync(library).ConfigureAwait(false);
     }
 
@@ -134,7 +144,9 @@ public sealed class HangingDisk : IDisposable
     {
         var result = await ChildProcess.RunAsync(program, arguments).ConfigureAwait(false);
         if (result.ExitCode != 0)
-            throw new InvalidOperationException($"{program} {string.Join(' ', arguments)}: exit code {result.ExitCode}: {result.Errors}");
+            throw new InvalidOperationException(
+                $"{program} {string.Join(' ', arguments)}: exit code {result.ExitCode}: {result.Errors}"
+            );
     }
 }
 

@@ -13,25 +13,15 @@ public sealed class NullFileSystem : IFileSystem
 
     public IReadOnlyList<string> List(string directory) => [];
 
-    public void CreateDirectory(string path)
-    {
-    }
+    public void CreateDirectory(string path) { }
 
-    public void Rename(string from, string to)
-    {
-    }
+    public void Rename(string from, string to) { }
 
-    public void Delete(string path)
-    {
-    }
+    public void Delete(string path) { }
 
-    public void DeleteDirectory(string path)
-    {
-    }
+    public void DeleteDirectory(string path) { }
 
-    public void SyncDirectory(string path)
-    {
-    }
+    public void SyncDirectory(string path) { }
 
     public IDisposable Lock(string path) => new NullFile();
 
@@ -39,26 +29,16 @@ public sealed class NullFileSystem : IFileSystem
     {
         public long Length => 0;
 
-        public void WriteAt(long offset, ReadOnlySpan<byte> bytes)
-        {
-        }
+        public void WriteAt(long offset, ReadOnlySpan<byte> bytes) { }
 
         public int ReadAt(long offset, Span<byte> destination) => 0;
 
-        public void Truncate(long length)
-        {
-        }
+        public void Truncate(long length) { }
 
-        public void Preallocate(long length)
-        {
-        }
+        public void Preallocate(long length) { }
 
-        public void Sync()
-        {
-        }
+        public void Sync() { }
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

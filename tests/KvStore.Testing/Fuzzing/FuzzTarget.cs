@@ -22,7 +22,11 @@ public abstract class FuzzTarget
     {
         var before = GC.GetAllocatedBytesForCurrentThread();
         var isAccepted = Read(input);
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, BytesForAnyInput + (BytesForEachByte * input.Length));
+        Assert.InRange(
+            GC.GetAllocatedBytesForCurrentThread() - before,
+            0,
+            BytesForAnyInput + (BytesForEachByte * input.Length)
+        );
         return isAccepted;
     }
 

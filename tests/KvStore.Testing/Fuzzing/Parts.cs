@@ -15,7 +15,8 @@ public static class Parts
 
     private static readonly byte[] _mark = Encoding.ASCII.GetBytes(Mark);
 
-    public static byte[] Join(params IEnumerable<byte[]> parts) => [.. parts.SelectMany(static (part, i) => i == 0 ? part : _mark.Concat(part))];
+    public static byte[] Join(params IEnumerable<byte[]> parts) =>
+        [.. parts.SelectMany(static (part, i) => i == 0 ? part : _mark.Concat(part))];
 
     public static byte[] Join(params IEnumerable<string> parts) => Join(parts.Select(Encoding.UTF8.GetBytes));
 
@@ -23,7 +24,11 @@ public static class Parts
     public static List<byte[]> Split(ReadOnlySpan<byte> input)
     {
         var parts = new List<byte[]>();
-        for (int end; parts.Count < CountMax && (end = input.IndexOf(_mark)) >= 0; input = input[(end + _mark.Length)..])
+        for (
+            int end;
+            parts.Count < CountMax && (end = input.IndexOf(_mark)) >= 0;
+            input = input[(end + _mark.Length)..]
+        )
             parts.Add(input[..end].ToArray());
         parts.Add(input.ToArray());
         return parts;

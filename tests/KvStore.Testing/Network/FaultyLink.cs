@@ -109,7 +109,10 @@ public sealed class FaultyLink : IAsyncDisposable
                 return;
             await member.ConnectAsync(IPAddress.Loopback, _memberPort, _closing.Token).ConfigureAwait(false);
             var line = new Line(number);
-            await Task.WhenAll(PassAsync(client, member, LinkFault.DropsRequests, line), PassAsync(member, client, LinkFault.DropsAnswers, line))
+            await Task.WhenAll(
+                    PassAsync(client, member, LinkFault.DropsRequests, line),
+                    PassAsync(member, client, LinkFault.DropsAnswers, line)
+                )
                 .ConfigureAwait(false);
         }
         catch (Exception ended) when (IsEnd(ended))
@@ -139,7 +142,13 @@ public sealed class FaultyLink : IAsyncDisposable
                 if (phase.Fault != dropping && (line.DamagedSince ?? phase) == phase)
                     await to.SendAsync(bytes, _closing.Token).ConfigureAwait(false);
                 if (phase.Fault == LinkFault.Freezes || _phase.Fault == LinkFault.Trickles)
-                    await Task.Delay(phase.Fault == LinkFault.Freezes ? ThawPause : TimeSpan.FromSeconds(bytes.Length / 100_000.0), _closing.Token).ConfigureAwait(false);
+                    await Task.Delay(
+                            phase.Fault == LinkFault.Freezes
+                                ? ThawPause
+                                : TimeSpan.FromSeconds(bytes.Length / 100_000.0),
+                            _closing.Token
+                        )
+                        .ConfigureAwait(false);
             }
             catch (Exception ended) when (IsEnd(ended))
             {
@@ -160,9 +169,14 @@ public sealed class FaultyLink : IAsyncDisposable
         {
             while (await from.ReceiveAsync(buffer, _closing.Token).ConfigureAwait(false) is > 0 and var length)
             {
-                var phase = _phase is var current && line.Number <= current.ConnectionsMax ? current : new Phase(LinkFault.None);
+                var phase =
+                    _phase is var current && line.Number <= current.ConnectionsMax
+                        ? current
+                        : new Phase(LinkFault.None);
                 Interlocked.Increment(ref _held);
-                pieces.TryWrite((buffer[..length], phase, phase.Fault == LinkFault.Delays ? Task.Delay(Delay) : Task.CompletedTask));
+                pieces.TryWrite(
+                    (buffer[..length], phase, phase.Fault == LinkFault.Delays ? Task.Delay(Delay) : Task.CompletedTask)
+                );
             }
         }
         catch (Exception ended) when (IsEnd(ended))
@@ -173,7 +187,8 @@ public sealed class FaultyLink : IAsyncDisposable
         pieces.Complete();
     }
 
-    private static bool IsEnd(Exception failure) => failure is SocketException or ObjectDisposedException or OperationCanceledException;
+    private static bool IsEnd(Exception failure) =>
+        failure is SocketException or ObjectDisposedException or OperationCanceledException;
 
     private sealed class Phase(LinkFault fault)
     {

@@ -51,11 +51,35 @@ public sealed class NameServer : IDisposable
         message[7] = (byte)(isCut ? 0 : records?.Length ?? 0);
         foreach (var record in isCut ? [] : records ?? [])
         {
-            var target = record.Target.Split('.').SelectMany(label => (byte[])[(byte)label.Length, .. Encoding.ASCII.GetBytes(label)]).Append((byte)0).ToArray();
+            var target = record
+                .Target.Split('.')
+                .SelectMany(label => (byte[])[(byte)label.Length, .. Encoding.ASCII.GetBytes(label)])
+                .Append((byte)0)
+                .ToArray();
             if (question[^3] == typePointer)
                 message.AddRange([0xC0, 12, 0, typePointer, 0, 1, 0, 0, 0, 9, 0, (byte)target.Length, .. target]);
             else
-                message.AddRange([0xC0, 12, 0, 33, 0, 1, 0, 0, 0, 9, 0, (byte)(6 + target.Length), 0, 1, 0, 1, (byte)(record.Port >> 8), (byte)record.Port, .. target]);
+                message.AddRange([
+                    0xC0,
+                    12,
+                    0,
+                    33,
+                    0,
+                    1,
+                    0,
+                    0,
+                    0,
+                    9,
+                    0,
+                    (byte)(6 + target.Length),
+                    0,
+                    1,
+                    0,
+                    1,
+                    (byte)(record.Port >> 8),
+                    (byte)record.Port,
+                    .. target,
+                ]);
         }
 
         return [.. message];
@@ -96,7 +120,10 @@ public sealed class NameServer : IDisposable
             while (true)
             {
                 var asked = await _udp.ReceiveAsync().ConfigureAwait(false);
-                var answer = ++Asked > RefusedFirst ? Answer(asked.Buffer, Records(asked.Buffer), CutsDatagrams) : Refusal(asked.Buffer);
+                var answer =
+                    ++Asked > RefusedFirst
+                        ? Answer(asked.Buffer, Records(asked.Buffer), CutsDatagrams)
+                        : Refusal(asked.Buffer);
                 await _udp.SendAsync(answer, asked.RemoteEndPoint).ConfigureAwait(false);
             }
         }

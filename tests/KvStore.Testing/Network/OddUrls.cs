@@ -9,23 +9,135 @@ namespace KvStore.Testing;
 /// </summary>
 public static class OddUrls
 {
-    private static readonly string[] Schemes = ["http", "https", "HTTP", "Https", "unix", "unixs", "ftp", "", "1http", "ht tp", "http:"];
+    private static readonly string[] Schemes =
+    [
+        "http",
+        "https",
+        "HTTP",
+        "Https",
+        "unix",
+        "unixs",
+        "ftp",
+        "",
+        "1http",
+        "ht tp",
+        "http:",
+    ];
     private static readonly string[] Separators = ["://", "://", "://", "://", ":", ":/", ":///", "//", ""];
     private static readonly string[] Users = ["", "", "", "", "", "user@", "user:secret@", "@", "us er@", "a@b@", "é@"];
 
     private static readonly string[] Hosts =
     [
-        "", "a", "etcd-1", "etcd_1", "etcd-1.svc.cluster.local", "etcd-3..svc", ".", "..", ".a", "a.", "a,b", "a b", "-a", "a-", "*", "$IP", "<IP>", "a%b", "a%41", "%C3%A4",
-        "127.0.0.1", "0.0.0.0", "1", "1.2.3", "1.2.3.999", "0x7f.1", "127.0.0.01", "::1", "[::1]", "[::]", "[", "]", "[]", "[::1", "::1]", "[a]", "[127.0.0.1]", "[fe80::1%25eth0]", "[fe80::1%eth0]", "[::1%25]",
-        "[::ffff:10.0.0.1]", "exämple", "例え", "☃", "\u200b", "a\u00a0b", "\ud800", "a\0b", "a\tb", "a\nb", "\x7f", "\\", "\"a\"", "%", "%2", "%zz",
+        "",
+        "a",
+        "etcd-1",
+        "etcd_1",
+        "etcd-1.svc.cluster.local",
+        "etcd-3..svc",
+        ".",
+        "..",
+        ".a",
+        "a.",
+        "a,b",
+        "a b",
+        "-a",
+        "a-",
+        "*",
+        "$IP",
+        "<IP>",
+        "a%b",
+        "a%41",
+        "%C3%A4",
+        "127.0.0.1",
+        "0.0.0.0",
+        "1",
+        "1.2.3",
+        "1.2.3.999",
+        "0x7f.1",
+        "127.0.0.01",
+        "::1",
+        "[::1]",
+        "[::]",
+        "[",
+        "]",
+        "[]",
+        "[::1",
+        "::1]",
+        "[a]",
+        "[127.0.0.1]",
+        "[fe80::1%25eth0]",
+        "[fe80::1%eth0]",
+        "[::1%25]",
+        "[::ffff:10.0.0.1]",
+        "exämple",
+        "例え",
+        "☃",
+        "\u200b",
+        "a\u00a0b",
+        "\ud800",
+        "a\0b",
+        "a\tb",
+        "a\nb",
+        "\x7f",
+        "\\",
+        "\"a\"",
+        "%",
+        "%2",
+        "%zz",
     ];
 
-    private static readonly string[] Ports = [":2380", ":2380", ":2380", "", ":", ":0", ":1", ":65535", ":65536", ":-1", ":+1", ":x", ":2380x", ":02380", ": 2380", ":2380:2380", ":99999999999999999999", ":２３８０"];
-    private static readonly string[] Ends = ["", "", "", "", "", "/", "//", "/path", "/%zz", "?x=1", "#x", "#%zz", " ", "\n", ",", ",http://b:2380", "/../..", "\\"];
+    private static readonly string[] Ports =
+    [
+        ":2380",
+        ":2380",
+        ":2380",
+        "",
+        ":",
+        ":0",
+        ":1",
+        ":65535",
+        ":65536",
+        ":-1",
+        ":+1",
+        ":x",
+        ":2380x",
+        ":02380",
+        ": 2380",
+        ":2380:2380",
+        ":99999999999999999999",
+        ":２３８０",
+    ];
+    private static readonly string[] Ends =
+    [
+        "",
+        "",
+        "",
+        "",
+        "",
+        "/",
+        "//",
+        "/path",
+        "/%zz",
+        "?x=1",
+        "#x",
+        "#%zz",
+        " ",
+        "\n",
+        ",",
+        ",http://b:2380",
+        "/../..",
+        "\\",
+    ];
 
     public static string Next(Prng chance)
     {
-        var url = Pick(chance, Schemes) + Pick(chance, Separators) + Pick(chance, Users) + Host(chance) + Pick(chance, Ports) + Pick(chance, Ends);
+        var url =
+            Pick(chance, Schemes)
+            + Pick(chance, Separators)
+            + Pick(chance, Users)
+            + Host(chance)
+            + Pick(chance, Ports)
+            + Pick(chance, Ends);
         if (!chance.Chance(1, 8))
             return url;
         // Any character in any place.
@@ -40,7 +152,8 @@ public static class OddUrls
         // Long ones, around the limits of labels, names and paths, and far beyond.
         var host = new StringBuilder();
         for (var labels = chance.Below(6); labels >= 0; labels--)
-            host.Append('a', chance.Chance(1, 20) ? chance.Below(10_000) : 60 + chance.Below(6)).Append(labels > 0 ? "." : "");
+            host.Append('a', chance.Chance(1, 20) ? chance.Below(10_000) : 60 + chance.Below(6))
+                .Append(labels > 0 ? "." : "");
         return host.ToString();
     }
 

@@ -97,7 +97,8 @@ public sealed class SlowRelay : IAsyncDisposable
         lock (_lock)
         {
             var now = _clock.Elapsed;
-            _busyUntil = (_busyUntil > now - Burst ? _busyUntil : now - Burst) + TimeSpan.FromSeconds(bytes / _bytesPerSecond);
+            _busyUntil =
+                (_busyUntil > now - Burst ? _busyUntil : now - Burst) + TimeSpan.FromSeconds(bytes / _bytesPerSecond);
             return _busyUntil > now ? _busyUntil - now : TimeSpan.Zero;
         }
     }

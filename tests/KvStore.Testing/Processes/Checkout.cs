@@ -24,16 +24,28 @@ public static class Checkout
     public static string Promtool => Peer("KVSTORE_PROMTOOL_DIR", ".cache/prometheus/usr/bin", "promtool");
 
     /// <summary>A real server with S3's interface. It is missing on a machine without micromamba.</summary>
-    public static string Minio => Path.Combine(Environment.GetEnvironmentVariable("KVSTORE_MINIO_DIR") ?? Path.Combine(Root, ".cache/minio/bin"), "minio");
+    public static string Minio =>
+        Path.Combine(
+            Environment.GetEnvironmentVariable("KVSTORE_MINIO_DIR") ?? Path.Combine(Root, ".cache/minio/bin"),
+            "minio"
+        );
 
     /// <summary>The one that build.sh has fetched, or else the machine's. Null if there is none.</summary>
-    public static string? Helm => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').Prepend(Path.Combine(Root, ".cache/helm/bin"))
-        .Select(static folder => Path.Combine(folder, "helm")).FirstOrDefault(File.Exists);
+    public static string? Helm =>
+        (Environment.GetEnvironmentVariable("PATH") ?? "")
+            .Split(':')
+            .Prepend(Path.Combine(Root, ".cache/helm/bin"))
+            .Select(static folder => Path.Combine(folder, "helm"))
+            .FirstOrDefault(File.Exists);
 
     private static string Peer(string variable, string folder, string name)
     {
         var path = Path.Combine(Environment.GetEnvironmentVariable(variable) ?? Path.Combine(Root, folder), name);
-        return File.Exists(path) ? path : throw new FileNotFoundException($"{name} is not at {path}: './build.sh test-e2e' brings it, or set {variable}");
+        return File.Exists(path)
+            ? path
+            : throw new FileNotFoundException(
+                $"{name} is not at {path}: './build.sh test-e2e' brings it, or set {variable}"
+            );
     }
 
     /// <summary>
@@ -42,11 +54,18 @@ public static class Checkout
     /// </summary>
     private static string Quickest(string project, string name, string publishedFolder)
     {
-        var configuration = AppContext.BaseDirectory.Contains("/Debug/", StringComparison.Ordinal) ? "Debug" : "Release";
+        var configuration = AppContext.BaseDirectory.Contains("/Debug/", StringComparison.Ordinal)
+            ? "Debug"
+            : "Release";
         var built = Path.Combine(Root, project, "bin", configuration, "net10.0");
         var made = new FileInfo(Path.Combine(Root, publishedFolder + ".made"));
-        var isOfThisBuild = configuration == "Release" && made.Exists && Directory.Exists(built)
-            && Directory.EnumerateFiles(built, "*.dll").All(file => File.GetLastWriteTimeUtc(file) <= made.LastWriteTimeUtc);
+        var isOfThisBuild =
+            configuration == "Release"
+            && made.Exists
+            && Directory.Exists(built)
+            && Directory
+                .EnumerateFiles(built, "*.dll")
+                .All(file => File.GetLastWriteTimeUtc(file) <= made.LastWriteTimeUtc);
         return Path.Combine(isOfThisBuild ? Path.Combine(Root, publishedFolder) : built, name);
     }
 

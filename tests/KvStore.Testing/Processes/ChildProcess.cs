@@ -61,7 +61,12 @@ public sealed partial class ChildProcess : IDisposable
         }
     }
 
-    public static ChildProcess Start(string program, IEnumerable<string> arguments, IReadOnlyDictionary<string, string>? environment = null, string? folder = null)
+    public static ChildProcess Start(
+        string program,
+        IEnumerable<string> arguments,
+        IReadOnlyDictionary<string, string>? environment = null,
+        string? folder = null
+    )
     {
         var start = new ProcessStartInfo(program)
         {
@@ -74,12 +79,19 @@ public sealed partial class ChildProcess : IDisposable
             start.ArgumentList.Add(argument);
         foreach (var (name, value) in environment ?? new Dictionary<string, string>())
             start.Environment[name] = value;
-        return new ChildProcess(Process.Start(start) ?? throw new InvalidOperationException($"{program} did not start"));
+        return new ChildProcess(
+            Process.Start(start) ?? throw new InvalidOperationException($"{program} did not start")
+        );
     }
 
     /// <summary>Runs a program to its end with the given standard input.</summary>
     public static async Task<ProcessResult> RunAsync(
-        string program, IEnumerable<string> arguments, string input = "", IReadOnlyDictionary<string, string>? environment = null, TimeSpan? limit = null)
+        string program,
+        IEnumerable<string> arguments,
+        string input = "",
+        IReadOnlyDictionary<string, string>? environment = null,
+        TimeSpan? limit = null
+    )
     {
         using var child = Start(program, arguments, environment);
         await child.Input.WriteAsync(input).ConfigureAwait(false);
@@ -101,7 +113,12 @@ public sealed partial class ChildProcess : IDisposable
     public static void Signal(int process, int signal)
     {
         if (Kill(process, signal) != 0)
-            throw new InvalidOperationException(string.Create(CultureInfo.InvariantCulture, $"signal {signal} could not be sent: errno {Marshal.GetLastPInvokeError()}"));
+            throw new InvalidOperationException(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"signal {signal} could not be sent: errno {Marshal.GetLastPInvokeError()}"
+                )
+            );
     }
 
     public async Task WaitForExitAsync(TimeSpan limit)
@@ -113,7 +130,9 @@ public sealed partial class ChildProcess : IDisposable
         }
         catch (OperationCanceledException)
         {
-            throw new TimeoutException($"{_process.StartInfo.FileName} did not end within {limit}; it printed:\n{Output}\n{Errors}");
+            throw new TimeoutException(
+                $"{_process.StartInfo.FileName} did not end within {limit}; it printed:\n{Output}\n{Errors}"
+            );
         }
     }
 
@@ -129,14 +148,17 @@ public sealed partial class ChildProcess : IDisposable
         _process.Dispose();
     }
 
-    private bool IsStopped() => File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/status")).Contains("State:\tT", StringComparison.Ordinal);
+    private bool IsStopped() =>
+        File.ReadAllText(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/status"))
+            .Contains("State:\tT", StringComparison.Ordinal);
 
     // Most have none, and .NET looks at every process of the machine to find them.
     private bool HasChildren()
     {
         try
         {
-            return Directory.EnumerateDirectories(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/task"))
+            return Directory
+                .EnumerateDirectories(string.Create(CultureInfo.InvariantCulture, $"/proc/{_process.Id}/task"))
                 .Any(thread => File.ReadAllText(Path.Combine(thread, "children")).Length > 0);
         }
         catch (IOException)

@@ -23,8 +23,17 @@ public static class FreePorts
 
     public static int[] Take(int count)
     {
-        int[] ports = [.. Enumerable.Range(0, SliceSize).Select(_ => _firstOfSlice + (int)((uint)Interlocked.Increment(ref _next) % SliceSize)).Where(IsFree).Take(count)];
-        return ports.Length == count ? ports : throw new InvalidOperationException($"fewer than {count} ports are free");
+        int[] ports =
+        [
+            .. Enumerable
+                .Range(0, SliceSize)
+                .Select(_ => _firstOfSlice + (int)((uint)Interlocked.Increment(ref _next) % SliceSize))
+                .Where(IsFree)
+                .Take(count),
+        ];
+        return ports.Length == count
+            ? ports
+            : throw new InvalidOperationException($"fewer than {count} ports are free");
     }
 
     /// <summary>
@@ -39,7 +48,8 @@ public static class FreePorts
             probe.Bind(new IPEndPoint(IPAddress.Loopback, port));
             return true;
         }
-        catch (SocketException taken) when (taken.SocketErrorCode is SocketError.AddressAlreadyInUse or SocketError.AccessDenied)
+        catch (SocketException taken)
+            when (taken.SocketErrorCode is SocketError.AddressAlreadyInUse or SocketError.AccessDenied)
         {
             return false;
         }
@@ -47,12 +57,19 @@ public static class FreePorts
 
     private static FileStream TakeSlice()
     {
-        var folder = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "kvstore-test-ports-" + Environment.UserName)).FullName;
+        var folder = Directory
+            .CreateDirectory(Path.Combine(Path.GetTempPath(), "kvstore-test-ports-" + Environment.UserName))
+            .FullName;
         for (var first = First; first + SliceSize <= FirstOfConnections(); first += SliceSize)
         {
             try
             {
-                return new FileStream(Path.Combine(folder, first.ToString(CultureInfo.InvariantCulture)), FileMode.OpenOrCreate, FileAccess.Write, FileShare.None);
+                return new FileStream(
+                    Path.Combine(folder, first.ToString(CultureInfo.InvariantCulture)),
+                    FileMode.OpenOrCreate,
+                    FileAccess.Write,
+                    FileShare.None
+                );
             }
             catch (IOException)
             {
@@ -65,7 +82,8 @@ public static class FreePorts
 
     private static int FirstOfConnections()
     {
-        var range = File.ReadAllText("/proc/sys/net/ipv4/ip_local_port_range").Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
+        var range = File.ReadAllText("/proc/sys/net/ipv4/ip_local_port_range")
+            .Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
         return Math.Max(int.Parse(range[0], CultureInfo.InvariantCulture), 2 * First);
     }
 }

@@ -14,13 +14,22 @@ public readonly record struct ProcessFigures(long ResidentBytes, TimeSpan Proces
     public static ProcessFigures Of(int process)
     {
         var folder = string.Create(CultureInfo.InvariantCulture, $"/proc/{process}");
-        var status = File.ReadLines(folder + "/status").First(line => line.StartsWith("VmRSS:", StringComparison.Ordinal));
-        var kilobytes = long.Parse(status["VmRSS:".Length..].Replace("kB", "", StringComparison.Ordinal).Trim(), CultureInfo.InvariantCulture);
+        var status = File.ReadLines(folder + "/status")
+            .First(line => line.StartsWith("VmRSS:", StringComparison.Ordinal));
+        var kilobytes = long.Parse(
+            status["VmRSS:".Length..].Replace("kB", "", StringComparison.Ordinal).Trim(),
+            CultureInfo.InvariantCulture
+        );
         // The name before the last parenthesis may hold blanks; user and system time are the 12th and 13th words after it.
         var stat = File.ReadAllText(folder + "/stat");
         var words = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
-        var ticks = long.Parse(words[11], CultureInfo.InvariantCulture) + long.Parse(words[12], CultureInfo.InvariantCulture);
-        return new ProcessFigures(kilobytes * 1024, TimeSpan.FromSeconds(ticks / TicksPerSecond), Directory.GetFiles(folder + "/fd").Length);
+        var ticks =
+            long.Parse(words[11], CultureInfo.InvariantCulture) + long.Parse(words[12], CultureInfo.InvariantCulture);
+        return new ProcessFigures(
+            kilobytes * 1024,
+            TimeSpan.FromSeconds(ticks / TicksPerSecond),
+            Directory.GetFiles(folder + "/fd").Length
+        );
     }
 
     /// <summary>How many files this process, and a child of it, may open; the runtime has raised it as far as it may.</summary>
@@ -31,7 +40,9 @@ public readonly record struct ProcessFigures(long ResidentBytes, TimeSpan Proces
             const string Row = "Max open files";
             var row = File.ReadLines("/proc/self/limits").First(line => line.StartsWith(Row, StringComparison.Ordinal));
             var soft = row[Row.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries)[0];
-            return int.TryParse(soft, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) ? limit : int.MaxValue;
+            return int.TryParse(soft, NumberStyles.None, CultureInfo.InvariantCulture, out var limit)
+                ? limit
+                : int.MaxValue;
         }
     }
 }

@@ -16,7 +16,14 @@ public sealed class ServerProcess : IDisposable
     private readonly IReadOnlyDictionary<string, string>? _environment;
     private ChildProcess? _process;
 
-    public ServerProcess(string program, string name, int clientPort, int peerPort, IEnumerable<string> arguments, IReadOnlyDictionary<string, string>? environment = null)
+    public ServerProcess(
+        string program,
+        string name,
+        int clientPort,
+        int peerPort,
+        IEnumerable<string> arguments,
+        IReadOnlyDictionary<string, string>? environment = null
+    )
     {
         _program = program;
         _arguments = [.. arguments];
@@ -48,30 +55,70 @@ public sealed class ServerProcess : IDisposable
         var ports = FreePorts.Take(2);
         var client = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{ports[0]}");
         var peer = string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{ports[1]}");
-        return new ServerProcess(program, "single", ports[0], ports[1],
-        [
-            "--name", "single", "--data-dir", folder,
-            "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-            "--initial-cluster", "single=" + peer, .. further,
-        ]);
+        return new ServerProcess(
+            program,
+            "single",
+            ports[0],
+            ports[1],
+            [
+                "--name",
+                "single",
+                "--data-dir",
+                folder,
+                "--listen-client-urls",
+                client,
+                "--advertise-client-urls",
+                client,
+                "--listen-peer-urls",
+                peer,
+                "--initial-advertise-peer-urls",
+                peer,
+                "--initial-cluster",
+                "single=" + peer,
+                .. further,
+            ]
+        );
     }
 
     /// <summary>Members of one cluster, not started yet; <paramref name="further"/> adds the flags of each.</summary>
-    public static ServerProcess[] Cluster(string program, string folder, int members, string scheme, Func<string, IEnumerable<string>> further)
+    public static ServerProcess[] Cluster(
+        string program,
+        string folder,
+        int members,
+        string scheme,
+        Func<string, IEnumerable<string>> further
+    )
     {
         var ports = FreePorts.Take(members * 2);
         string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"{scheme}://127.0.0.1:{port}");
         var initial = string.Join(',', Enumerable.Range(0, members).Select(i => $"m{i + 1}={Url(ports[2 * i + 1])}"));
         return
         [
-            .. Enumerable.Range(0, members).Select(i => new ServerProcess(program, $"m{i + 1}", ports[2 * i], ports[2 * i + 1],
-            [
-                "--name", $"m{i + 1}", "--data-dir", Path.Combine(folder, $"m{i + 1}"),
-                "--listen-client-urls", Url(ports[2 * i]), "--advertise-client-urls", Url(ports[2 * i]),
-                "--listen-peer-urls", Url(ports[2 * i + 1]), "--initial-advertise-peer-urls", Url(ports[2 * i + 1]),
-                "--initial-cluster", initial, .. further($"m{i + 1}"),
-            ])),
+            .. Enumerable
+                .Range(0, members)
+                .Select(i => new ServerProcess(
+                    program,
+                    $"m{i + 1}",
+                    ports[2 * i],
+                    ports[2 * i + 1],
+                    [
+                        "--name",
+                        $"m{i + 1}",
+                        "--data-dir",
+                        Path.Combine(folder, $"m{i + 1}"),
+                        "--listen-client-urls",
+                        Url(ports[2 * i]),
+                        "--advertise-client-urls",
+                        Url(ports[2 * i]),
+                        "--listen-peer-urls",
+                        Url(ports[2 * i + 1]),
+                        "--initial-advertise-peer-urls",
+                        Url(ports[2 * i + 1]),
+                        "--initial-cluster",
+                        initial,
+                        .. further($"m{i + 1}"),
+                    ]
+                )),
         ];
     }
 
@@ -84,7 +131,8 @@ public sealed class ServerProcess : IDisposable
         new(_program, Name, ClientPort, PeerPort, [.. words, .. _arguments], _environment);
 
     /// <summary>The same member with these environment variables.</summary>
-    public ServerProcess In(IReadOnlyDictionary<string, string> environment) => new(_program, Name, ClientPort, PeerPort, _arguments, environment);
+    public ServerProcess In(IReadOnlyDictionary<string, string> environment) =>
+        new(_program, Name, ClientPort, PeerPort, _arguments, environment);
 
     public void Start()
     {
@@ -100,14 +148,18 @@ public sealed class ServerProcess : IDisposable
         while (!Process.Errors.Contains("ready to serve client requests", StringComparison.Ordinal))
         {
             if (Process.HasExited)
-                throw new InvalidOperationException($"{Name} ended with {Process.ExitCode}:\n{Process.Output}\n{Process.Errors}");
+                throw new InvalidOperationException(
+                    $"{Name} ended with {Process.ExitCode}:\n{Process.Output}\n{Process.Errors}"
+                );
             try
             {
                 await poll.WaitForNextTickAsync(timeout.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException)
             {
-                throw new TimeoutException($"{Name} was not ready in time; it printed:\n{Process.Output}\n{Process.Errors}");
+                throw new TimeoutException(
+                    $"{Name} was not ready in time; it printed:\n{Process.Output}\n{Process.Errors}"
+                );
             }
         }
     }

@@ -3,7 +3,12 @@ using System.Globalization;
 namespace KvStore.Testing;
 
 /// <summary>One line of a script: a name, plain arguments, and options written key=value. A value may be put in quotes.</summary>
-public sealed record ScriptCommand(string Line, string Name, IReadOnlyList<string> Arguments, IReadOnlyDictionary<string, string> Options)
+public sealed record ScriptCommand(
+    string Line,
+    string Name,
+    IReadOnlyList<string> Arguments,
+    IReadOnlyDictionary<string, string> Options
+)
 {
     public static ScriptCommand Parse(string line)
     {
@@ -23,7 +28,9 @@ public sealed record ScriptCommand(string Line, string Name, IReadOnlyList<strin
     }
 
     public string Text(int position) =>
-        position < Arguments.Count ? Arguments[position] : throw new ScriptException($"'{Line}' lacks its argument {position + 1}");
+        position < Arguments.Count
+            ? Arguments[position]
+            : throw new ScriptException($"'{Line}' lacks its argument {position + 1}");
 
     public ulong Number(int position) => ToNumber(Text(position));
 
@@ -31,21 +38,23 @@ public sealed record ScriptCommand(string Line, string Name, IReadOnlyList<strin
 
     public ulong Number(string key, ulong otherwise) => Option(key) is { } text ? ToNumber(text) : otherwise;
 
-    public bool Flag(string key, bool otherwise) => Option(key) switch
-    {
-        null => otherwise,
-        "true" => true,
-        "false" => false,
-        var other => throw new ScriptException($"'{Line}': {key} is true or false, not {other}"),
-    };
+    public bool Flag(string key, bool otherwise) =>
+        Option(key) switch
+        {
+            null => otherwise,
+            "true" => true,
+            "false" => false,
+            var other => throw new ScriptException($"'{Line}': {key} is true or false, not {other}"),
+        };
 
     /// <summary>A list written 1,2,3.</summary>
     public IReadOnlyList<ulong> Numbers(string key) =>
         Option(key) is { Length: > 0 } text ? [.. text.Split(',').Select(ToNumber)] : [];
 
-    private ulong ToNumber(string text) => ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-        ? number
-        : throw new ScriptException($"'{Line}': {text} is not a number");
+    private ulong ToNumber(string text) =>
+        ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : throw new ScriptException($"'{Line}': {text} is not a number");
 
     private static List<string> Words(string line)
     {

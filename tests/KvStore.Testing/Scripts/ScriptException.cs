@@ -3,17 +3,11 @@ namespace KvStore.Testing;
 /// <summary>The script itself is wrong, or its transcript is not what came out.</summary>
 public sealed class ScriptException : Exception
 {
-    public ScriptException()
-    {
-    }
+    public ScriptException() { }
 
     public ScriptException(string message)
-        : base(message)
-    {
-    }
+        : base(message) { }
 
     public ScriptException(string message, Exception inner)
-        : base(message, inner)
-    {
-    }
+        : base(message, inner) { }
 }

@@ -17,7 +17,10 @@ public static class Transcript
 
     /// <summary>The scripts of a test project's testdata folder, by file name.</summary>
     public static IEnumerable<string> FilesOf(string testProject) =>
-        Directory.EnumerateFiles(FolderOf(testProject), "*.txt").Select(path => Path.GetFileName(path)).Order(StringComparer.Ordinal);
+        Directory
+            .EnumerateFiles(FolderOf(testProject), "*.txt")
+            .Select(path => Path.GetFileName(path))
+            .Order(StringComparer.Ordinal);
 
     public static string PathOf(string testProject, string file) => Path.Combine(FolderOf(testProject), file);
 
@@ -30,7 +33,13 @@ public static class Transcript
         foreach (var block in blocks)
         {
             var actual = Execute(path, block, run);
-            rewritten.AppendJoin('\n', block.Head).Append('\n').Append(Divider).Append('\n').Append(actual).Append('\n');
+            rewritten
+                .AppendJoin('\n', block.Head)
+                .Append('\n')
+                .Append(Divider)
+                .Append('\n')
+                .Append(actual)
+                .Append('\n');
             if (actual != block.Expected)
                 mismatch ??= new ScriptException(Difference(path, block, actual));
         }
@@ -66,7 +75,7 @@ public static class Transcript
     private static List<Block> Parse(string[] lines)
     {
         var blocks = new List<Block>();
-        for (var i = 0; i < lines.Length;)
+        for (var i = 0; i < lines.Length; )
         {
             var start = i;
             var head = new List<string>();

@@ -26,7 +26,8 @@ public sealed class Http2Wire : IDisposable
     public static byte[] Preface { get; } = Encoding.ASCII.GetBytes("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
     /// <summary>The preface, settings that leave everything at its default, and a window for the connection that is never used up.</summary>
-    public static byte[] Hello { get; } = [.. Preface, .. Frame(Http2Frame.Settings, 0, 0, []), .. Frame(Http2Frame.WindowUpdate, 0, 0, [0x7f, 0, 0, 0])];
+    public static byte[] Hello { get; } =
+    [.. Preface, .. Frame(Http2Frame.Settings, 0, 0, []), .. Frame(Http2Frame.WindowUpdate, 0, 0, [0x7f, 0, 0, 0])];
 
     /// <summary>On this machine; with TLS it takes any certificate.</summary>
     public static async Task<Http2Wire> ConnectAsync(int port, bool tls = false)
@@ -38,14 +39,17 @@ public sealed class Http2Wire : IDisposable
             if (!tls)
                 return new Http2Wire(socket, socket.GetStream());
             var ssl = new SslStream(socket.GetStream());
-            await ssl.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
-            {
-                TargetHost = "localhost",
-                ApplicationProtocols = [SslApplicationProtocol.Http2],
+            await ssl.AuthenticateAsClientAsync(
+                    new SslClientAuthenticationOptions
+                    {
+                        TargetHost = "localhost",
+                        ApplicationProtocols = [SslApplicationProtocol.Http2],
 #pragma warning disable CA5359 // The certificate is not what is tested.
-                RemoteCertificateValidationCallback = static (_, _, _, _) => true,
+                        RemoteCertificateValidationCallback = static (_, _, _, _) => true,
 #pragma warning restore CA5359
-            }).ConfigureAwait(false);
+                    }
+                )
+                .ConfigureAwait(false);
             return new Http2Wire(socket, ssl);
         }
         catch
@@ -80,7 +84,14 @@ public sealed class Http2Wire : IDisposable
 
     /// <summary>The headers of a gRPC call: indexed POST and http, the rest as literals that no table remembers.</summary>
     public static byte[] Head(string path) =>
-        [0x83, 0x86, .. Literal(":path", path), .. Literal(":authority", "x"), .. Literal("content-type", "application/grpc"), .. Literal("te", "trailers")];
+        [
+            0x83,
+            0x86,
+            .. Literal(":path", path),
+            .. Literal(":authority", "x"),
+            .. Literal("content-type", "application/grpc"),
+            .. Literal("te", "trailers"),
+        ];
 
     /// <summary>A header that no table remembers.</summary>
     public static byte[] Literal(string name, string value) => [0, .. Text(name), .. Text(value)];
@@ -93,7 +104,14 @@ public sealed class Http2Wire : IDisposable
         for (var at = 0; at < block.Length; at += PayloadMax)
         {
             var end = Math.Min(at + PayloadMax, block.Length);
-            frames.AddRange(Frame(at == 0 ? Http2Frame.Headers : Http2Frame.Continuation, end == block.Length ? Http2Frame.EndHeaders : (byte)0, stream, block[at..end]));
+            frames.AddRange(
+                Frame(
+                    at == 0 ? Http2Frame.Headers : Http2Frame.Continuation,
+                    end == block.Length ? Http2Frame.EndHeaders : (byte)0,
+                    stream,
+                    block[at..end]
+                )
+            );
         }
 
         return [.. frames];
@@ -110,10 +128,10 @@ public sealed class Http2Wire : IDisposable
 
     /// <summary>A whole call with one message; it stays open for more when told.</summary>
     public static byte[] Call(int stream, string path, byte[] message, bool isLast = true) =>
-    [
-        .. Frame(Http2Frame.Headers, Http2Frame.EndHeaders, stream, Head(path)),
-        .. Frame(Http2Frame.Data, isLast ? Http2Frame.EndStream : (byte)0, stream, Message(message)),
-    ];
+        [
+            .. Frame(Http2Frame.Headers, Http2Frame.EndHeaders, stream, Head(path)),
+            .. Frame(Http2Frame.Data, isLast ? Http2Frame.EndStream : (byte)0, stream, Message(message)),
+        ];
 
     /// <summary>Sends, and says whether the connection still took it.</summary>
     public async Task<bool> SendAsync(byte[] bytes, CancellationToken cancellationToken = default)
@@ -138,7 +156,12 @@ public sealed class Http2Wire : IDisposable
             await _stream.ReadExactlyAsync(head).AsTask().WaitAsync(Patience).ConfigureAwait(false);
             var payload = new byte[(head[0] << 16) | (head[1] << 8) | head[2]];
             await _stream.ReadExactlyAsync(payload).AsTask().WaitAsync(Patience).ConfigureAwait(false);
-            return new Http2Frame(head[3], head[4], BinaryPrimitives.ReadInt32BigEndian(head.AsSpan(5)) & int.MaxValue, payload);
+            return new Http2Frame(
+                head[3],
+                head[4],
+                BinaryPrimitives.ReadInt32BigEndian(head.AsSpan(5)) & int.MaxValue,
+                payload
+            );
         }
         catch (Exception ended) when (ended is IOException or InvalidOperationException)
         {

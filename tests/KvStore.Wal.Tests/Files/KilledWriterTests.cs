@@ -27,10 +27,20 @@ public sealed class KilledWriterTests : IDisposable
         {
             acknowledged = Math.Max(acknowledged, RunAndKill(killAfterLines: 1 + prng.Below(400)));
             using var log = WriteAheadLog.Open(
-                new OsFileSystem(), _folder.Combine("wal"), Program.WriterOptions, NoTrace.Instance, out var recovered);
-            log.LastIndex.Value.Should().BeGreaterThanOrEqualTo(acknowledged, $"acknowledged {acknowledged}, found {log.LastIndex}");
+                new OsFileSystem(),
+                _folder.Combine("wal"),
+                Program.WriterOptions,
+                NoTrace.Instance,
+                out var recovered
+            );
+            log.LastIndex.Value.Should()
+                .BeGreaterThanOrEqualTo(acknowledged, $"acknowledged {acknowledged}, found {log.LastIndex}");
             for (var i = 0; i < recovered.Entries.Count; i++)
-                recovered.Entries[i].Data.ToArray().Should().Equal(Program.EntryOf(recovered.Entries[i].Index.Value).Data.ToArray());
+                recovered
+                    .Entries[i]
+                    .Data.ToArray()
+                    .Should()
+                    .Equal(Program.EntryOf(recovered.Entries[i].Index.Value).Data.ToArray());
         }
 
         acknowledged.Should().BeGreaterThan(6);
@@ -38,7 +48,9 @@ public sealed class KilledWriterTests : IDisposable
 
     private ulong RunAndKill(int killAfterLines)
     {
-        var start = new ProcessStartInfo(Environment.ProcessPath!.EndsWith("dotnet", StringComparison.Ordinal) ? Environment.ProcessPath : "dotnet")
+        var start = new ProcessStartInfo(
+            Environment.ProcessPath!.EndsWith("dotnet", StringComparison.Ordinal) ? Environment.ProcessPath : "dotnet"
+        )
         {
             RedirectStandardOutput = true,
             ArgumentList = { "exec", typeof(Program).Assembly.Location, Program.WriterVerb, _folder.Combine("wal") },

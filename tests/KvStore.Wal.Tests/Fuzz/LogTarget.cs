@@ -29,33 +29,75 @@ public sealed class LogTarget : FuzzTarget
                 log.MarkSnapshot(new LogIndex(9), new Term(2));
             log.Sync();
             // The data of the large entries only had to fill a segment.
-            yield return Parts.Join([.. fixture.Segments().SelectMany(path => RecordsOf(fixture, path)).Select(static part => part.Take(100).ToArray()), [WithoutFrame, 30, 0, 0, 0, 7]]);
+            yield return Parts.Join([
+                .. fixture
+                    .Segments()
+                    .SelectMany(path => RecordsOf(fixture, path))
+                    .Select(static part => part.Take(100).ToArray()),
+                [WithoutFrame, 30, 0, 0, 0, 7],
+            ]);
         }
     }
 
     [Fact]
     public void Entry_WithALowerTermThanTheMark_IsRefused() =>
-        Run(Parts.Join(Head(1, first: 1), Part([(byte)RecordType.Mark, 1], 4, 9), Part([(byte)RecordType.Entry, 1], 8, 5))).Should().BeFalse();
+        Run(
+                Parts.Join(
+                    Head(1, first: 1),
+                    Part([(byte)RecordType.Mark, 1], 4, 9),
+                    Part([(byte)RecordType.Entry, 1], 8, 5)
+                )
+            )
+            .Should()
+            .BeFalse();
 
     [Theory]
     [InlineData(0xA1, true)]
     [InlineData(0xA2, false)]
-    public void OldSegment_IsRead_OnlyIfItIsOfThisMember(ulong member, bool isRead) => Run(Parts.Join(
-        Part([(byte)RecordType.Head, RecordBuffer.FormatVersion], 1, 1, Identity.Cluster.Value, member), Part([(byte)RecordType.Entry, 1], 1, 1), Part([(byte)RecordType.Seal]),
-        Head(2, first: 2), Part([(byte)RecordType.HardState], 1, 0, 1), Part([(byte)RecordType.Mark, 0], 1, 1, 0, 0, 1, 1))).Should().Be(isRead);
+    public void OldSegment_IsRead_OnlyIfItIsOfThisMember(ulong member, bool isRead) =>
+        Run(
+                Parts.Join(
+                    Part([(byte)RecordType.Head, RecordBuffer.FormatVersion], 1, 1, Identity.Cluster.Value, member),
+                    Part([(byte)RecordType.Entry, 1], 1, 1),
+                    Part([(byte)RecordType.Seal]),
+                    Head(2, first: 2),
+                    Part([(byte)RecordType.HardState], 1, 0, 1),
+                    Part([(byte)RecordType.Mark, 0], 1, 1, 0, 0, 1, 1)
+                )
+            )
+            .Should()
+            .Be(isRead);
 
     [Fact]
     public void Entry_AtTheMark_IsRefused() =>
-        Run(Parts.Join(Head(1, first: 1), Part([(byte)RecordType.Mark, 1], 4, 1), Part([(byte)RecordType.Entry, 1], 1, 4))).Should().BeFalse();
+        Run(
+                Parts.Join(
+                    Head(1, first: 1),
+                    Part([(byte)RecordType.Mark, 1], 4, 1),
+                    Part([(byte)RecordType.Entry, 1], 1, 4)
+                )
+            )
+            .Should()
+            .BeFalse();
 
     [Fact]
-    public void Mark_WithTwoTermsForOneEntry_IsInvalid() => LogMark.Read(Part([(byte)RecordType.Mark, 0], 4, 2, 3, 1, 3, 2).AsSpan(1)).Should().BeNull();
+    public void Mark_WithTwoTermsForOneEntry_IsInvalid() =>
+        LogMark.Read(Part([(byte)RecordType.Mark, 0], 4, 2, 3, 1, 3, 2).AsSpan(1)).Should().BeNull();
 
     /// <summary>The start does not read a segment that is only kept for other members.</summary>
     [Fact]
-    public void Entry_ThatIsTooShort_InAnOldSegment_IsRefused() => Run(Parts.Join(
-        Head(1, first: 1), Part([(byte)RecordType.Entry]),
-        Head(2, first: 2), Part([(byte)RecordType.HardState], 1, 0, 1), Part([(byte)RecordType.Mark, 0], 1, 1, 0, 0, 1, 1))).Should().BeFalse();
+    public void Entry_ThatIsTooShort_InAnOldSegment_IsRefused() =>
+        Run(
+                Parts.Join(
+                    Head(1, first: 1),
+                    Part([(byte)RecordType.Entry]),
+                    Head(2, first: 2),
+                    Part([(byte)RecordType.HardState], 1, 0, 1),
+                    Part([(byte)RecordType.Mark, 0], 1, 1, 0, 0, 1, 1)
+                )
+            )
+            .Should()
+            .BeFalse();
 
     protected override bool Read(byte[] input)
     {
@@ -76,13 +118,23 @@ public sealed class LogTarget : FuzzTarget
 
         // Raft relies on these.
         var found = fixture.Recovered;
-        Term[] terms = [.. found.EarlierTerms.Select(static run => run.Term), found.Start.Term, .. found.Entries.Select(static entry => entry.Term), found.HardState.Term];
+        Term[] terms =
+        [
+            .. found.EarlierTerms.Select(static run => run.Term),
+            found.Start.Term,
+            .. found.Entries.Select(static entry => entry.Term),
+            found.HardState.Term,
+        ];
         Assert.Equal(terms.Order(), terms);
         Assert.InRange(found.HardState.Commit.Value, found.Start.Index.Value, log.LastIndex.Value);
 
         // An index and a term name one entry, so the new one needs a term of its own.
         var state = found.HardState with { Term = new Term(0x7E57_7E57_7E57_7E57) };
-        if (found.HardState.Term > state.Term || log.LastIndex.Value >= long.MaxValue || input.AsSpan().IndexOf(BitConverter.GetBytes(state.Term.Value)) >= 0)
+        if (
+            found.HardState.Term > state.Term
+            || log.LastIndex.Value >= long.MaxValue
+            || input.AsSpan().IndexOf(BitConverter.GetBytes(state.Term.Value)) >= 0
+        )
             return false;
         var next = Entry(log.LastIndex.Next.Value, state.Term.Value);
         log.Append(state, [next]);
@@ -94,9 +146,16 @@ public sealed class LogTarget : FuzzTarget
     }
 
     private static byte[] Head(ulong sequence, ulong first) =>
-        Part([(byte)RecordType.Head, RecordBuffer.FormatVersion], sequence, first, Identity.Cluster.Value, Identity.Member.Value);
+        Part(
+            [(byte)RecordType.Head, RecordBuffer.FormatVersion],
+            sequence,
+            first,
+            Identity.Cluster.Value,
+            Identity.Member.Value
+        );
 
-    private static byte[] Part(byte[] start, params ulong[] numbers) => [AfterSync, .. start, .. numbers.SelectMany(BitConverter.GetBytes)];
+    private static byte[] Part(byte[] start, params ulong[] numbers) =>
+        [AfterSync, .. start, .. numbers.SelectMany(BitConverter.GetBytes)];
 
     private static List<string> ReadAll(WriteAheadLog log)
     {
@@ -106,7 +165,8 @@ public sealed class LogTarget : FuzzTarget
         return entries.ConvertAll(Describe);
     }
 
-    private static string Describe(LogEntry entry) => $"{entry.Index} {entry.Term} {Convert.ToHexString(entry.Data.Span)}";
+    private static string Describe(LogEntry entry) =>
+        $"{entry.Index} {entry.Term} {Convert.ToHexString(entry.Data.Span)}";
 
     private static void Write(LogFixture fixture, List<byte[]> parts)
     {
@@ -121,12 +181,25 @@ public sealed class LogTarget : FuzzTarget
             {
                 if (segment.Count > 0)
                     Close();
-                (name, segment) = (new SegmentName(BinaryPrimitives.ReadUInt64LittleEndian(payload.AsSpan(2)), new(BinaryPrimitives.ReadUInt64LittleEndian(payload.AsSpan(10)))), []);
+                (name, segment) = (
+                    new SegmentName(
+                        BinaryPrimitives.ReadUInt64LittleEndian(payload.AsSpan(2)),
+                        new(BinaryPrimitives.ReadUInt64LittleEndian(payload.AsSpan(10)))
+                    ),
+                    []
+                );
             }
 
             var frame = new byte[RecordFrame.SizeOf(payload.Length)];
             payload.CopyTo(frame, RecordFrame.HeaderBytes);
-            var checksum = RecordFrame.Finish(frame, payload.Length, name.Sequence, segment.Count, previous, how == AfterSync ? segment.Count : 0);
+            var checksum = RecordFrame.Finish(
+                frame,
+                payload.Length,
+                name.Sequence,
+                segment.Count,
+                previous,
+                how == AfterSync ? segment.Count : 0
+            );
             previous = how == WithoutFrame ? previous : checksum;
             segment.AddRange(how == WithoutFrame ? payload : frame);
         }
@@ -137,7 +210,10 @@ public sealed class LogTarget : FuzzTarget
     private static List<byte[]> RecordsOf(LogFixture fixture, string path)
     {
         using var file = fixture.Disk.Open(path);
-        var (records, reader) = (new List<byte[]>(), new SegmentReader(file, (ulong)Array.IndexOf(fixture.Segments(), path) + 1));
+        var (records, reader) = (
+            new List<byte[]>(),
+            new SegmentReader(file, (ulong)Array.IndexOf(fixture.Segments(), path) + 1)
+        );
         while (reader.MoveNext())
             records.Add([AfterSync, .. reader.Payload]);
         return records;

@@ -10,9 +10,7 @@ public sealed class NewProjectTests : PageScenarios, IClassFixture<UserFolder>, 
     private readonly OneMember _member;
 
     public NewProjectTests(UserFolder projects)
-        : this(projects, new OneMember())
-    {
-    }
+        : this(projects, new OneMember()) { }
 
     private NewProjectTests(UserFolder projects, OneMember member)
         : base(member.Server, mayKill: true) => (_projects, _member) = (projects, member);

@@ -35,7 +35,9 @@ public sealed class UserFolder : IAsyncLifetime
         if (!File.Exists(program))
         {
             await SaveAsync(number);
-            (await RunAsync($"dotnet build {project} --no-restore -o built/{number}")).Should().NotContain("warning CS");
+            (await RunAsync($"dotnet build {project} --no-restore -o built/{number}"))
+                .Should()
+                .NotContain("warning CS");
         }
 
         return program;
@@ -46,7 +48,9 @@ public sealed class UserFolder : IAsyncLifetime
         var environment = new Dictionary<string, string>
         {
             ["PACKAGES"] = Packages,
-            ["VERSION"] = Path.GetFileNameWithoutExtension(Directory.GetFiles(Packages, Package + "*.nupkg").Single())[Package.Length..],
+            ["VERSION"] = Path.GetFileNameWithoutExtension(Directory.GetFiles(Packages, Package + "*.nupkg").Single())[
+                Package.Length..
+            ],
             // The user's cache may have other packages of the same version, made from uncommitted changes.
             ["NUGET_PACKAGES"] = _folder.Combine("cache"),
             ["MSBUILDDISABLENODEREUSE"] = "1",

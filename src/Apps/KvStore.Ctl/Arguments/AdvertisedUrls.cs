@@ -13,5 +13,6 @@ internal static class AdvertisedUrls
         [.. givenEndpoints.All(IsEncrypted) ? member.ClientURLs.Where(IsEncrypted) : member.ClientURLs];
 
     private static bool IsEncrypted(string endpoint) =>
-        endpoint.StartsWith("https:", StringComparison.OrdinalIgnoreCase) || endpoint.StartsWith("unixs:", StringComparison.OrdinalIgnoreCase);
+        endpoint.StartsWith("https:", StringComparison.OrdinalIgnoreCase)
+        || endpoint.StartsWith("unixs:", StringComparison.OrdinalIgnoreCase);
 }

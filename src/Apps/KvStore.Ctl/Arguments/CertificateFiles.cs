@@ -50,7 +50,9 @@ internal static class CertificateFiles
             var (text, block) = (new StringBuilder(), new char[4096]);
             while (text.Length <= BytesMax && reader.Read(block) is > 0 and var length)
                 text.Append(block, 0, length);
-            return text.Length <= BytesMax ? text.ToString() : throw Unusable($"read {file}: file too large for certificates or a key");
+            return text.Length <= BytesMax
+                ? text.ToString()
+                : throw Unusable($"read {file}: file too large for certificates or a key");
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
         {

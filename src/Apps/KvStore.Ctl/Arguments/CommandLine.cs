@@ -10,7 +10,11 @@ namespace KvStore.Ctl;
 internal static class CommandLine
 {
     /// <summary>`@file` is a value, not a file with more arguments.</summary>
-    private static readonly ParserConfiguration Literally = new() { EnablePosixBundling = false, ResponseFileTokenReplacer = null };
+    private static readonly ParserConfiguration Literally = new()
+    {
+        EnablePosixBundling = false,
+        ResponseFileTokenReplacer = null,
+    };
 
     /// <summary>All commands have this flag.</summary>
     public static Option<bool> Help { get; } = Flag.Boolean("--help", "help for this command", letter: 'h');
@@ -45,17 +49,28 @@ internal static class CommandLine
         return line;
     }
 
-    public static List<Option> FlagsOf(Command root, Command command) => command == root ? [.. root.Options] : [.. command.Options, .. root.Options];
+    public static List<Option> FlagsOf(Command root, Command command) =>
+        command == root ? [.. root.Options] : [.. command.Options, .. root.Options];
 
-    public static bool IsGiven(this ParseResult line, string flag) => line.GetResult(flag) is OptionResult { Implicit: false };
+    public static bool IsGiven(this ParseResult line, string flag) =>
+        line.GetResult(flag) is OptionResult { Implicit: false };
 
     /// <summary>Finds a command by its name or by a unique prefix, as cobra does.</summary>
     public static Command? FindChild(Command command, string word)
     {
         var found = command.Subcommands.FirstOrDefault(child => child.Name == word);
         // `top`, `takeover` and `doctor` cannot be shortened, so that `t` means `txn` and `do` means `downgrade`, as in etcdctl.
-        var shortened = command.Subcommands.Where(static child => child != TopCommand.Definition && child != TakeoverCommands.Group && child != DoctorCommand.Definition);
-        if (found is null && shortened.Where(child => word.Length > 0 && child.Name.StartsWith(word, StringComparison.Ordinal)).Take(2).ToList() is [var only])
+        var shortened = command.Subcommands.Where(static child =>
+            child != TopCommand.Definition && child != TakeoverCommands.Group && child != DoctorCommand.Definition
+        );
+        if (
+            found is null
+            && shortened
+                .Where(child => word.Length > 0 && child.Name.StartsWith(word, StringComparison.Ordinal))
+                .Take(2)
+                .ToList()
+                is [var only]
+        )
             found = only;
         (found as CtlCommand)?.Complete();
         return found;
@@ -66,7 +81,7 @@ internal static class CommandLine
     {
         refusal = null;
         List<Command> path = [root];
-        for (var at = 0; at < words.Count && words[at] != "--";)
+        for (var at = 0; at < words.Count && words[at] != "--"; )
         {
             if (PflagWords.IsFlag(words[at]))
             {
@@ -93,8 +108,10 @@ internal static class CommandLine
     /// counts as one with a value; it is refused later.
     /// </summary>
     private static bool TakesNextWord(string word, Command root, Command command) =>
-        !word.Contains('=', StringComparison.Ordinal) && (word.Length == 2 || word[1] == '-')
-            && (PflagWords.Find(root.Options, word) ?? PflagWords.Find(FlagsWithin(command).OfType<Option<bool>>(), word)) is not Option<bool>;
+        !word.Contains('=', StringComparison.Ordinal)
+        && (word.Length == 2 || word[1] == '-')
+        && (PflagWords.Find(root.Options, word) ?? PflagWords.Find(FlagsWithin(command).OfType<Option<bool>>(), word))
+            is not Option<bool>;
 
     private static IEnumerable<Option> FlagsWithin(Command command)
     {
@@ -103,12 +120,19 @@ internal static class CommandLine
     }
 
     /// <summary>The error for the first invalid value on the command line, as in pflag. System.CommandLine lists errors in the order of declaration.</summary>
-    private static string? FirstWrongValue(ParseResult line) => line.Errors
-        .Where(static error => error.SymbolResult is OptionResult { Tokens.Count: > 0 })
-        .MinBy(error => line.Tokens.TakeWhile(token => token != ((OptionResult)error.SymbolResult!).IdentifierToken).Count())?.Message;
+    private static string? FirstWrongValue(ParseResult line) =>
+        line
+            .Errors.Where(static error => error.SymbolResult is OptionResult { Tokens.Count: > 0 })
+            .MinBy(error =>
+                line.Tokens.TakeWhile(token => token != ((OptionResult)error.SymbolResult!).IdentifierToken).Count()
+            )
+            ?.Message;
 
     private static CtlException Unknown(Command root, string word) =>
-        new(ExitCode.Error, $"unknown command {GoText.Quote(word)} for {GoText.Quote(root.Name)}") { Hint = $"{Near(root, word)}Run '{root.Name} --help' for usage." };
+        new(ExitCode.Error, $"unknown command {GoText.Quote(word)} for {GoText.Quote(root.Name)}")
+        {
+            Hint = $"{Near(root, word)}Run '{root.Name} --help' for usage.",
+        };
 
     /// <summary>Similar commands, found by System.CommandLine. Only for the name `kvctl`, because etcdctl has other rules for similar names.</summary>
     private static string Near(Command root, string word)
@@ -123,7 +147,11 @@ internal static class CommandLine
         using var said = new StringWriter();
         line.Invoke(new InvocationConfiguration { Output = said, Error = TextWriter.Null });
         // System.CommandLine allows three wrong letters, which matches any short word. So the first letter must be the same.
-        var names = said.ToString().Split('\n', StringSplitOptions.RemoveEmptyEntries).Skip(1).Where(name => name[0] == word[0] && name[0] != '-').ToList();
+        var names = said.ToString()
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Skip(1)
+            .Where(name => name[0] == word[0] && name[0] != '-')
+            .ToList();
         return names.Count == 0 ? "" : $"\nDid you mean this?\n\t{string.Join("\n\t", names)}\n\n";
     }
 }

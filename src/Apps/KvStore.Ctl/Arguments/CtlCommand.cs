@@ -16,12 +16,13 @@ internal sealed class CtlCommand : Command
     }
 
     /// <summary>All words that are neither flags nor commands. Each command checks their number itself, because etcdctl's error texts differ.</summary>
-    public static Argument<List<string>> Words { get; } = new("words")
-    {
-        Arity = ArgumentArity.ZeroOrMore,
-        DefaultValueFactory = static _ => [],
-        CustomParser = static given => [.. given.Tokens.Select(static token => token.Value)],
-    };
+    public static Argument<List<string>> Words { get; } =
+        new("words")
+        {
+            Arity = ArgumentArity.ZeroOrMore,
+            DefaultValueFactory = static _ => [],
+            CustomParser = static given => [.. given.Tokens.Select(static token => token.Value)],
+        };
 
     public string Syntax { get; }
 

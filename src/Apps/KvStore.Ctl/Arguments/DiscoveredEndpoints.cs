@@ -10,14 +10,25 @@ namespace KvStore.Ctl;
 /// </summary>
 internal static class DiscoveredEndpoints
 {
-    private static readonly (string Scheme, string Service)[] Services = [("https", "etcd-client-ssl"), ("http", "etcd-client")];
+    private static readonly (string Scheme, string Service)[] Services =
+    [
+        ("https", "etcd-client-ssl"),
+        ("http", "etcd-client"),
+    ];
 
     /// <returns>Null: use `--endpoints`.</returns>
-    public static async Task<IReadOnlyList<string>?> FindAsync(ParseResult flags, Func<DnsServiceLookup> names, TextWriter errors, CancellationToken stopping)
+    public static async Task<IReadOnlyList<string>?> FindAsync(
+        ParseResult flags,
+        Func<DnsServiceLookup> names,
+        TextWriter errors,
+        CancellationToken stopping
+    )
     {
         if (flags.GetRequiredValue<string>("--discovery-srv") is not { Length: > 0 } domain)
             return null;
-        var suffix = flags.GetRequiredValue<string>("--discovery-srv-name") is { Length: > 0 } cluster ? "-" + cluster : "";
+        var suffix = flags.GetRequiredValue<string>("--discovery-srv-name") is { Length: > 0 } cluster
+            ? "-" + cluster
+            : "";
         var lookup = names();
         var found = new List<string>();
         var problems = new List<string>();
@@ -28,8 +39,13 @@ internal static class DiscoveredEndpoints
             {
                 var records = await lookup.FindAsync(GoText.ToUnicode(name), stopping);
                 // An empty target means that the domain does not offer the service (RFC 2782).
-                found.AddRange(records.Select(record => string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}"))
-                    .Where(static endpoint => MemberUrl.TryRead(endpoint, out _, out _)));
+                found.AddRange(
+                    records
+                        .Select(record =>
+                            string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}")
+                        )
+                        .Where(static endpoint => MemberUrl.TryRead(endpoint, out _, out _))
+                );
                 if (records.Count == 0)
                     problems.Add($"lookup {name}: no such host");
             }

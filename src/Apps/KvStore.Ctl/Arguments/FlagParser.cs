@@ -15,7 +15,13 @@ internal static class Flag
     /// <param name="usage">One line of help.</param>
     /// <param name="letter">The one-letter name.</param>
     /// <param name="values">The values that shell completion offers.</param>
-    public static Option<string> Text(string name, string standard, string usage, char? letter = null, params string[] values)
+    public static Option<string> Text(
+        string name,
+        string standard,
+        string usage,
+        char? letter = null,
+        params string[] values
+    )
     {
         var flag = Of<string>(name, standard, usage, letter, TryText);
         if (values.Length > 0)
@@ -24,7 +30,9 @@ internal static class Flag
     }
 
     public static Option<long> Integer(string name, string standard, string usage) =>
-        Of(name, standard, usage, letter: null, static (string text, out long value, out string error) => GoNumbers.TryParseInt64(text, GoNumbers.RadixOfPrefix, out value, out error));
+        Of(name, standard, usage, letter: null, static (string text, out long value, out string error) =>
+            GoNumbers.TryParseInt64(text, GoNumbers.RadixOfPrefix, out value, out error)
+        );
 
     /// <summary>A number as in etcdctl, or a size with a unit.</summary>
     public static Option<long> Bytes(string name, string standard, string usage) =>
@@ -36,18 +44,22 @@ internal static class Flag
             return true;
         });
 
-    public static Option<long> Unsigned(string name, string standard, string usage) => Of<long>(name, standard, usage, letter: null, GoNumbers.TryParseUnsigned);
+    public static Option<long> Unsigned(string name, string standard, string usage) =>
+        Of<long>(name, standard, usage, letter: null, GoNumbers.TryParseUnsigned);
 
-    public static Option<long> Size(string name, string standard, string usage) => Of<long>(name, standard, usage, letter: null, ByteSizes.TryParse);
+    public static Option<long> Size(string name, string standard, string usage) =>
+        Of<long>(name, standard, usage, letter: null, ByteSizes.TryParse);
 
-    public static Option<TimeSpan> Duration(string name, string standard, string usage) => Of<TimeSpan>(name, standard, usage, letter: null, GoNumbers.TryParseDuration);
+    public static Option<TimeSpan> Duration(string name, string standard, string usage) =>
+        Of<TimeSpan>(name, standard, usage, letter: null, GoNumbers.TryParseDuration);
 
     /// <summary>A list of values, separated by commas. A repeated flag adds values.</summary>
     public static Option<string[]> TextList(string name, string standard, string usage)
     {
         var flag = Of<string[]>(name, standard, usage, letter: null, TryList);
         // pflag reads a list as CSV, so each value may be in quotation marks.
-        flag.CustomParser = static given => Array.ConvertAll(Split(string.Join(',', given.Tokens)), static value => value.Trim('"'));
+        flag.CustomParser = static given =>
+            Array.ConvertAll(Split(string.Join(',', given.Tokens)), static value => value.Trim('"'));
         return flag;
     }
 
@@ -95,7 +107,8 @@ internal static class Flag
             Recursive = true,
             // The last of repeated flags counts, but all must be valid.
             Arity = ArgumentArity.OneOrMore,
-            DefaultValueFactory = _ => read(standard, out var value, out var error) ? value : throw new FormatException(error),
+            DefaultValueFactory = _ =>
+                read(standard, out var value, out var error) ? value : throw new FormatException(error),
         };
         flag.CustomParser = given =>
         {

@@ -10,14 +10,19 @@ internal static class GlobalFlags
     private static readonly TimeSpan KeepAliveTimeoutDefault = TimeSpan.FromSeconds(20); // gRPC's default, for the value 0
     private const int SendBytesDefault = 2 * 1024 * 1024; // as in etcd's client: more than a server accepts by default, less than gRPC's 4 MiB
 
-    public static Option<string[]> Endpoints { get; } = Flag.TextList("--endpoints", "127.0.0.1:2379", "gRPC endpoints");
+    public static Option<string[]> Endpoints { get; } =
+        Flag.TextList("--endpoints", "127.0.0.1:2379", "gRPC endpoints");
 
     /// <summary>etcdutl does not have this flag.</summary>
     public static Option<bool> Hex { get; } = Flag.Boolean("--hex", "print byte strings as hex encoded strings");
 
     public static IReadOnlyList<Option> All { get; } =
     [
-        Flag.Text("--auth-jwt-token", "", "JWT token used for authentication (if this option is used, --user and --password should not be set)"),
+        Flag.Text(
+            "--auth-jwt-token",
+            "",
+            "JWT token used for authentication (if this option is used, --user and --password should not be set)"
+        ),
         Flag.Text("--cacert", "", "verify certificates of TLS-enabled secure servers using this CA bundle"),
         Flag.Text("--cert", "", "identify secure client using this TLS certificate file"),
         Flag.Duration("--command-timeout", "5s", "timeout for short running command (excluding dial timeout)"),
@@ -27,17 +32,46 @@ internal static class GlobalFlags
         Flag.Text("--discovery-srv-name", "", "service name to query when using DNS discovery"),
         Endpoints,
         Hex,
-        Flag.Boolean("--insecure-discovery", "accept insecure SRV records describing cluster endpoints", standard: true),
-        Flag.Boolean("--insecure-skip-tls-verify", "skip server certificate verification (CAUTION: this option should be enabled only for testing purposes)"),
+        Flag.Boolean(
+            "--insecure-discovery",
+            "accept insecure SRV records describing cluster endpoints",
+            standard: true
+        ),
+        Flag.Boolean(
+            "--insecure-skip-tls-verify",
+            "skip server certificate verification (CAUTION: this option should be enabled only for testing purposes)"
+        ),
         Flag.Boolean("--insecure-transport", "disable transport security for client connections", standard: true),
         Flag.Duration("--keepalive-time", "2s", "keepalive time for client connections"),
         Flag.Duration("--keepalive-timeout", "6s", "keepalive timeout for client connections"),
         Flag.Text("--key", "", "identify secure client using this TLS key file"),
-        Flag.Bytes("--max-recv-bytes", "0", "client-side response receive limit in bytes (if 0, it defaults to \"math.MaxInt32\")"),
-        Flag.Bytes("--max-request-bytes", "0", "client-side request send limit in bytes (if 0, it defaults to 2.0 MiB (2 * 1024 * 1024).)"),
-        Flag.Text("--password", "", "password for authentication (if this option is used, --user option shouldn't include password)"),
+        Flag.Bytes(
+            "--max-recv-bytes",
+            "0",
+            "client-side response receive limit in bytes (if 0, it defaults to \"math.MaxInt32\")"
+        ),
+        Flag.Bytes(
+            "--max-request-bytes",
+            "0",
+            "client-side request send limit in bytes (if 0, it defaults to 2.0 MiB (2 * 1024 * 1024).)"
+        ),
+        Flag.Text(
+            "--password",
+            "",
+            "password for authentication (if this option is used, --user option shouldn't include password)"
+        ),
         Flag.Text("--user", "", "username[:password] for authentication (prompt if password is not supplied)"),
-        Flag.Text("--write-out", "simple", "set the output format (fields, json, protobuf, simple, table)", 'w', "fields", "json", "protobuf", "simple", "table"),
+        Flag.Text(
+            "--write-out",
+            "simple",
+            "set the output format (fields, json, protobuf, simple, table)",
+            'w',
+            "fields",
+            "json",
+            "protobuf",
+            "simple",
+            "table"
+        ),
     ];
 
     /// <summary>The client options from the flags.</summary>
@@ -45,14 +79,30 @@ internal static class GlobalFlags
     /// <param name="addresses">The endpoints, from `--endpoints` or DNS.</param>
     /// <param name="askPassword">Asks for the password at the terminal, if the flags contain only a user.</param>
     /// <param name="trace">With `--debug`, receives a line for each event on the connections.</param>
-    public static KvClientOptions ClientOptions(ParseResult flags, IReadOnlyList<string> addresses, Func<string> askPassword, Action<string> trace)
+    public static KvClientOptions ClientOptions(
+        ParseResult flags,
+        IReadOnlyList<string> addresses,
+        Func<string> askPassword,
+        Action<string> trace
+    )
     {
         var tls = Tls(TlsFlags.Of(flags), flags.GetValue<bool>("--insecure-skip-tls-verify"), VerifiedDomain(flags));
-        var endpoints = addresses.Select(endpoint => WithScheme(GoText.ToUnicode(GoText.Trim(endpoint)), tls is not null)).Where(endpoint => endpoint.Length > 0).ToList();
+        var endpoints = addresses
+            .Select(endpoint => WithScheme(GoText.ToUnicode(GoText.Trim(endpoint)), tls is not null))
+            .Where(endpoint => endpoint.Length > 0)
+            .ToList();
         if (endpoints.Count == 0)
             throw new CtlException(ExitCode.BadConnection, "etcdclient: no available endpoints");
-        var token = flags.GetRequiredValue<string>("--auth-jwt-token") is { Length: > 0 } given ? GoText.ToSecret(given) : null;
-        var (user, password) = token is null ? Credentials(flags.GetRequiredValue<string>("--user"), flags.GetRequiredValue<string>("--password"), askPassword) : (null, null);
+        var token = flags.GetRequiredValue<string>("--auth-jwt-token") is { Length: > 0 } given
+            ? GoText.ToSecret(given)
+            : null;
+        var (user, password) = token is null
+            ? Credentials(
+                flags.GetRequiredValue<string>("--user"),
+                flags.GetRequiredValue<string>("--password"),
+                askPassword
+            )
+            : (null, null);
         return new KvClientOptions
         {
             Endpoints = endpoints,
@@ -61,9 +111,18 @@ internal static class GlobalFlags
             Password = password,
             Token = token,
             CallTimeout = CommandTimeout(flags),
-            ConnectTimeout = flags.GetValue<TimeSpan>("--dial-timeout") is var limit && limit > TimeSpan.Zero ? limit : Timeout.InfiniteTimeSpan,
-            KeepAliveTime = flags.GetValue<TimeSpan>("--keepalive-time") is var time && time <= TimeSpan.Zero ? null : time < KeepAliveTimeMin ? KeepAliveTimeMin : time,
-            KeepAliveTimeout = flags.GetValue<TimeSpan>("--keepalive-timeout") is var timeout && timeout > TimeSpan.Zero ? timeout : KeepAliveTimeoutDefault,
+            ConnectTimeout =
+                flags.GetValue<TimeSpan>("--dial-timeout") is var limit && limit > TimeSpan.Zero
+                    ? limit
+                    : Timeout.InfiniteTimeSpan,
+            KeepAliveTime =
+                flags.GetValue<TimeSpan>("--keepalive-time") is var time && time <= TimeSpan.Zero ? null
+                : time < KeepAliveTimeMin ? KeepAliveTimeMin
+                : time,
+            KeepAliveTimeout =
+                flags.GetValue<TimeSpan>("--keepalive-timeout") is var timeout && timeout > TimeSpan.Zero
+                    ? timeout
+                    : KeepAliveTimeoutDefault,
             ReceiveBytesMax = Bytes(flags, "--max-recv-bytes", int.MaxValue),
             SendBytesMax = SendBytesMax(flags),
             OnTrace = flags.GetValue<bool>("--debug") ? trace : null,
@@ -75,14 +134,29 @@ internal static class GlobalFlags
     public static int SendBytesMax(ParseResult flags) => Bytes(flags, "--max-request-bytes", SendBytesDefault);
 
     /// <summary>A negative time counts as zero, because .NET reads -1 ms as "no limit".</summary>
-    public static TimeSpan CommandTimeout(ParseResult flags) => flags.GetValue<TimeSpan>("--command-timeout") is var limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;
+    public static TimeSpan CommandTimeout(ParseResult flags) =>
+        flags.GetValue<TimeSpan>("--command-timeout") is var limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;
 
     /// <summary>The options for another cluster: with its own address, certificates and user, but the same limits.</summary>
-    public static KvClientOptions ClientOptionsOf(KvClientOptions source, string endpoint, TlsFlags tls, string user, string password, Func<string> askPassword)
+    public static KvClientOptions ClientOptionsOf(
+        KvClientOptions source,
+        string endpoint,
+        TlsFlags tls,
+        string user,
+        string password,
+        Func<string> askPassword
+    )
     {
         var certificates = Tls(tls, skipsVerification: false, domain: null);
         var (name, secret) = Credentials(user, password, askPassword);
-        return source with { Endpoints = [WithScheme(endpoint, certificates is not null)], Tls = certificates, User = name, Password = secret, Token = null };
+        return source with
+        {
+            Endpoints = [WithScheme(endpoint, certificates is not null)],
+            Tls = certificates,
+            User = name,
+            Password = secret,
+            Token = null,
+        };
     }
 
     /// <summary>
@@ -94,16 +168,23 @@ internal static class GlobalFlags
 
     /// <summary>DNS records may be forged, so the certificate must be valid for the domain, unless `--insecure-discovery` is set.</summary>
     private static string? VerifiedDomain(ParseResult flags) =>
-        !flags.GetValue<bool>("--insecure-discovery") && flags.GetRequiredValue<string>("--discovery-srv") is { Length: > 0 } domain ? GoText.ToUnicode(domain) : null;
+        !flags.GetValue<bool>("--insecure-discovery")
+        && flags.GetRequiredValue<string>("--discovery-srv") is { Length: > 0 } domain
+            ? GoText.ToUnicode(domain)
+            : null;
 
-    private static int Bytes(ParseResult flags, string name, int standard) => flags.GetValue<long>(name) is > 0 and <= int.MaxValue and var bytes ? (int)bytes : standard;
+    private static int Bytes(ParseResult flags, string name, int standard) =>
+        flags.GetValue<long>(name) is > 0 and <= int.MaxValue and var bytes ? (int)bytes : standard;
 
     private static TlsClientOptions? Tls(TlsFlags words, bool skipsVerification, string? domain)
     {
         string? File(string text) => text.Length > 0 ? GoText.ToUnicode(text) : null;
         var files = new[] { words.CaFile, words.Certificate, words.Key };
         if ((words.Certificate.Length == 0) != (words.Key.Length == 0))
-            throw new CtlException(ExitCode.BadArguments, $"KeyFile and CertFile must both be present[key: {words.Key}, cert: {words.Certificate}]");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"KeyFile and CertFile must both be present[key: {words.Key}, cert: {words.Certificate}]"
+            );
         if (words.Certificate.Length > 0)
             CertificateFiles.MustBeAPair(GoText.ToUnicode(words.Certificate), GoText.ToUnicode(words.Key));
         if (words.CaFile.Length > 0)
@@ -111,7 +192,11 @@ internal static class GlobalFlags
         return skipsVerification || domain is not null || !words.IsInsecure || files.Any(file => file.Length > 0)
             ? new TlsClientOptions
             {
-                CaFile = File(words.CaFile), CertificateFile = File(words.Certificate), KeyFile = File(words.Key), ServerName = domain, InsecureSkipVerify = skipsVerification,
+                CaFile = File(words.CaFile),
+                CertificateFile = File(words.Certificate),
+                KeyFile = File(words.Key),
+                ServerName = domain,
+                InsecureSkipVerify = skipsVerification,
             }
             : null;
     }

@@ -39,7 +39,11 @@ internal readonly struct InputLimit(int sendBytesMax)
             throw TooLarge(requestBytes);
     }
 
-    private GrpcException TooLarge(long bytes) => new(
-        StatusCode.ResourceExhausted,
-        FormattableString.Invariant($"trying to send message larger than max (more than {bytes} vs. {Math.Min(sendBytesMax, BytesMax)})"));
+    private GrpcException TooLarge(long bytes) =>
+        new(
+            StatusCode.ResourceExhausted,
+            FormattableString.Invariant(
+                $"trying to send message larger than max (more than {bytes} vs. {Math.Min(sendBytesMax, BytesMax)})"
+            )
+        );
 }

@@ -43,10 +43,16 @@ internal sealed class Invocation : IDisposable
 
     public KvClient Client => _client ??= new KvClient(ClientOptions);
 
-    public Printer Printer => _printer ??= Printer.Create(Line.GetRequiredValue<string>("--write-out"), Line.GetValue(GlobalFlags.Hex), Output);
+    public Printer Printer =>
+        _printer ??= Printer.Create(
+            Line.GetRequiredValue<string>("--write-out"),
+            Line.GetValue(GlobalFlags.Hex),
+            Output
+        );
 
     /// <summary>A client for one member, for commands that call each member.</summary>
-    public KvClient ClientOf(string endpoint) => new(ClientOptions with { Endpoints = [GlobalFlags.WithScheme(endpoint, ClientOptions.Tls is not null)] });
+    public KvClient ClientOf(string endpoint) =>
+        new(ClientOptions with { Endpoints = [GlobalFlags.WithScheme(endpoint, ClientOptions.Tls is not null)] });
 
     /// <summary>Cancelled by a signal or after the time limit. A time that is too long for a timer means no limit.</summary>
     public CancellationTokenSource Limited(TimeSpan limit)
@@ -59,7 +65,11 @@ internal sealed class Invocation : IDisposable
     private KvClientOptions Describe()
     {
         var options = GlobalFlags.ClientOptions(Line, Endpoints, () => AskPassword("Password: "), Trace);
-        return options with { CallTimeout = Command.HasTimeout ? options.CallTimeout : null, IsObserver = Command.IsObserver };
+        return options with
+        {
+            CallTimeout = Command.HasTimeout ? options.CallTimeout : null,
+            IsObserver = Command.IsObserver,
+        };
     }
 
     private void Trace(string line)

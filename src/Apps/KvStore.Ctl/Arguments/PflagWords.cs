@@ -16,7 +16,12 @@ internal static class PflagWords
     /// <param name="takesWords">False for a group of commands. It only shows its help, and other words could be read as commands.</param>
     /// <param name="written">Receives the words before the first invalid one.</param>
     /// <exception cref="FormatException">A word is invalid. The text is pflag's.</exception>
-    public static void Write(IEnumerable<string> words, IReadOnlyList<Option> flags, bool takesWords, List<string> written)
+    public static void Write(
+        IEnumerable<string> words,
+        IReadOnlyList<Option> flags,
+        bool takesWords,
+        List<string> written
+    )
     {
         var rest = new Queue<string>(words);
         while (rest.TryDequeue(out var word))
@@ -60,7 +65,8 @@ internal static class PflagWords
     {
         for (var at = 1; at < word.Length; at++)
         {
-            var flag = Find(flags, $"-{word[at]}") ?? throw new FormatException($"unknown shorthand flag: '{word[at]}' in {word}");
+            var flag = Find(flags, $"-{word[at]}")
+                ?? throw new FormatException($"unknown shorthand flag: '{word[at]}' in {word}");
             var behind = word[(at + 1)..];
             if (behind.Length == 0 || (flag is Option<bool> && behind[0] != '='))
             {
@@ -94,7 +100,9 @@ internal static class PflagWords
     private static void Write(Option flag, string value, List<string> written)
     {
         if (flag is Option<bool>)
-            value = Flag.TryBoolean(value, out var isTrue, out var reason) ? (isTrue ? "true" : "false") : throw new FormatException(Flag.Refusal(value, flag, reason));
+            value = Flag.TryBoolean(value, out var isTrue, out var reason)
+                ? (isTrue ? "true" : "false")
+                : throw new FormatException(Flag.Refusal(value, flag, reason));
         // System.CommandLine does not accept an empty value after an equals sign.
         written.AddRange(value.Length > 0 ? [$"{flag.Name}={value}"] : [flag.Name, ""]);
     }

@@ -11,6 +11,11 @@ internal readonly record struct TlsFlags(string CaFile, string Certificate, stri
                 throw new CtlException(ExitCode.BadArguments, $"empty string is passed to {name} option");
         }
 
-        return new TlsFlags(flags.GetRequiredValue<string>("--cacert"), flags.GetRequiredValue<string>("--cert"), flags.GetRequiredValue<string>("--key"), flags.GetValue<bool>("--insecure-transport"));
+        return new TlsFlags(
+            flags.GetRequiredValue<string>("--cacert"),
+            flags.GetRequiredValue<string>("--cert"),
+            flags.GetRequiredValue<string>("--key"),
+            flags.GetValue<bool>("--insecure-transport")
+        );
     }
 }

@@ -8,13 +8,36 @@ internal static class Usage
     public static void Write(Command root, Command command, TextWriter output)
     {
         var path = PathOf(command);
-        output.Write($"NAME:\n\t{(command == root ? path : path[(root.Name.Length + 1)..])} - {command.Description}\n\n");
-        output.Write($"USAGE:\n\t{path}{(command is CtlCommand { Syntax: var syntax } ? $" {syntax}".TrimEnd() + " [flags]" : command == root ? " [flags]" : " <subcommand>")}\n\n");
+        output.Write(
+            $"NAME:\n\t{(command == root ? path : path[(root.Name.Length + 1)..])} - {command.Description}\n\n"
+        );
+        output.Write(
+            $"USAGE:\n\t{path}{(command is CtlCommand { Syntax: var syntax } ? $" {syntax}".TrimEnd() + " [flags]" : command == root ? " [flags]" : " <subcommand>")}\n\n"
+        );
         if (command.Subcommands.Count > 0)
-            WriteTable("COMMANDS:", "\t", Leaves(command, "").Select(leaf => (leaf.Path, leaf.Command.Description!)).ToList(), output);
+            WriteTable(
+                "COMMANDS:",
+                "\t",
+                Leaves(command, "").Select(leaf => (leaf.Path, leaf.Command.Description!)).ToList(),
+                output
+            );
         if (command != root)
-            WriteTable("OPTIONS:", "", command.Options.Append(CommandLine.Help).OrderBy(flag => flag.Name, StringComparer.Ordinal).Select(Describe).ToList(), output);
-        WriteTable(command == root ? "OPTIONS:" : "GLOBAL OPTIONS:", "", root.Options.Where(flag => flag != CommandLine.Help).Select(Describe).ToList(), output);
+            WriteTable(
+                "OPTIONS:",
+                "",
+                command
+                    .Options.Append(CommandLine.Help)
+                    .OrderBy(flag => flag.Name, StringComparer.Ordinal)
+                    .Select(Describe)
+                    .ToList(),
+                output
+            );
+        WriteTable(
+            command == root ? "OPTIONS:" : "GLOBAL OPTIONS:",
+            "",
+            root.Options.Where(flag => flag != CommandLine.Help).Select(Describe).ToList(),
+            output
+        );
     }
 
     /// <summary>The full name of a command, such as `kvctl member add`.</summary>
@@ -22,12 +45,13 @@ internal static class Usage
         command.Parents.FirstOrDefault() is Command parent ? $"{PathOf(parent)} {command.Name}" : command.Name;
 
     /// <summary>`  -w, --write-out`, or spaces in place of the letter.</summary>
-    public static string NamesOf(Option flag) => $"  {flag.Aliases.FirstOrDefault() ?? "  "}{(flag.Aliases.Count > 0 ? "," : " ")} {flag.Name}";
+    public static string NamesOf(Option flag) =>
+        $"  {flag.Aliases.FirstOrDefault() ?? "  "}{(flag.Aliases.Count > 0 ? "," : " ")} {flag.Name}";
 
     private static IEnumerable<(string Path, Command Command)> Leaves(Command command, string prefix) =>
-        command.Subcommands.SelectMany(child => child.Subcommands.Count > 0
-            ? Leaves(child, prefix + child.Name + " ")
-            : [(prefix + child.Name, child)]);
+        command.Subcommands.SelectMany(child =>
+            child.Subcommands.Count > 0 ? Leaves(child, prefix + child.Name + " ") : [(prefix + child.Name, child)]
+        );
 
     private static (string Name, string Text) Describe(Option flag)
     {
@@ -41,7 +65,12 @@ internal static class Usage
         return (NamesOf(flag) + shown, flag.Description!);
     }
 
-    private static void WriteTable(string title, string indent, List<(string Name, string Text)> rows, TextWriter output)
+    private static void WriteTable(
+        string title,
+        string indent,
+        List<(string Name, string Text)> rows,
+        TextWriter output
+    )
     {
         output.Write(title + "\n");
         var width = ((rows.Max(row => row.Name.Length) / TabWidth) + 1) * TabWidth;

@@ -12,11 +12,21 @@ internal static class Variables
     private static readonly string[] Others = ["WATCH_KEY", "WATCH_RANGE_END", "API"];
 
     /// <summary>Reads the command line again, with each variable as a flag at its start, unless the line already has that flag.</summary>
-    public static ParseResult AddTo(ParseResult line, Command root, IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables, TextWriter errors)
+    public static ParseResult AddTo(
+        ParseResult line,
+        Command root,
+        IReadOnlyList<string> words,
+        IReadOnlyDictionary<string, string> variables,
+        TextWriter errors
+    )
     {
         foreach (var flag in GlobalFlags.All.Where(flag => !line.IsGiven(flag.Name)).ToList())
         {
-            var name = Prefixes.Select(prefix => prefix + SuffixOf(flag)).FirstOrDefault(name => variables.TryGetValue(name, out var written) && Clean(flag, written).Length > 0);
+            var name = Prefixes
+                .Select(prefix => prefix + SuffixOf(flag))
+                .FirstOrDefault(name =>
+                    variables.TryGetValue(name, out var written) && Clean(flag, written).Length > 0
+                );
             if (name is null)
                 continue;
             List<string> extended = [$"{flag.Name}={Clean(flag, variables[name])}", .. words];
@@ -24,7 +34,13 @@ internal static class Variables
             if (refused is not null)
             {
                 // etcdctl ignores the error, and pflag leaves a boolean false. Its default would be unsafe: INSECURE_TRANSPORT=no must not send clear text.
-                errors.Write(WarningLine.Of($"invalid value of {name}; using {(flag is Option<bool> ? "false" : "the default")}", "error", GoText.ToShown(refused.Message)));
+                errors.Write(
+                    WarningLine.Of(
+                        $"invalid value of {name}; using {(flag is Option<bool> ? "false" : "the default")}",
+                        "error",
+                        GoText.ToShown(refused.Message)
+                    )
+                );
                 errors.Flush();
                 if (flag is not Option<bool>)
                     continue;
@@ -47,7 +63,13 @@ internal static class Variables
         var value = GoText.Trim(written);
         if (value is ['"', .., '"'] or ['\'', .., '\''])
             value = value[1..^1];
-        var isMeant = flag.Name is "--user" or "--password" || (flag.Name is "--cacert" or "--cert" or "--key" && value != written && File.Exists(GoText.ToShown(written)));
+        var isMeant =
+            flag.Name is "--user" or "--password"
+            || (
+                flag.Name is "--cacert" or "--cert" or "--key"
+                && value != written
+                && File.Exists(GoText.ToShown(written))
+            );
         return isMeant ? written : value;
     }
 
@@ -57,28 +79,43 @@ internal static class Variables
         var unknown = new List<string>();
         foreach (var name in variables.Keys)
         {
-            if (Array.Find(Prefixes, prefix => name.StartsWith(prefix, StringComparison.Ordinal)) is { } prefix && !IsKnown(name[prefix.Length..]))
+            if (
+                Array.Find(Prefixes, prefix => name.StartsWith(prefix, StringComparison.Ordinal)) is { } prefix
+                && !IsKnown(name[prefix.Length..])
+            )
                 unknown.Add(name);
         }
 
         unknown.Sort(StringComparer.Ordinal);
         foreach (var name in unknown)
-            errors.Write(WarningLine.Of("unrecognized environment variable", "environment-variable", GoText.ToShown($"{name}={variables[name]}")));
+            errors.Write(
+                WarningLine.Of(
+                    "unrecognized environment variable",
+                    "environment-variable",
+                    GoText.ToShown($"{name}={variables[name]}")
+                )
+            );
     }
 
     /// <summary>For `--debug`: shows the value of each global flag as an environment variable.</summary>
     public static void Show(ParseResult line, TextWriter errors)
     {
         foreach (var flag in GlobalFlags.All)
-            errors.Write($"{Prefixes[0]}{SuffixOf(flag)}={(!line.IsGiven(flag.Name) ? flag.HelpName : IsSecret(flag) ? "***" : TextOf(line, flag))}\n");
+            errors.Write(
+                $"{Prefixes[0]}{SuffixOf(flag)}={(!line.IsGiven(flag.Name) ? flag.HelpName : IsSecret(flag) ? "***" : TextOf(line, flag))}\n"
+            );
     }
 
-    private static string TextOf(ParseResult line, Option flag) => flag is Option<string[]> ? string.Join(',', line.GetResult(flag)!.Tokens) : line.GetResult(flag)!.Tokens[^1].Value;
+    private static string TextOf(ParseResult line, Option flag) =>
+        flag is Option<string[]>
+            ? string.Join(',', line.GetResult(flag)!.Tokens)
+            : line.GetResult(flag)!.Tokens[^1].Value;
 
     // etcdctl shows secrets. KvStore does not, because people send debug output to others.
     private static bool IsSecret(Option flag) => flag.Name is "--password" or "--user" or "--auth-jwt-token";
 
-    private static bool IsKnown(string suffix) => Array.IndexOf(Others, suffix) >= 0 || GlobalFlags.All.Any(flag => SuffixOf(flag) == suffix);
+    private static bool IsKnown(string suffix) =>
+        Array.IndexOf(Others, suffix) >= 0 || GlobalFlags.All.Any(flag => SuffixOf(flag) == suffix);
 
     private static string SuffixOf(Option flag) => flag.Name[2..].ToUpperInvariant().Replace('-', '_');
 }

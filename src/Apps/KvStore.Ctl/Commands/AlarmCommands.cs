@@ -4,14 +4,15 @@ namespace KvStore.Ctl;
 
 internal static class AlarmCommands
 {
-    public static Command Group { get; } = new("alarm", "Alarm related commands")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("alarm", "Alarm related commands")
         {
-            new CtlCommand("disarm", "Disarms all alarms") { Run = DisarmAsync },
-            new CtlCommand("list", "Lists all alarms") { Run = ListAsync },
-        },
-    };
+            Subcommands =
+            {
+                new CtlCommand("disarm", "Disarms all alarms") { Run = DisarmAsync },
+                new CtlCommand("list", "Lists all alarms") { Run = ListAsync },
+            },
+        };
 
     private static async Task ListAsync(Invocation call)
     {

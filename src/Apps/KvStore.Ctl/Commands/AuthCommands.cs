@@ -5,15 +5,16 @@ namespace KvStore.Ctl;
 
 internal static class AuthCommands
 {
-    public static Command Group { get; } = new("auth", "Enable or disable authentication")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("auth", "Enable or disable authentication")
         {
-            new CtlCommand("disable", "Disables authentication") { Run = DisableAsync },
-            new CtlCommand("enable", "Enables authentication") { Run = EnableAsync },
-            new CtlCommand("status", "Returns authentication status") { Run = StatusAsync },
-        },
-    };
+            Subcommands =
+            {
+                new CtlCommand("disable", "Disables authentication") { Run = DisableAsync },
+                new CtlCommand("enable", "Enables authentication") { Run = EnableAsync },
+                new CtlCommand("status", "Returns authentication status") { Run = StatusAsync },
+            },
+        };
 
     /// <summary>The user root needs the role root. If it is missing, creates and grants it first.</summary>
     private static async Task EnableAsync(Invocation call)
@@ -41,11 +42,12 @@ internal static class AuthCommands
         {
             await call.Client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "root" }, call.Stopping);
         }
-        catch (GrpcException there) when (there.Message == "etcdserver: role name already exists")
-        {
-        }
+        catch (GrpcException there) when (there.Message == "etcdserver: role name already exists") { }
 
-        await call.Client.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" }, call.Stopping);
+        await call.Client.Auth.UserGrantRoleAsync(
+            new AuthUserGrantRoleRequest { User = "root", Role = "root" },
+            call.Stopping
+        );
     }
 
     private static async Task DisableAsync(Invocation call)
@@ -59,7 +61,10 @@ internal static class AuthCommands
     {
         RefuseArguments(call, "status");
         var answer = await call.Client.Auth.StatusAsync(new AuthStatusRequest(), call.Stopping);
-        call.Printer.Confirm(answer, $"Authentication Status: {Rows.Bool(answer.Enabled)}\nAuthRevision: {answer.AuthRevision}");
+        call.Printer.Confirm(
+            answer,
+            $"Authentication Status: {Rows.Bool(answer.Enabled)}\nAuthRevision: {answer.AuthRevision}"
+        );
     }
 
     private static void RefuseArguments(Invocation call, string command)

@@ -7,13 +7,15 @@ namespace KvStore.Ctl;
 /// <summary>Reads ids, which are hexadecimal on the command line.</summary>
 internal static class Ids
 {
-    public static long Lease(string text) => GoNumbers.TryParseInt64(text, 16, out var id, out var error)
-        ? id
-        : throw new CtlException(ExitCode.BadArguments, $"bad lease ID arg ({error}), expecting ID in Hex");
+    public static long Lease(string text) =>
+        GoNumbers.TryParseInt64(text, 16, out var id, out var error)
+            ? id
+            : throw new CtlException(ExitCode.BadArguments, $"bad lease ID arg ({error}), expecting ID in Hex");
 
-    public static ulong Member(string text) => GoNumbers.TryParseHexUInt64(text, out var id, out var error)
-        ? id
-        : throw new CtlException(ExitCode.BadArguments, $"bad member ID arg ({error}), expecting ID in Hex");
+    public static ulong Member(string text) =>
+        GoNumbers.TryParseHexUInt64(text, out var id, out var error)
+            ? id
+            : throw new CtlException(ExitCode.BadArguments, $"bad member ID arg ({error}), expecting ID in Hex");
 }
 
 /// <summary>Checks the required flags of a command, with cobra's error text.</summary>
@@ -21,9 +23,15 @@ internal static class Required
 {
     public static void Check(Invocation call, params Option[] flags)
     {
-        var missing = flags.Where(flag => !call.Line.IsGiven(flag.Name)).Select(flag => GoText.Quote(flag.Name[2..])).ToList();
+        var missing = flags
+            .Where(flag => !call.Line.IsGiven(flag.Name))
+            .Select(flag => GoText.Quote(flag.Name[2..]))
+            .ToList();
         if (missing.Count > 0)
-            throw new CtlException(ExitCode.Error, $"required flag(s) {string.Join(", ", missing)} not set") { UsageOf = call.Command };
+            throw new CtlException(ExitCode.Error, $"required flag(s) {string.Join(", ", missing)} not set")
+            {
+                UsageOf = call.Command,
+            };
     }
 }
 
@@ -38,10 +46,21 @@ internal readonly record struct KeyArguments(ByteString Key, ByteString RangeEnd
         var prefix = flags.GetValue<bool>("--prefix");
         var fromKey = flags.GetValue<bool>("--from-key");
         if (prefix && fromKey)
-            throw new CtlException(ExitCode.BadArguments, "`--prefix` and `--from-key` cannot be set at the same time, choose one");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "`--prefix` and `--from-key` cannot be set at the same time, choose one"
+            );
         if (arguments.Count > 1 && (prefix || fromKey))
-            throw new CtlException(ExitCode.BadArguments, "too many arguments, only accept one argument when `--prefix` or `--from-key` is set");
-        return Of(GoText.ToBytes(arguments[0]), arguments.Count > 1 ? GoText.ToBytes(arguments[1]) : ByteString.Empty, prefix, fromKey);
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "too many arguments, only accept one argument when `--prefix` or `--from-key` is set"
+            );
+        return Of(
+            GoText.ToBytes(arguments[0]),
+            arguments.Count > 1 ? GoText.ToBytes(arguments[1]) : ByteString.Empty,
+            prefix,
+            fromKey
+        );
     }
 
     /// <summary>An empty key with `--prefix` or `--from-key` means all keys.</summary>
@@ -58,7 +77,8 @@ internal readonly record struct KeyArguments(ByteString Key, ByteString RangeEnd
 /// <summary>The endpoints of a command that calls each member: those of `--endpoints`, or with `--cluster` those that the members advertise.</summary>
 internal static class MemberEndpoints
 {
-    public static Option<bool> Cluster { get; } = Flag.Boolean("--cluster", "use all endpoints from the cluster member list");
+    public static Option<bool> Cluster { get; } =
+        Flag.Boolean("--cluster", "use all endpoints from the cluster member list");
 
     public static async Task<IReadOnlyList<string>> OfAsync(Invocation call)
     {

@@ -4,38 +4,91 @@ namespace KvStore.Ctl;
 internal static class CommandTree
 {
     /// <summary>The commands of kvctl and etcdctl, or those of etcdutl, by the name that the program was called by.</summary>
-    public static Command Root { get; } = ProgramName.Current == ProgramName.OfflineTool
-        ? WithFlags(Offline(), DataDirectory.Timeout, GlobalFlags.All.Single(static flag => flag.Name == "--write-out"))
-        : WithFlags(All(ProgramName.Current), [.. GlobalFlags.All]);
+    public static Command Root { get; } =
+        ProgramName.Current == ProgramName.OfflineTool
+            ? WithFlags(
+                Offline(),
+                DataDirectory.Timeout,
+                GlobalFlags.All.Single(static flag => flag.Name == "--write-out")
+            )
+            : WithFlags(All(ProgramName.Current), [.. GlobalFlags.All]);
 
-    private static Command All(string name) => new(name, "A command line client for KvStore and etcd v3.")
-    {
-        Subcommands =
+    private static Command All(string name) =>
+        new(name, "A command line client for KvStore and etcd v3.")
         {
-            AlarmCommands.Group, ArchiveCommands.Group, AuthCommands.Group, BenchCommands.Group, CertCommands.Group, CheckCommands.Group, ClusterCommands.Group, CompactionCommand.Definition, CompletionCommands.Group, ConsoleCommand.Definition, DefragCommand.Definition, DelCommand.Definition, DoctorCommand.Definition, DowngradeCommands.Group,
-            ElectCommand.Definition, EndpointCommands.Group, GetCommand.Definition, HashKvCommand.Definition, HelpCommand.Definition, HistoryCommand.Definition, LeaseCommands.Group, LimitCommands.Group, LockCommand.Definition, MakeMirrorCommand.Definition, MemberCommands.Group, MigrateCommand.Definition, MoveLeaderCommand.Definition, OptionsCommand.Definition,
-            PutCommand.Definition, RoleCommands.Group, SnapshotCommands.Group, TakeoverCommands.Group, TopCommand.Definition, TxnCommand.Definition, UserCommands.Group,
-            VersionCommand.Definition, WatchCommand.Definition,
-        },
-    };
+            Subcommands =
+            {
+                AlarmCommands.Group,
+                ArchiveCommands.Group,
+                AuthCommands.Group,
+                BenchCommands.Group,
+                CertCommands.Group,
+                CheckCommands.Group,
+                ClusterCommands.Group,
+                CompactionCommand.Definition,
+                CompletionCommands.Group,
+                ConsoleCommand.Definition,
+                DefragCommand.Definition,
+                DelCommand.Definition,
+                DoctorCommand.Definition,
+                DowngradeCommands.Group,
+                ElectCommand.Definition,
+                EndpointCommands.Group,
+                GetCommand.Definition,
+                HashKvCommand.Definition,
+                HelpCommand.Definition,
+                HistoryCommand.Definition,
+                LeaseCommands.Group,
+                LimitCommands.Group,
+                LockCommand.Definition,
+                MakeMirrorCommand.Definition,
+                MemberCommands.Group,
+                MigrateCommand.Definition,
+                MoveLeaderCommand.Definition,
+                OptionsCommand.Definition,
+                PutCommand.Definition,
+                RoleCommands.Group,
+                SnapshotCommands.Group,
+                TakeoverCommands.Group,
+                TopCommand.Definition,
+                TxnCommand.Definition,
+                UserCommands.Group,
+                VersionCommand.Definition,
+                WatchCommand.Definition,
+            },
+        };
 
     /// <summary>The commands of etcdutl, which need no server. kvctl has them too, under the same names.</summary>
     private static Command Offline()
     {
         // In etcdutl, this flag is global.
-        foreach (var command in new[] { OfflineDefragCommand.Definition, HashKvCommand.Definition, MigrateCommand.Definition })
+        foreach (
+            var command in new[]
+            {
+                OfflineDefragCommand.Definition,
+                HashKvCommand.Definition,
+                MigrateCommand.Definition,
+            }
+        )
         {
             command.Complete();
             command.Options.Remove(DataDirectory.Timeout);
         }
 
-        SnapshotCommands.Group.Subcommands.Remove(SnapshotCommands.Group.Subcommands.Single(static child => child.Name == "save"));
+        SnapshotCommands.Group.Subcommands.Remove(
+            SnapshotCommands.Group.Subcommands.Single(static child => child.Name == "save")
+        );
         return new(ProgramName.OfflineTool, "An administrative command line tool for KvStore and etcd v3.")
         {
             Subcommands =
             {
-                CompletionCommands.Group, OfflineDefragCommand.Definition, HashKvCommand.Definition, HelpCommand.Definition,
-                MigrateCommand.Definition, SnapshotCommands.Group, VersionCommand.Definition,
+                CompletionCommands.Group,
+                OfflineDefragCommand.Definition,
+                HashKvCommand.Definition,
+                HelpCommand.Definition,
+                MigrateCommand.Definition,
+                SnapshotCommands.Group,
+                VersionCommand.Definition,
             },
         };
     }

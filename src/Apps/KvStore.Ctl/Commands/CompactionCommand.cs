@@ -4,11 +4,13 @@ namespace KvStore.Ctl;
 
 internal static class CompactionCommand
 {
-    public static Command Definition { get; } = new CtlCommand("compaction", "Compacts the event history in etcd", "[options] <revision>")
-    {
-        Flags = () => [Flag.Boolean("--physical", "'true' to wait for compaction to physically remove all old revisions")],
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("compaction", "Compacts the event history in etcd", "[options] <revision>")
+        {
+            Flags = () =>
+                [Flag.Boolean("--physical", "'true' to wait for compaction to physically remove all old revisions")],
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {

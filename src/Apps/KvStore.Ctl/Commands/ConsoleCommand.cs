@@ -5,17 +5,18 @@ namespace KvStore.Ctl;
 
 internal static class ConsoleCommand
 {
-    public static Command Definition { get; } = new CtlCommand("console", "Serves a web page on this machine that shows the cluster and its keys")
-    {
-        Flags = () =>
-        [
-            Flag.Boolean("--edit", "allow the page to change and delete keys"),
-            Flag.Integer("--port", "0", "port on 127.0.0.1 to serve the page on (0: any free port)"),
-            Flag.Boolean("--write", "allow the page to disarm alarms, compact and defragment"),
-        ],
-        IsObserver = true,
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("console", "Serves a web page on this machine that shows the cluster and its keys")
+        {
+            Flags = () =>
+                [
+                    Flag.Boolean("--edit", "allow the page to change and delete keys"),
+                    Flag.Integer("--port", "0", "port on 127.0.0.1 to serve the page on (0: any free port)"),
+                    Flag.Boolean("--write", "allow the page to disarm alarms, compact and defragment"),
+                ],
+            IsObserver = true,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
@@ -24,7 +25,10 @@ internal static class ConsoleCommand
         if (call.Arguments.Count != 0)
             throw new CtlException(ExitCode.BadArguments, "console command accepts no arguments");
         if (port is < IPEndPoint.MinPort or > IPEndPoint.MaxPort)
-            throw new CtlException(ExitCode.BadArguments, $"invalid --port {port}: use 1 to {IPEndPoint.MaxPort}, or 0 for any free port");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"invalid --port {port}: use 1 to {IPEndPoint.MaxPort}, or 0 for any free port"
+            );
 
         using var api = new ConsoleApi(call, mayWrite, mayEdit);
         // Reports a wrong address, certificate or password on the terminal, as other commands do. This call needs no quorum.
@@ -37,7 +41,9 @@ internal static class ConsoleCommand
             (false, true) => "may change and delete keys",
             (false, false) => "is read-only",
         };
-        call.Errors.Write($"Open this address in a browser, and keep it secret. The console {mode}. Ctrl-C stops it.\n");
+        call.Errors.Write(
+            $"Open this address in a browser, and keep it secret. The console {mode}. Ctrl-C stops it.\n"
+        );
         await call.Errors.FlushAsync(call.Stopping);
         call.Output.Write($"{server.Address}\n");
         await call.Output.FlushAsync(call.Stopping);

@@ -7,11 +7,15 @@ namespace KvStore.Ctl;
 
 internal static class DefragCommand
 {
-    public static Command Definition { get; } = new CtlCommand("defrag", "Defragments the storage of the etcd members with given endpoints, or of a stopped member")
-    {
-        Flags = () => [MemberEndpoints.Cluster, .. OfflineDefragCommand.Flags],
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand(
+            "defrag",
+            "Defragments the storage of the etcd members with given endpoints, or of a stopped member"
+        )
+        {
+            Flags = () => [MemberEndpoints.Cluster, .. OfflineDefragCommand.Flags],
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
@@ -29,13 +33,17 @@ internal static class DefragCommand
             try
             {
                 await client.Maintenance.DefragmentAsync(call.Stopping);
-                call.Output.Write($"Finished defragmenting etcd member[{endpoint}]. took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n");
+                call.Output.Write(
+                    $"Finished defragmenting etcd member[{endpoint}]. took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n"
+                );
             }
             catch (GrpcException failed)
             {
                 failures++;
                 var took = GoNumbers.Duration(Stopwatch.GetElapsedTime(started));
-                call.Errors.Write($"Failed to defragment etcd member[{endpoint}]. took {took}. ({ErrorText.Of(failed)})\n");
+                call.Errors.Write(
+                    $"Failed to defragment etcd member[{endpoint}]. took {took}. ({ErrorText.Of(failed)})\n"
+                );
             }
         }
 
@@ -47,13 +55,14 @@ internal static class DefragCommand
 /// <summary>`defrag --data-dir`: rewrites the store of a stopped member without overwritten and deleted data.</summary>
 internal static class OfflineDefragCommand
 {
-    public static CtlCommand Definition { get; } = new("defrag", "Defragments the storage of a stopped member", "--data-dir {dir}")
-    {
-        Flags = () => [.. Flags],
-        HasTimeout = false,
-        NeedsCluster = false,
-        Run = RunAsync,
-    };
+    public static CtlCommand Definition { get; } =
+        new("defrag", "Defragments the storage of a stopped member", "--data-dir {dir}")
+        {
+            Flags = () => [.. Flags],
+            HasTimeout = false,
+            NeedsCluster = false,
+            Run = RunAsync,
+        };
 
     public static IReadOnlyList<Option> Flags => [DataDirectory.Flag, DataDirectory.Timeout, DataDirectory.WalFlag];
 
@@ -67,11 +76,15 @@ internal static class OfflineDefragCommand
             var (before, after) = await DataDirectory.WithAsync(call, StoppedMember.Rewrite);
             call.Errors.Write(
                 $"defragmented {directory}: {GoNumbers.Size((ulong)before.TotalBytes)} before, {GoNumbers.Size((ulong)after.TotalBytes)} after, "
-                + $"took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n");
+                    + $"took {GoNumbers.Duration(Stopwatch.GetElapsedTime(started))}\n"
+            );
         }
         catch (StorageException refused)
         {
-            throw new CtlException(ExitCode.Error, $"Failed to defragment etcd data[{directory}] ({GoText.Of(refused.Message)})");
+            throw new CtlException(
+                ExitCode.Error,
+                $"Failed to defragment etcd data[{directory}] ({GoText.Of(refused.Message)})"
+            );
         }
     }
 }

@@ -6,27 +6,36 @@ namespace KvStore.Ctl;
 
 internal static class EndpointCommands
 {
-    public static Command Group { get; } = new("endpoint", "Endpoint related commands")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("endpoint", "Endpoint related commands")
         {
-            new CtlCommand("hashkv", "Prints the KV history hash for each endpoint in --endpoints")
+            Subcommands =
             {
-                Flags = () => [MemberEndpoints.Cluster, Flag.Integer("--rev", "0", "maximum revision to hash (default: latest revision)")],
-                Run = HashAsync,
+                new CtlCommand("hashkv", "Prints the KV history hash for each endpoint in --endpoints")
+                {
+                    Flags = () =>
+                        [
+                            MemberEndpoints.Cluster,
+                            Flag.Integer("--rev", "0", "maximum revision to hash (default: latest revision)"),
+                        ],
+                    Run = HashAsync,
+                },
+                new CtlCommand("health", "Checks the healthiness of endpoints specified in `--endpoints` flag")
+                {
+                    Flags = () => [MemberEndpoints.Cluster],
+                    Run = HealthAsync,
+                },
+                new CtlCommand("status", "Prints out the status of endpoints specified in `--endpoints` flag")
+                {
+                    Flags = () =>
+                        [
+                            MemberEndpoints.Cluster,
+                            Flag.Boolean("--release", "also show which release of KvStore each endpoint runs"),
+                        ],
+                    Run = StatusAsync,
+                },
             },
-            new CtlCommand("health", "Checks the healthiness of endpoints specified in `--endpoints` flag")
-            {
-                Flags = () => [MemberEndpoints.Cluster],
-                Run = HealthAsync,
-            },
-            new CtlCommand("status", "Prints out the status of endpoints specified in `--endpoints` flag")
-            {
-                Flags = () => [MemberEndpoints.Cluster, Flag.Boolean("--release", "also show which release of KvStore each endpoint runs")],
-                Run = StatusAsync,
-            },
-        },
-    };
+        };
 
     private static async Task StatusAsync(Invocation call)
     {
@@ -99,7 +108,13 @@ internal static class EndpointCommands
         {
             using var client = call.ClientOf(GoText.ToUnicode(endpoint));
             if (await ReadAsync(client, call.Stopping) is { } failed)
-                return new EndpointHealth(endpoint, IsHealthy: false, Stopwatch.GetElapsedTime(started), ErrorText.Of(failed), ErrorText.CauseOf(failed));
+                return new EndpointHealth(
+                    endpoint,
+                    IsHealthy: false,
+                    Stopwatch.GetElapsedTime(started),
+                    ErrorText.Of(failed),
+                    ErrorText.CauseOf(failed)
+                );
             var error = await AlarmsAsync(client, call.Stopping);
             return new EndpointHealth(endpoint, error.Length == 0, Stopwatch.GetElapsedTime(started), error);
         }
@@ -136,7 +151,8 @@ internal static class EndpointCommands
             var answer = await client.Maintenance.AlarmsAsync(stopping);
             return answer.Alarms.Count == 0
                 ? ""
-                : "Active Alarm(s): " + string.Concat(answer.Alarms.Select(alarm => SimplePrinter.AlarmName(alarm.Alarm) + " "));
+                : "Active Alarm(s): "
+                    + string.Concat(answer.Alarms.Select(alarm => SimplePrinter.AlarmName(alarm.Alarm) + " "));
         }
         catch (GrpcException)
         {
@@ -145,5 +161,6 @@ internal static class EndpointCommands
     }
 
     /// <summary>For an invalid endpoint, the error is from the client's constructor.</summary>
-    private static string WordsOf(Exception failed) => failed is GrpcException refused ? ErrorText.Of(refused) : GoText.Of(failed.Message);
+    private static string WordsOf(Exception failed) =>
+        failed is GrpcException refused ? ErrorText.Of(refused) : GoText.Of(failed.Message);
 }

@@ -6,43 +6,64 @@ namespace KvStore.Ctl;
 
 internal static class GetCommand
 {
-    public static Command Definition { get; } = new CtlCommand("get", "Gets the key or a range of keys", "[options] <key> [range_end]")
-    {
-        Flags = () =>
-        [
-            Flag.Text("--consistency", "l", "Linearizable(l) or Serializable(s)", values: ["l", "s"]),
-            Flag.Boolean("--count-only", "Get only the count"),
-            ValueDisplay.DecodeFlag(),
-            Flag.Boolean("--from-key", "Get keys that are greater than or equal to the given key using byte compare"),
-            Flag.Boolean("--keys-only", "Get only the keys"),
-            Flag.Integer("--limit", "0", "Maximum number of results"),
-            Flag.Integer("--max-create-rev", "0", "Maximum create revision"),
-            Flag.Integer("--max-mod-rev", "0", "Maximum modification revision"),
-            Flag.Integer("--min-create-rev", "0", "Minimum create revision"),
-            Flag.Integer("--min-mod-rev", "0", "Minimum modification revision"),
-            Flag.Text("--order", "", "Order of results; ASCEND or DESCEND (ASCEND by default)", values: ["ASCEND", "DESCEND"]),
-            Flag.Boolean("--prefix", "Get keys with matching prefix"),
-            Flag.Boolean("--print-value-only", "Only write values when using the \"simple\" output format"),
-            Flag.Integer("--rev", "0", "Specify the kv revision"),
-            .. ValueDisplay.DetailFlags(),
-            Flag.Boolean("--skip-hash-check", "With --snapshot, read the file even if its hash does not match"),
-            Flag.Text("--snapshot", "", "Read this snapshot file instead of asking a server"),
-            Flag.Text("--sort-by", "", "Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION", values: ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"]),
-            Flag.Boolean("--stream", "Use the RangeStream RPC"),
-        ],
-        FileFlag = "--snapshot",
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("get", "Gets the key or a range of keys", "[options] <key> [range_end]")
+        {
+            Flags = () =>
+                [
+                    Flag.Text("--consistency", "l", "Linearizable(l) or Serializable(s)", values: ["l", "s"]),
+                    Flag.Boolean("--count-only", "Get only the count"),
+                    ValueDisplay.DecodeFlag(),
+                    Flag.Boolean(
+                        "--from-key",
+                        "Get keys that are greater than or equal to the given key using byte compare"
+                    ),
+                    Flag.Boolean("--keys-only", "Get only the keys"),
+                    Flag.Integer("--limit", "0", "Maximum number of results"),
+                    Flag.Integer("--max-create-rev", "0", "Maximum create revision"),
+                    Flag.Integer("--max-mod-rev", "0", "Maximum modification revision"),
+                    Flag.Integer("--min-create-rev", "0", "Minimum create revision"),
+                    Flag.Integer("--min-mod-rev", "0", "Minimum modification revision"),
+                    Flag.Text(
+                        "--order",
+                        "",
+                        "Order of results; ASCEND or DESCEND (ASCEND by default)",
+                        values: ["ASCEND", "DESCEND"]
+                    ),
+                    Flag.Boolean("--prefix", "Get keys with matching prefix"),
+                    Flag.Boolean("--print-value-only", "Only write values when using the \"simple\" output format"),
+                    Flag.Integer("--rev", "0", "Specify the kv revision"),
+                    .. ValueDisplay.DetailFlags(),
+                    Flag.Boolean("--skip-hash-check", "With --snapshot, read the file even if its hash does not match"),
+                    Flag.Text("--snapshot", "", "Read this snapshot file instead of asking a server"),
+                    Flag.Text(
+                        "--sort-by",
+                        "",
+                        "Sort target; CREATE, KEY, MODIFY, VALUE, or VERSION",
+                        values: ["CREATE", "KEY", "MODIFY", "VALUE", "VERSION"]
+                    ),
+                    Flag.Boolean("--stream", "Use the RangeStream RPC"),
+                ],
+            FileFlag = "--snapshot",
+            Run = RunAsync,
+        };
 
     /// <summary>Flags that have no meaning for a `get` within a transaction.</summary>
-    public static IReadOnlyList<string> OwnFlags { get; } = ["--decode", "--show-managed-fields", "--show-secrets", "--skip-hash-check", "--snapshot"];
+    public static IReadOnlyList<string> OwnFlags { get; } =
+    ["--decode", "--show-managed-fields", "--show-secrets", "--skip-hash-check", "--snapshot"];
 
     public static RangeRequest Request(List<string> arguments, ParseResult flags)
     {
         if (arguments.Count == 0)
-            throw new CtlException(ExitCode.BadArguments, "get command needs one argument as key and an optional argument as range_end");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "get command needs one argument as key and an optional argument as range_end"
+            );
         if (flags.GetValue<bool>("--keys-only") && flags.GetValue<bool>("--count-only"))
-            throw new CtlException(ExitCode.BadArguments, "`--keys-only` and `--count-only` cannot be set at the same time, choose one");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "`--keys-only` and `--count-only` cannot be set at the same time, choose one"
+            );
         var keys = KeyArguments.Of(arguments, flags);
         var (order, target) = Sorting(flags);
         return new RangeRequest
@@ -68,7 +89,12 @@ internal static class GetCommand
         var request = Request(call.Arguments, call.Line);
         if (call.Line.IsGiven("--snapshot"))
         {
-            SnapshotRange.Print(call, call.Line.GetRequiredValue<string>("--snapshot"), request, PrinterFor(call, request));
+            SnapshotRange.Print(
+                call,
+                call.Line.GetRequiredValue<string>("--snapshot"),
+                request,
+                PrinterFor(call, request)
+            );
             return;
         }
 
@@ -80,9 +106,10 @@ internal static class GetCommand
         PrinterFor(call, request).Get(answer);
     }
 
-    private static Printer PrinterFor(Invocation call, RangeRequest request) => request.CountOnly && call.Printer is not FieldsPrinter
-        ? throw new CtlException(ExitCode.BadArguments, "--count-only is only for `--write-out=fields`")
-        : DecodingPrinter.ForGet(call, request.KeysOnly);
+    private static Printer PrinterFor(Invocation call, RangeRequest request) =>
+        request.CountOnly && call.Printer is not FieldsPrinter
+            ? throw new CtlException(ExitCode.BadArguments, "--count-only is only for `--write-out=fields`")
+            : DecodingPrinter.ForGet(call, request.KeysOnly);
 
     /// <summary>Collects the whole answer before showing it, because a part would look like the complete result.</summary>
     private static async Task<RangeResponse> JoinedAsync(Invocation call, RangeRequest request)
@@ -96,7 +123,11 @@ internal static class GetCommand
             Sort(whole, request);
             return whole;
         }
-        catch (Exception ended) when (limit.IsCancellationRequested && !call.Stopping.IsCancellationRequested && ended is OperationCanceledException or GrpcException { Code: StatusCode.Canceled })
+        catch (Exception ended)
+            when (limit.IsCancellationRequested
+                && !call.Stopping.IsCancellationRequested
+                && ended is OperationCanceledException or GrpcException { Code: StatusCode.Canceled }
+            )
         {
             throw new CtlException(ExitCode.Error, "context deadline exceeded");
         }
@@ -110,7 +141,9 @@ internal static class GetCommand
             RangeRequest.Types.SortTarget.Create => whole.Kvs.OrderBy(pair => pair.CreateRevision),
             RangeRequest.Types.SortTarget.Mod => whole.Kvs.OrderBy(pair => pair.ModRevision),
             RangeRequest.Types.SortTarget.Version => whole.Kvs.OrderBy(pair => pair.Version),
-            RangeRequest.Types.SortTarget.Value => whole.Kvs.Order(Comparer<KeyValue>.Create((one, other) => one.Value.Span.SequenceCompareTo(other.Value.Span))),
+            RangeRequest.Types.SortTarget.Value => whole.Kvs.Order(
+                Comparer<KeyValue>.Create((one, other) => one.Value.Span.SequenceCompareTo(other.Value.Span))
+            ),
             _ => null,
         };
         if (sorted?.ToList() is not { } pairs)
@@ -119,12 +152,13 @@ internal static class GetCommand
         whole.Kvs.Add(pairs);
     }
 
-    private static bool IsSerializable(string consistency) => consistency switch
-    {
-        "l" => false,
-        "s" => true,
-        _ => throw new CtlException(ExitCode.BadFeature, $"unknown consistency flag {GoText.Quote(consistency)}"),
-    };
+    private static bool IsSerializable(string consistency) =>
+        consistency switch
+        {
+            "l" => false,
+            "s" => true,
+            _ => throw new CtlException(ExitCode.BadFeature, $"unknown consistency flag {GoText.Quote(consistency)}"),
+        };
 
     private static (RangeRequest.Types.SortOrder Order, RangeRequest.Types.SortTarget Target) Sorting(ParseResult flags)
     {
@@ -133,7 +167,10 @@ internal static class GetCommand
             "" => RangeRequest.Types.SortOrder.None,
             "ASCEND" => RangeRequest.Types.SortOrder.Ascend,
             "DESCEND" => RangeRequest.Types.SortOrder.Descend,
-            _ => throw new CtlException(ExitCode.BadFeature, $"bad sort order {flags.GetRequiredValue<string>("--order")}"),
+            _ => throw new CtlException(
+                ExitCode.BadFeature,
+                $"bad sort order {flags.GetRequiredValue<string>("--order")}"
+            ),
         };
         var target = flags.GetRequiredValue<string>("--sort-by").ToUpperInvariant() switch
         {
@@ -142,7 +179,10 @@ internal static class GetCommand
             "MODIFY" => RangeRequest.Types.SortTarget.Mod,
             "VALUE" => RangeRequest.Types.SortTarget.Value,
             "VERSION" => RangeRequest.Types.SortTarget.Version,
-            _ => throw new CtlException(ExitCode.BadFeature, $"bad sort target {flags.GetRequiredValue<string>("--sort-by")}"),
+            _ => throw new CtlException(
+                ExitCode.BadFeature,
+                $"bad sort target {flags.GetRequiredValue<string>("--sort-by")}"
+            ),
         };
         // The store already has the keys in ascending order. Requesting it would make the server sort them again.
         return order == RangeRequest.Types.SortOrder.Ascend && target == RangeRequest.Types.SortTarget.Key

@@ -8,23 +8,36 @@ namespace KvStore.Ctl;
 /// <summary>Prints the hash of a snapshot or of a stopped member's store, to compare it with running members (`endpoint hashkv`).</summary>
 internal static class HashKvCommand
 {
-    private static readonly Option<long> Revision = Flag.Integer("--rev", "0", "maximum revision to hash (default: latest revision)");
+    private static readonly Option<long> Revision = Flag.Integer(
+        "--rev",
+        "0",
+        "maximum revision to hash (default: latest revision)"
+    );
 
-    public static CtlCommand Definition { get; } = new("hashkv", "Prints the KV history hash of a given file or data directory", "<filename> | --data-dir {dir}")
-    {
-        Flags = () => [DataDirectory.Flag, Revision, DataDirectory.Timeout, DataDirectory.WalFlag],
-        HasTimeout = false,
-        NeedsCluster = false,
-        Run = RunAsync,
-    };
+    public static CtlCommand Definition { get; } =
+        new("hashkv", "Prints the KV history hash of a given file or data directory", "<filename> | --data-dir {dir}")
+        {
+            Flags = () => [DataDirectory.Flag, Revision, DataDirectory.Timeout, DataDirectory.WalFlag],
+            HasTimeout = false,
+            NeedsCluster = false,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
         var isDirectory = call.Line.IsGiven(DataDirectory.Flag.Name);
         if (call.Arguments.Count != (isDirectory ? 0 : 1))
-            throw new CtlException(ExitCode.Error, $"accepts {(isDirectory ? 0 : 1)} arg(s), received {call.Arguments.Count}") { UsageOf = call.Command };
+            throw new CtlException(
+                ExitCode.Error,
+                $"accepts {(isDirectory ? 0 : 1)} arg(s), received {call.Arguments.Count}"
+            )
+            {
+                UsageOf = call.Command,
+            };
         var revision = new Revision(call.Line.GetValue(Revision));
-        call.Printer.SnapshotHash(isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call.Arguments[0], revision));
+        call.Printer.SnapshotHash(
+            isDirectory ? await OfDirectoryAsync(call, revision) : OfFile(call.Arguments[0], revision)
+        );
     }
 
     private static async Task<SnapshotHash> OfDirectoryAsync(Invocation call, Revision revision)
@@ -32,7 +45,8 @@ internal static class HashKvCommand
         try
         {
             return await DataDirectory.WithAsync(call, (files, stores, options) =>
-                StoppedMember.Read(files, stores, options, store => SnapshotHash.Of(store, revision, NoTrace.Instance)));
+                StoppedMember.Read(files, stores, options, store => SnapshotHash.Of(store, revision, NoTrace.Instance))
+            );
         }
         catch (StorageException refused)
         {
@@ -48,7 +62,9 @@ internal static class HashKvCommand
         {
             return SnapshotReading.With(file, "stat", source =>
             {
-                using var store = new RocksOrderedStoreProvider(new RocksStoreOptions()).Open(Path.Combine(scratch, "db"));
+                using var store = new RocksOrderedStoreProvider(new RocksStoreOptions()).Open(
+                    Path.Combine(scratch, "db")
+                );
                 return SnapshotHash.Of(source, store, revision, NoTrace.Instance);
             });
         }

@@ -5,61 +5,71 @@ namespace KvStore.Ctl;
 /// <summary>Shows the help of a command. As in cobra, an unknown command gets the help of the program.</summary>
 internal static class HelpCommand
 {
-    public static Command Definition { get; } = new CtlCommand("help", "Help about any command", "[command]")
-    {
-        NeedsCluster = false,
-        Run = call =>
+    public static Command Definition { get; } =
+        new CtlCommand("help", "Help about any command", "[command]")
         {
-            var command = CommandTree.Root;
-            foreach (var word in call.Arguments)
+            NeedsCluster = false,
+            Run = call =>
             {
-                if (CommandLine.FindChild(command, word) is not { } child)
-                    break;
-                command = child;
-            }
+                var command = CommandTree.Root;
+                foreach (var word in call.Arguments)
+                {
+                    if (CommandLine.FindChild(command, word) is not { } child)
+                        break;
+                    command = child;
+                }
 
-            Usage.Write(CommandTree.Root, command, call.Output);
-            if (command == CommandTree.Root && call.Arguments.Count > 0)
-                call.Errors.Write($"Unknown help topic [{string.Join(' ', call.Arguments.Select(word => $"`{word}`"))}]\n");
-            return Task.CompletedTask;
-        },
-    };
+                Usage.Write(CommandTree.Root, command, call.Output);
+                if (command == CommandTree.Root && call.Arguments.Count > 0)
+                    call.Errors.Write(
+                        $"Unknown help topic [{string.Join(' ', call.Arguments.Select(word => $"`{word}`"))}]\n"
+                    );
+                return Task.CompletedTask;
+            },
+        };
 }
 
 /// <summary>Lists the global flags, in pflag's layout.</summary>
 internal static class OptionsCommand
 {
-    public static Command Definition { get; } = new CtlCommand("options", "Show the global command-line flags")
-    {
-        NeedsCluster = false,
-        Run = call =>
+    public static Command Definition { get; } =
+        new CtlCommand("options", "Show the global command-line flags")
         {
-            var rows = GlobalFlags.All.Select(flag => (Name: Usage.NamesOf(flag) + KindOf(flag), Text: flag.Description + Default(flag))).ToList();
-            var width = rows.Max(row => row.Name.Length);
-            call.Output.Write("The following options can be passed to any command:\n\n");
-            foreach (var (name, text) in rows)
-                call.Output.Write($"{name.PadRight(width)}   {text}\n");
-            return Task.CompletedTask;
-        },
-    };
+            NeedsCluster = false,
+            Run = call =>
+            {
+                var rows = GlobalFlags
+                    .All.Select(flag =>
+                        (Name: Usage.NamesOf(flag) + KindOf(flag), Text: flag.Description + Default(flag))
+                    )
+                    .ToList();
+                var width = rows.Max(row => row.Name.Length);
+                call.Output.Write("The following options can be passed to any command:\n\n");
+                foreach (var (name, text) in rows)
+                    call.Output.Write($"{name.PadRight(width)}   {text}\n");
+                return Task.CompletedTask;
+            },
+        };
 
-    private static string KindOf(Option flag) => flag switch
-    {
-        Option<string> => " string",
-        Option<string[]> => " strings",
-        Option<long> => " int",
-        Option<TimeSpan> => " duration",
-        _ => "",
-    };
+    private static string KindOf(Option flag) =>
+        flag switch
+        {
+            Option<string> => " string",
+            Option<string[]> => " strings",
+            Option<long> => " int",
+            Option<TimeSpan> => " duration",
+            _ => "",
+        };
 
-    private static string Default(Option flag) => flag switch
-    {
-        Option<string> when flag.HelpName!.Length > 0 => $" (default {GoText.Quote(flag.HelpName)})",
-        Option<string[]> => $" (default [{flag.HelpName}])",
-        Option<bool> when flag.HelpName == "true" => " (default true)",
-        Option<TimeSpan> => $" (default {flag.HelpName})",
-        _ => "",
-    };
+    private static string Default(Option flag) =>
+        flag switch
+        {
+            Option<string> when flag.HelpName!.Length > 0 => $" (default {GoText.Quote(flag.HelpName)})",
+            Option<string[]> => $" (default [{flag.HelpName}])",
+            Option<bool> when flag.HelpName == "true" => " (default true)",
+            Option<TimeSpan> => $" (default {flag.HelpName})",
+            _ => "",
+        };
 }
 
 internal static class VersionCommand
@@ -70,16 +80,20 @@ internal static class VersionCommand
     /// <summary>The version of etcd's tools whose behaviour kvctl has. Scripts for those tools choose their flags by it.</summary>
     private const string EtcdVersion = "3.7.1";
 
-    public static Command Definition { get; } = new CtlCommand("version", "Prints the version of kvctl")
-    {
-        NeedsCluster = false,
-        Run = call =>
+    public static Command Definition { get; } =
+        new CtlCommand("version", "Prints the version of kvctl")
         {
-            var version = ProgramName.Current == ProgramName.Own
-                ? typeof(VersionCommand).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion
-                : EtcdVersion;
-            call.Output.Write($"{ProgramName.Current} version: {version}\nAPI version: {ApiVersion}\n");
-            return Task.CompletedTask;
-        },
-    };
+            NeedsCluster = false,
+            Run = call =>
+            {
+                var version =
+                    ProgramName.Current == ProgramName.Own
+                        ? typeof(VersionCommand)
+                            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
+                            .InformationalVersion
+                        : EtcdVersion;
+                call.Output.Write($"{ProgramName.Current} version: {version}\nAPI version: {ApiVersion}\n");
+                return Task.CompletedTask;
+            },
+        };
 }

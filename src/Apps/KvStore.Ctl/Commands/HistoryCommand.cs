@@ -19,11 +19,16 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     private long _lease;
     private long _printed;
 
-    public static Command Definition { get; } = new CtlCommand("history", "Shows what each revision changed in a key, back to the last compaction", "<key>")
-    {
-        Flags = () => [Flag.Integer("--rev", "0", "Begin with the key as it was at this revision"), .. ValueDisplay.DetailFlags()],
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("history", "Shows what each revision changed in a key, back to the last compaction", "<key>")
+        {
+            Flags = () =>
+                [
+                    Flag.Integer("--rev", "0", "Begin with the key as it was at this revision"),
+                    .. ValueDisplay.DetailFlags(),
+                ],
+            Run = RunAsync,
+        };
 
     private static Task RunAsync(Invocation call)
     {
@@ -54,7 +59,10 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
                 (from, _value) = (compacted.CompactRevision.Value, null);
                 await NoteAsync($"revisions before {from} are compacted");
                 if (from > now.Header.Revision)
-                    throw new CtlException(ExitCode.Error, "the versions were compacted while they were read; run the command again");
+                    throw new CtlException(
+                        ExitCode.Error,
+                        "the versions were compacted while they were read; run the command again"
+                    );
             }
         }
 
@@ -80,7 +88,7 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
     {
         var options = new WatchOptions { From = new Revision(from) };
         await using var watch = await call.Client.Watch.StartAsync(KeyRange.One(key), options, call.Stopping);
-        for (var reached = 0L; reached < until;)
+        for (var reached = 0L; reached < until; )
         {
             await call.Output.FlushAsync();
             if (await watch.ReadWithinAsync(ProgressPause, call.Environment.Time, call.Stopping) is not { } batch)
@@ -92,7 +100,11 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
                 continue;
             }
 
-            foreach (var entry in batch.Events.Select(static change => change.Entry).Where(entry => entry.ModRevision.Value <= until))
+            foreach (
+                var entry in batch
+                    .Events.Select(static change => change.Entry)
+                    .Where(entry => entry.ModRevision.Value <= until)
+            )
                 Print(entry.ModRevision.Value, entry.Version, entry.Lease.Value, entry.Value.Span);
             reached = batch.Revision.Value;
         }
@@ -107,10 +119,21 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
         if (revision <= _printed)
             return;
         var value = version == 0 ? null : display.Decode(key, ByteString.CopyFrom(stored));
-        var action = version switch { 0 => "deleted", 1 => "created", _ => "changed" };
+        var action = version switch
+        {
+            0 => "deleted",
+            1 => "created",
+            _ => "changed",
+        };
         if (display.IsJson)
         {
-            var json = new JsonObject { ["revision"] = revision, ["action"] = action, ["version"] = version, ["lease"] = lease };
+            var json = new JsonObject
+            {
+                ["revision"] = revision,
+                ["action"] = action,
+                ["version"] = version,
+                ["lease"] = lease,
+            };
             if (value is not null)
                 ValueDisplay.AddValue(json, value);
             if (value is not null && _value is not null)
@@ -119,7 +142,9 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
         }
         else
         {
-            var note = value is null ? "" : $" (version {version}{(lease != 0 ? $", lease {lease:x16}" : _lease != 0 ? ", no lease" : "")})";
+            var note = value is null
+                ? ""
+                : $" (version {version}{(lease != 0 ? $", lease {lease:x16}" : _lease != 0 ? ", no lease" : "")})";
             call.Output.Write($"revision {revision}: {action}{note}\n");
             ValueDisplay.WriteDetails(call.Output, value is null ? null : _value, value);
         }

@@ -5,26 +5,33 @@ namespace KvStore.Ctl;
 
 internal static class LeaseCommands
 {
-    public static Command Group { get; } = new("lease", "Lease related commands")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("lease", "Lease related commands")
         {
-            new CtlCommand("grant", "Creates leases", "<ttl>") { Run = GrantAsync },
-            new CtlCommand("keep-alive", "Keeps leases alive (renew)", "[options] <leaseID>")
+            Subcommands =
             {
-                Flags = () => [Flag.Boolean("--once", "Resets the keep-alive time to its original value and cobrautl.Exits immediately")],
-                HasTimeout = false,
-                Run = KeepAliveAsync,
+                new CtlCommand("grant", "Creates leases", "<ttl>") { Run = GrantAsync },
+                new CtlCommand("keep-alive", "Keeps leases alive (renew)", "[options] <leaseID>")
+                {
+                    Flags = () =>
+                        [
+                            Flag.Boolean(
+                                "--once",
+                                "Resets the keep-alive time to its original value and cobrautl.Exits immediately"
+                            ),
+                        ],
+                    HasTimeout = false,
+                    Run = KeepAliveAsync,
+                },
+                new CtlCommand("list", "List all active leases") { Run = ListAsync },
+                new CtlCommand("revoke", "Revokes leases", "<leaseID>") { Run = RevokeAsync },
+                new CtlCommand("timetolive", "Get lease information", "<leaseID> [options]")
+                {
+                    Flags = () => [Flag.Boolean("--keys", "Get keys attached to this lease")],
+                    Run = TimeToLiveAsync,
+                },
             },
-            new CtlCommand("list", "List all active leases") { Run = ListAsync },
-            new CtlCommand("revoke", "Revokes leases", "<leaseID>") { Run = RevokeAsync },
-            new CtlCommand("timetolive", "Get lease information", "<leaseID> [options]")
-            {
-                Flags = () => [Flag.Boolean("--keys", "Get keys attached to this lease")],
-                Run = TimeToLiveAsync,
-            },
-        },
-    };
+        };
 
     private static async Task GrantAsync(Invocation call)
     {
@@ -32,7 +39,10 @@ internal static class LeaseCommands
             throw new CtlException(ExitCode.BadArguments, "lease grant command needs TTL argument");
         if (!GoNumbers.TryParseInt64(call.Arguments[0], 10, out var ttl, out var error))
             throw new CtlException(ExitCode.BadArguments, $"bad TTL ({error})");
-        var answer = await Or("failed to grant lease", call.Client.Lease.GrantAsync(new LeaseGrantRequest { TTL = ttl }, call.Stopping));
+        var answer = await Or(
+            "failed to grant lease",
+            call.Client.Lease.GrantAsync(new LeaseGrantRequest { TTL = ttl }, call.Stopping)
+        );
         call.Printer.Grant(answer);
     }
 
@@ -41,7 +51,10 @@ internal static class LeaseCommands
         if (call.Arguments.Count != 1)
             throw new CtlException(ExitCode.BadArguments, "lease revoke command needs 1 argument");
         var id = Ids.Lease(call.Arguments[0]);
-        var answer = await Or("failed to revoke lease", call.Client.Lease.RevokeAsync(new LeaseRevokeRequest { ID = id }, call.Stopping));
+        var answer = await Or(
+            "failed to revoke lease",
+            call.Client.Lease.RevokeAsync(new LeaseRevokeRequest { ID = id }, call.Stopping)
+        );
         call.Printer.Revoke(id, answer);
     }
 
@@ -49,7 +62,11 @@ internal static class LeaseCommands
     {
         if (call.Arguments.Count != 1)
             throw new CtlException(ExitCode.BadArguments, "lease timetolive command needs lease ID as argument");
-        var request = new LeaseTimeToLiveRequest { ID = Ids.Lease(call.Arguments[0]), Keys = call.Line.GetValue<bool>("--keys") };
+        var request = new LeaseTimeToLiveRequest
+        {
+            ID = Ids.Lease(call.Arguments[0]),
+            Keys = call.Line.GetValue<bool>("--keys"),
+        };
         var answer = await OrBadConnection(call.Client.Lease.TimeToLiveAsync(request, call.Stopping));
         call.Printer.TimeToLive(answer, request.Keys);
     }

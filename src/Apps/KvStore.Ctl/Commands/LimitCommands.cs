@@ -12,25 +12,34 @@ internal static class LimitCommands
     private const string Rate = "--writes-per-second";
     private const string ByteRate = "--bytes-per-second";
 
-    public static Command Group { get; } = new("limit", "Limits the keys, bytes and writes of prefixes (KvStore only)")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("limit", "Limits the keys, bytes and writes of prefixes (KvStore only)")
         {
-            new CtlCommand("list", "Lists all limits and how much of them is used") { Run = ListAsync },
-            new CtlCommand("remove", "Removes the limit of a prefix", "<prefix>") { Run = RemoveAsync },
-            new CtlCommand("set", "Sets the limit of a prefix; figures without a flag stay as they are", "<prefix>")
+            Subcommands =
             {
-                Flags = static () =>
-                [
-                    Flag.Size(Bytes, "0", "Maximum size of the keys and their latest values, such as 512MB or 2GiB (0: unlimited)"),
-                    Flag.Size(ByteRate, "0", "Maximum size of the keys and values that are put per second on each member, such as 1MB (0: unlimited)"),
-                    Flag.Integer(Keys, "0", "Maximum number of keys (0: unlimited)"),
-                    Flag.Integer(Rate, "0", "Maximum number of puts per second on each member (0: unlimited)"),
-                ],
-                Run = SetAsync,
+                new CtlCommand("list", "Lists all limits and how much of them is used") { Run = ListAsync },
+                new CtlCommand("remove", "Removes the limit of a prefix", "<prefix>") { Run = RemoveAsync },
+                new CtlCommand("set", "Sets the limit of a prefix; figures without a flag stay as they are", "<prefix>")
+                {
+                    Flags = static () =>
+                        [
+                            Flag.Size(
+                                Bytes,
+                                "0",
+                                "Maximum size of the keys and their latest values, such as 512MB or 2GiB (0: unlimited)"
+                            ),
+                            Flag.Size(
+                                ByteRate,
+                                "0",
+                                "Maximum size of the keys and values that are put per second on each member, such as 1MB (0: unlimited)"
+                            ),
+                            Flag.Integer(Keys, "0", "Maximum number of keys (0: unlimited)"),
+                            Flag.Integer(Rate, "0", "Maximum number of puts per second on each member (0: unlimited)"),
+                        ],
+                    Run = SetAsync,
+                },
             },
-        },
-    };
+        };
 
     private static async Task SetAsync(Invocation call)
     {
@@ -44,7 +53,10 @@ internal static class LimitCommands
         if (call.Line.IsGiven(ByteRate))
             request.BytesPerSecond = call.Line.GetValue<long>(ByteRate);
         if (!request.HasKeys && !request.HasBytes && !request.HasWritesPerSecond && !request.HasBytesPerSecond)
-            throw new CtlException(ExitCode.BadArguments, $"limit set command needs {Keys}, {Bytes}, {Rate} or {ByteRate}");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"limit set command needs {Keys}, {Bytes}, {Rate} or {ByteRate}"
+            );
         var printer = call.Printer;
         var answer = await ExplainedAsync(call.Client.Limits.SetAsync(request, call.Stopping));
         printer.Limits(answer, [answer.Use]);
@@ -67,9 +79,13 @@ internal static class LimitCommands
         call.Printer.Limits(answer, answer.Limits);
     }
 
-    private static ByteString PrefixOf(Invocation call) => call.Arguments is [var prefix]
-        ? GoText.ToBytes(prefix)
-        : throw new CtlException(ExitCode.BadArguments, $"limit {call.Command.Name} command needs one prefix as its argument");
+    private static ByteString PrefixOf(Invocation call) =>
+        call.Arguments is [var prefix]
+            ? GoText.ToBytes(prefix)
+            : throw new CtlException(
+                ExitCode.BadArguments,
+                $"limit {call.Command.Name} command needs one prefix as its argument"
+            );
 
     private static async Task<T> ExplainedAsync<T>(Task<T> answer)
     {
@@ -79,7 +95,10 @@ internal static class LimitCommands
         }
         catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
         {
-            throw new CtlException(ExitCode.Error, "this server does not support limits: it is etcd, or an older release of KvStore");
+            throw new CtlException(
+                ExitCode.Error,
+                "this server does not support limits: it is etcd, or an older release of KvStore"
+            );
         }
         catch (GrpcException refused) when (refused.Status.Message.StartsWith("kvstore: ", StringComparison.Ordinal))
         {

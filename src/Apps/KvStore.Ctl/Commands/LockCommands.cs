@@ -10,25 +10,30 @@ namespace KvStore.Ctl;
 /// <summary>Holds a lock until a signal, or while a program runs. Returns the exit code of the program.</summary>
 internal static class LockCommand
 {
-    public static Command Definition { get; } = new CtlCommand("lock", "Acquires a named lock", "<lockname> [exec-command arg1 arg2 ...]")
-    {
-        Flags = () => [Flag.Integer("--ttl", "10", "timeout for session")],
-        HasTimeout = false,
-        HoldsLock = true,
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("lock", "Acquires a named lock", "<lockname> [exec-command arg1 arg2 ...]")
+        {
+            Flags = () => [Flag.Integer("--ttl", "10", "timeout for session")],
+            HasTimeout = false,
+            HoldsLock = true,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count == 0)
-            throw new CtlException(ExitCode.BadArguments, "lock takes a lock name argument and an optional command to execute");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "lock takes a lock name argument and an optional command to execute"
+            );
         var ttl = call.Line.GetValue<long>("--ttl");
         var name = GoText.ToBytes(call.Arguments[0]);
         var place = await Waiting.InLineAsync(
             call,
             ttl > 0 ? ttl : Waiting.SessionSeconds,
             "mutex: session is expired",
-            async session => (await session.LockAsync(name, call.Stopping)).Key);
+            async session => (await session.LockAsync(name, call.Stopping)).Key
+        );
         await using (place)
         {
             var shown = await place.ReadKeyAsync();
@@ -68,8 +73,12 @@ internal static class LockCommand
             return await ChildProgram.RunAsync(
                 call.Arguments[1..],
                 hasInput: false,
-                [("ETCD_LOCK_KEY", GoText.OfBytes(held.Kvs[0].Key)), ("ETCD_LOCK_REV", held.Header.Revision.ToString(CultureInfo.InvariantCulture))],
-                call.Environment.Terminating);
+                [
+                    ("ETCD_LOCK_KEY", GoText.OfBytes(held.Kvs[0].Key)),
+                    ("ETCD_LOCK_REV", held.Header.Revision.ToString(CultureInfo.InvariantCulture)),
+                ],
+                call.Environment.Terminating
+            );
         }
         catch (Win32Exception refused)
         {
@@ -81,22 +90,30 @@ internal static class LockCommand
 /// <summary>Campaigns with a proposal and stays leader until a signal, or observes the leaders.</summary>
 internal static class ElectCommand
 {
-    public static Command Definition { get; } = new CtlCommand("elect", "Observes and participates in leader election", "<election-name> [proposal]")
-    {
-        Flags = () => [Flag.Boolean("--listen", "observation mode", letter: 'l')],
-        HasTimeout = false,
-        HoldsLock = true,
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("elect", "Observes and participates in leader election", "<election-name> [proposal]")
+        {
+            Flags = () => [Flag.Boolean("--listen", "observation mode", letter: 'l')],
+            HasTimeout = false,
+            HoldsLock = true,
+            Run = RunAsync,
+        };
 
     private static Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count is not (1 or 2))
-            throw new CtlException(ExitCode.BadArguments, "elect takes one election name argument and an optional proposal argument");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "elect takes one election name argument and an optional proposal argument"
+            );
         var isListening = call.Line.GetValue<bool>("--listen");
         if (call.Arguments.Count == 1)
-            return isListening ? ObserveAsync(call) : throw new CtlException(ExitCode.BadArguments, "no proposal argument but -l not set");
-        return !isListening ? CampaignAsync(call) : throw new CtlException(ExitCode.BadArguments, "proposal given but -l is set");
+            return isListening
+                ? ObserveAsync(call)
+                : throw new CtlException(ExitCode.BadArguments, "no proposal argument but -l not set");
+        return !isListening
+            ? CampaignAsync(call)
+            : throw new CtlException(ExitCode.BadArguments, "proposal given but -l is set");
     }
 
     private static async Task ObserveAsync(Invocation call)
@@ -111,7 +128,8 @@ internal static class ElectCommand
                 await call.Output.FlushAsync(CancellationToken.None);
             }
         }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
         {
             // A signal is the normal end of observing.
         }
@@ -120,11 +138,9 @@ internal static class ElectCommand
     private static async Task CampaignAsync(Invocation call)
     {
         var (name, value) = (GoText.ToBytes(call.Arguments[0]), GoText.ToBytes(call.Arguments[1]));
-        var place = await Waiting.InLineAsync(
-            call,
-            Waiting.SessionSeconds,
-            "election: not leader",
-            async session => (await session.CampaignAsync(name, value, call.Stopping)).Key);
+        var place = await Waiting.InLineAsync(call, Waiting.SessionSeconds, "election: not leader", async session =>
+            (await session.CampaignAsync(name, value, call.Stopping)).Key
+        );
         await using (place)
             await place.HoldAsync(await place.ReadKeyAsync(), "elect: session expired");
     }

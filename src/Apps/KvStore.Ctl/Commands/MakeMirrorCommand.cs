@@ -17,25 +17,54 @@ internal static class MakeMirrorCommand
     /// <summary>A cluster that takes longer to answer is reported. It is the default of `--command-timeout`, and outlasts an election.</summary>
     private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(5);
 
-    public static Command Definition { get; } = new CtlCommand("make-mirror", "Makes a mirror at the destination etcd cluster", "[options] <destination>")
-    {
-        Flags = () =>
-        [
-            Flag.Text("--dest-cacert", "", "Verify certificates of TLS enabled secure servers using this CA bundle"),
-            Flag.Text("--dest-cert", "", "Identify secure client using this TLS certificate file for the destination cluster"),
-            Flag.Boolean("--dest-insecure-transport", "Disable transport security for client connections", standard: true),
-            Flag.Text("--dest-key", "", "Identify secure client using this TLS key file"),
-            Flag.Text("--dest-password", "", "Destination password for authentication (if this option is used, --user option shouldn't include password)"),
-            Flag.Text("--dest-prefix", "", "destination prefix to mirror a prefix to a different prefix in the destination cluster"),
-            Flag.Text("--dest-user", "", "Destination username[:password] for authentication (prompt if password is not supplied)"),
-            Flag.Integer("--max-txn-ops", "128", "Maximum number of operations permitted in a transaction during syncing updates."),
-            Flag.Boolean("--no-dest-prefix", "mirror key-values to the root of the destination cluster"),
-            Flag.Text("--prefix", "", "Key-value prefix to mirror"),
-            Flag.Integer("--rev", "0", "Specify the kv revision to start to mirror"),
-        ],
-        HasTimeout = false,
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("make-mirror", "Makes a mirror at the destination etcd cluster", "[options] <destination>")
+        {
+            Flags = () =>
+                [
+                    Flag.Text(
+                        "--dest-cacert",
+                        "",
+                        "Verify certificates of TLS enabled secure servers using this CA bundle"
+                    ),
+                    Flag.Text(
+                        "--dest-cert",
+                        "",
+                        "Identify secure client using this TLS certificate file for the destination cluster"
+                    ),
+                    Flag.Boolean(
+                        "--dest-insecure-transport",
+                        "Disable transport security for client connections",
+                        standard: true
+                    ),
+                    Flag.Text("--dest-key", "", "Identify secure client using this TLS key file"),
+                    Flag.Text(
+                        "--dest-password",
+                        "",
+                        "Destination password for authentication (if this option is used, --user option shouldn't include password)"
+                    ),
+                    Flag.Text(
+                        "--dest-prefix",
+                        "",
+                        "destination prefix to mirror a prefix to a different prefix in the destination cluster"
+                    ),
+                    Flag.Text(
+                        "--dest-user",
+                        "",
+                        "Destination username[:password] for authentication (prompt if password is not supplied)"
+                    ),
+                    Flag.Integer(
+                        "--max-txn-ops",
+                        "128",
+                        "Maximum number of operations permitted in a transaction during syncing updates."
+                    ),
+                    Flag.Boolean("--no-dest-prefix", "mirror key-values to the root of the destination cluster"),
+                    Flag.Text("--prefix", "", "Key-value prefix to mirror"),
+                    Flag.Integer("--rev", "0", "Specify the kv revision to start to mirror"),
+                ],
+            HasTimeout = false,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
@@ -48,16 +77,23 @@ internal static class MakeMirrorCommand
         var report = Task.WhenAll(
             ReportAsync(call, mirror, reporting.Token),
             ReportOutagesAsync(call, mirror, "source", call.Client, plan.Prefix, reporting.Token),
-            ReportOutagesAsync(call, mirror, "destination", destination, plan.DestinationPrefix, reporting.Token));
+            ReportOutagesAsync(call, mirror, "destination", destination, plan.DestinationPrefix, reporting.Token)
+        );
         try
         {
-            await call.Progress.WhileAsync(mirror.RunAsync(call.Stopping), () => $"{mirror.Total:n0} mirrored, source at revision {mirror.Revision}");
+            await call.Progress.WhileAsync(mirror.RunAsync(call.Stopping), () =>
+                $"{mirror.Total:n0} mirrored, source at revision {mirror.Revision}"
+            );
         }
-        catch (Exception ended) when (ended is GrpcException { Code: StatusCode.ResourceExhausted }
-            || (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested))
+        catch (Exception ended)
+            when (ended is GrpcException { Code: StatusCode.ResourceExhausted }
+                || (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
+            )
         {
             if (mirror.Revision > 0)
-                call.Errors.Write($"mirrored up to revision {mirror.Revision}; continue with --rev {mirror.Revision + 1}\n");
+                call.Errors.Write(
+                    $"mirrored up to revision {mirror.Revision}; continue with --rev {mirror.Revision + 1}\n"
+                );
             throw;
         }
         finally
@@ -69,10 +105,16 @@ internal static class MakeMirrorCommand
 
     private static MirrorPlan PlanOf(ParseResult flags)
     {
-        var (prefix, destination) = (flags.GetRequiredValue<string>("--prefix"), flags.GetRequiredValue<string>("--dest-prefix"));
+        var (prefix, destination) = (
+            flags.GetRequiredValue<string>("--prefix"),
+            flags.GetRequiredValue<string>("--dest-prefix")
+        );
         var isBare = flags.GetValue<bool>("--no-dest-prefix");
         if (isBare && destination.Length > 0)
-            throw new CtlException(ExitCode.BadArguments, "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"
+            );
         var operations = flags.GetValue<long>("--max-txn-ops");
         if (operations < 0)
             throw new CtlException(ExitCode.BadArguments, $"--max-txn-ops must be 0 or more, not {operations}");
@@ -80,15 +122,31 @@ internal static class MakeMirrorCommand
         var operationsMax = operations is 0 or > int.MaxValue ? int.MaxValue : (int)operations;
         // With --rev but neither flag, etcdctl removes the prefix. KvStore keeps the names of the keys, as without --rev.
         var renamed = isBare || destination.Length > 0 ? destination : prefix;
-        return new MirrorPlan(GoText.ToBytes(prefix), GoText.ToBytes(renamed), flags.GetValue<long>("--rev"), operationsMax);
+        return new MirrorPlan(
+            GoText.ToBytes(prefix),
+            GoText.ToBytes(renamed),
+            flags.GetValue<long>("--rev"),
+            operationsMax
+        );
     }
 
     private static KvClientOptions DestinationOf(Invocation call)
     {
         var flags = call.Line;
-        var tls = new TlsFlags(flags.GetRequiredValue<string>("--dest-cacert"), flags.GetRequiredValue<string>("--dest-cert"), flags.GetRequiredValue<string>("--dest-key"), flags.GetValue<bool>("--dest-insecure-transport"));
+        var tls = new TlsFlags(
+            flags.GetRequiredValue<string>("--dest-cacert"),
+            flags.GetRequiredValue<string>("--dest-cert"),
+            flags.GetRequiredValue<string>("--dest-key"),
+            flags.GetValue<bool>("--dest-insecure-transport")
+        );
         return GlobalFlags.ClientOptionsOf(
-            call.ClientOptions, GoText.ToUnicode(call.Arguments[0]), tls, flags.GetRequiredValue<string>("--dest-user"), flags.GetRequiredValue<string>("--dest-password"), () => call.AskPassword("Destination Password: "));
+            call.ClientOptions,
+            GoText.ToUnicode(call.Arguments[0]),
+            tls,
+            flags.GetRequiredValue<string>("--dest-user"),
+            flags.GetRequiredValue<string>("--dest-password"),
+            () => call.AskPassword("Destination Password: ")
+        );
     }
 
     private static async Task ReportAsync(Invocation call, Mirror mirror, CancellationToken ended)
@@ -112,7 +170,14 @@ internal static class MakeMirrorCommand
     /// The mirror's own calls wait for a cluster without a limit, and it makes none while the source has no changes. So a separate read checks the
     /// cluster at the start, and after each period in which nothing was copied.
     /// </summary>
-    private static async Task ReportOutagesAsync(Invocation call, Mirror mirror, string role, KvClient cluster, ByteString prefix, CancellationToken ended)
+    private static async Task ReportOutagesAsync(
+        Invocation call,
+        Mirror mirror,
+        string role,
+        KvClient cluster,
+        ByteString prefix,
+        CancellationToken ended
+    )
     {
         using var timer = new PeriodicTimer(ReportEvery, call.Environment.Time);
         try
@@ -120,13 +185,19 @@ internal static class MakeMirrorCommand
             var total = 0L;
             do
             {
-                if (total == mirror.Total && await OutageOfAsync(cluster, prefix, call.Environment.Time, ended) is { } cause)
-                    await call.Progress.InsertAsync(WarningLine.Of($"cannot reach the {role}; still trying", "error", cause));
+                if (
+                    total == mirror.Total
+                    && await OutageOfAsync(cluster, prefix, call.Environment.Time, ended) is { } cause
+                )
+                    await call.Progress.InsertAsync(
+                        WarningLine.Of($"cannot reach the {role}; still trying", "error", cause)
+                    );
                 else if (total == mirror.Total && role == "destination" && mirror.Refusal is { } refusal)
-                    await call.Progress.InsertAsync(WarningLine.Of("the destination refuses the changes; still trying", "error", refusal));
+                    await call.Progress.InsertAsync(
+                        WarningLine.Of("the destination refuses the changes; still trying", "error", refusal)
+                    );
                 total = mirror.Total;
-            }
-            while (await timer.WaitForNextTickAsync(ended));
+            } while (await timer.WaitForNextTickAsync(ended));
         }
         catch (OperationCanceledException)
         {
@@ -135,13 +206,21 @@ internal static class MakeMirrorCommand
     }
 
     /// <summary>Why the cluster does not answer. Null if it does, even with a refusal: the mirror's user may have no permission to read.</summary>
-    private static async Task<string?> OutageOfAsync(KvClient cluster, ByteString prefix, TimeProvider time, CancellationToken ended)
+    private static async Task<string?> OutageOfAsync(
+        KvClient cluster,
+        ByteString prefix,
+        TimeProvider time,
+        CancellationToken ended
+    )
     {
         using var patience = new CancellationTokenSource(AnswerTimeMax, time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, ended);
         try
         {
-            await cluster.Kv.RangeAsync(new RangeRequest { Key = KeyRange.Prefix(prefix.ToByteArray()).Key, CountOnly = true }, limit.Token);
+            await cluster.Kv.RangeAsync(
+                new RangeRequest { Key = KeyRange.Prefix(prefix.ToByteArray()).Key, CountOnly = true },
+                limit.Token
+            );
             return null;
         }
         catch (Exception failed) when (failed is OperationCanceledException or GrpcException)
@@ -194,7 +273,15 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     private async Task<long> CopyAsync(CancellationToken stopping)
     {
         var range = KeyRange.Prefix(plan.Prefix.ToByteArray());
-        var newest = await source.Kv.RangeAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End, CountOnly = true }, stopping);
+        var newest = await source.Kv.RangeAsync(
+            new RangeRequest
+            {
+                Key = range.Key,
+                RangeEnd = range.End,
+                CountOnly = true,
+            },
+            stopping
+        );
         var revision = newest.Header.Revision;
         var copied = new ReadOptions { AtRevision = new Primitives.Revision(revision) };
         await foreach (var pair in source.Kv.ReadAllAsync(range, copied, cancellationToken: stopping))
@@ -207,13 +294,22 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     private async Task FollowAsync(long begin, CancellationToken stopping)
     {
         var range = KeyRange.Prefix(plan.Prefix.ToByteArray());
-        var request = new WatchCreateRequest { Key = range.Key, RangeEnd = range.End, StartRevision = begin, Fragment = true };
+        var request = new WatchCreateRequest
+        {
+            Key = range.Key,
+            RangeEnd = range.End,
+            StartRevision = begin,
+            Fragment = true,
+        };
         await foreach (var answer in source.Watch.Open(request).ReadAllAsync(stopping))
         {
             if (answer.CompactRevision != 0 && !Protocol.ReplacedStore.IsCancellation(answer))
                 throw new CtlException(ExitCode.Error, "etcdserver: mvcc: required revision has been compacted");
             if (answer.Canceled)
-                throw new CtlException(ExitCode.Error, answer.CancelReason.Length > 0 ? GoText.Of(answer.CancelReason) : "watch is canceled by the server");
+                throw new CtlException(
+                    ExitCode.Error,
+                    answer.CancelReason.Length > 0 ? GoText.Of(answer.CancelReason) : "watch is canceled by the server"
+                );
             await ApplyAsync(answer.Events, stopping);
         }
     }
@@ -223,7 +319,10 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
         for (var at = 0; at < events.Count; at++)
         {
             var change = events[at];
-            await AddAsync(change.Type == Event.Types.EventType.Put ? Put(change.Kv.Key, change.Kv.Value) : Delete(change.Kv.Key), stopping);
+            await AddAsync(
+                change.Type == Event.Types.EventType.Put ? Put(change.Kv.Key, change.Kv.Value) : Delete(change.Kv.Key),
+                stopping
+            );
             if (at + 1 < events.Count && events[at + 1].Kv.ModRevision == change.Kv.ModRevision)
                 continue;
             await CommitAsync(stopping);
@@ -231,14 +330,22 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
         }
     }
 
-    private RequestOp Put(ByteString key, ByteString value) => new() { RequestPut = new PutRequest { Key = plan.Renamed(key), Value = value } };
+    private RequestOp Put(ByteString key, ByteString value) =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = plan.Renamed(key), Value = value },
+        };
 
-    private RequestOp Delete(ByteString key) => new() { RequestDeleteRange = new DeleteRangeRequest { Key = plan.Renamed(key) } };
+    private RequestOp Delete(ByteString key) =>
+        new() { RequestDeleteRange = new DeleteRangeRequest { Key = plan.Renamed(key) } };
 
     private async Task AddAsync(RequestOp operation, CancellationToken stopping)
     {
         var bytes = operation.CalculateSize();
-        if (_pending.Count == plan.TxnOperationsMax || (_pending.Count > 0 && _pendingBytes + bytes > MirrorPlan.TxnBytesMax))
+        if (
+            _pending.Count == plan.TxnOperationsMax
+            || (_pending.Count > 0 && _pendingBytes + bytes > MirrorPlan.TxnBytesMax)
+        )
             await CommitAsync(stopping);
         _pending.Add(operation);
         _pendingBytes += bytes;
@@ -279,7 +386,12 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
 /// <param name="DestinationPrefix">Replaces the prefix at the destination.</param>
 /// <param name="FirstRevision">The first revision to mirror. 0 or 1: copy the current keys, then mirror their changes.</param>
 /// <param name="TxnOperationsMax">Maximum number of operations in one transaction. The destination has a limit too, by default 128.</param>
-internal sealed record MirrorPlan(ByteString Prefix, ByteString DestinationPrefix, long FirstRevision, int TxnOperationsMax)
+internal sealed record MirrorPlan(
+    ByteString Prefix,
+    ByteString DestinationPrefix,
+    long FirstRevision,
+    int TxnOperationsMax
+)
 {
     /// <summary>
     /// Maximum size of the keys and values in one transaction. Servers accept 1.5 MiB by default, which includes the encoding. A larger key and value are sent
@@ -289,5 +401,6 @@ internal sealed record MirrorPlan(ByteString Prefix, ByteString DestinationPrefi
 
     public bool CopiesFirst => FirstRevision <= 1;
 
-    public ByteString Renamed(ByteString key) => ByteString.CopyFrom([.. DestinationPrefix.Span, .. key.Span[Prefix.Length..]]);
+    public ByteString Renamed(ByteString key) =>
+        ByteString.CopyFrom([.. DestinationPrefix.Span, .. key.Span[Prefix.Length..]]);
 }

@@ -7,63 +7,116 @@ namespace KvStore.Ctl;
 
 internal static class MemberCommands
 {
-    private static readonly Option<string> PeerUrls = Flag.Text("--peer-urls", "", "comma separated peer URLs for the new member.");
+    private static readonly Option<string> PeerUrls = Flag.Text(
+        "--peer-urls",
+        "",
+        "comma separated peer URLs for the new member."
+    );
 
-    private static readonly Option<bool> AutoPromote =
-        Flag.Boolean("--auto-promote", "promote the learner automatically when it has started and caught up");
+    private static readonly Option<bool> AutoPromote = Flag.Boolean(
+        "--auto-promote",
+        "promote the learner automatically when it has started and caught up"
+    );
 
-    public static Option<bool> ReadReplica { get; } = Flag.Boolean("--read-replica", "the member serves every call, but has no vote (KvStore only)");
+    public static Option<bool> ReadReplica { get; } =
+        Flag.Boolean("--read-replica", "the member serves every call, but has no vote (KvStore only)");
 
-    public static Command Group { get; } = new("member", "Membership related commands")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("member", "Membership related commands")
         {
-            new CtlCommand("add", "Adds a member into the cluster", "<memberName> [options]")
+            Subcommands =
             {
-                Flags = () => [Flag.Boolean("--learner", "indicates if the new member is raft learner"), PeerUrls, AutoPromote, ReadReplica],
-                Run = AddAsync,
+                new CtlCommand("add", "Adds a member into the cluster", "<memberName> [options]")
+                {
+                    Flags = () =>
+                        [
+                            Flag.Boolean("--learner", "indicates if the new member is raft learner"),
+                            PeerUrls,
+                            AutoPromote,
+                            ReadReplica,
+                        ],
+                    Run = AddAsync,
+                },
+                MemberMachineCommands.Configure,
+                MemberMachineCommands.Install,
+                new CtlCommand("list", "Lists all members in the cluster")
+                {
+                    Flags = () =>
+                        [Flag.Text("--consistency", "l", "Linearizable(l) or Serializable(s)", values: ["l", "s"])],
+                    Run = ListAsync,
+                },
+                new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID>")
+                {
+                    Run = PromoteAsync,
+                },
+                MemberRecoverCommand.Definition,
+                MemberReplaceCommand.Definition,
+                new CtlCommand("remove", "Removes a member from the cluster", "<memberID>") { Run = RemoveAsync },
+                new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]")
+                {
+                    Flags = () => [PeerUrls, ReadReplica],
+                    Run = UpdateAsync,
+                },
             },
-            MemberMachineCommands.Configure,
-            MemberMachineCommands.Install,
-            new CtlCommand("list", "Lists all members in the cluster")
-            {
-                Flags = () => [Flag.Text("--consistency", "l", "Linearizable(l) or Serializable(s)", values: ["l", "s"])],
-                Run = ListAsync,
-            },
-            new CtlCommand("promote", "Promotes a non-voting member in the cluster", "<memberID>") { Run = PromoteAsync },
-            MemberRecoverCommand.Definition,
-            MemberReplaceCommand.Definition,
-            new CtlCommand("remove", "Removes a member from the cluster", "<memberID>") { Run = RemoveAsync },
-            new CtlCommand("update", "Updates a member in the cluster", "<memberID> [options]") { Flags = () => [PeerUrls, ReadReplica], Run = UpdateAsync },
-        },
-    };
+        };
 
     private static async Task AddAsync(Invocation call)
     {
         if (call.Arguments.Count < 1)
             throw new CtlException(ExitCode.BadArguments, "member name not provided");
         if (call.Arguments.Count > 1)
-            throw new CtlException(ExitCode.BadArguments, call.Arguments[1].Contains("://", StringComparison.Ordinal)
-                ? $"too many arguments, did you mean --peer-urls={call.Arguments[1]}"
-                : "too many arguments");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                call.Arguments[1].Contains("://", StringComparison.Ordinal)
+                    ? $"too many arguments, did you mean --peer-urls={call.Arguments[1]}"
+                    : "too many arguments"
+            );
         var request = new MemberAddRequest { IsLearner = call.Line.GetValue<bool>("--learner") };
         request.PeerURLs.AddRange(Urls(call));
         var isReplica = call.Line.GetValue(ReadReplica);
         if (isReplica && call.Line.GetValue(AutoPromote))
-            throw new CtlException(ExitCode.BadArguments, "a read replica is not promoted; leave out --auto-promote or --read-replica");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "a read replica is not promoted; leave out --auto-promote or --read-replica"
+            );
         if (call.Line.GetValue<bool>("--auto-promote") && !request.IsLearner)
             throw new CtlException(ExitCode.BadArguments, "--auto-promote needs --learner");
-        var answer = isReplica ? Added(await SetReplicaAsync(call.Client, new() { PeerUrls = { request.PeerURLs }, IsReadReplica = true }, call.Stopping))
-            : call.Line.GetValue(AutoPromote) ? Added(await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping))
+        var answer =
+            isReplica
+                ? Added(
+                    await SetReplicaAsync(
+                        call.Client,
+                        new() { PeerUrls = { request.PeerURLs }, IsReadReplica = true },
+                        call.Stopping
+                    )
+                )
+            : call.Line.GetValue(AutoPromote)
+                ? Added(await call.Client.Cluster.JoinAsync(new() { PeerUrls = { request.PeerURLs } }, call.Stopping))
             : await call.Client.Cluster.AddAsync(request, call.Stopping);
         call.Printer.MemberAdd(answer);
         if (call.Printer is SimplePrinter)
-            WriteEnvironment(call, call.Arguments[0], call.Line.GetRequiredValue<string>("--peer-urls"), answer.Member.ID, answer.Members);
+            WriteEnvironment(
+                call,
+                call.Arguments[0],
+                call.Line.GetRequiredValue<string>("--peer-urls"),
+                answer.Member.ID,
+                answer.Members
+            );
     }
 
-    private static MemberAddResponse Added(JoinResponse answer) => new() { Header = answer.Header, Member = answer.Member, Members = { answer.Members } };
+    private static MemberAddResponse Added(JoinResponse answer) =>
+        new()
+        {
+            Header = answer.Header,
+            Member = answer.Member,
+            Members = { answer.Members },
+        };
 
-    public static async Task<JoinResponse> SetReplicaAsync(KvClient client, SetReplicaRequest request, CancellationToken stopping)
+    public static async Task<JoinResponse> SetReplicaAsync(
+        KvClient client,
+        SetReplicaRequest request,
+        CancellationToken stopping
+    )
     {
         try
         {
@@ -71,15 +124,27 @@ internal static class MemberCommands
         }
         catch (GrpcException unknown) when (unknown.Code == StatusCode.Unimplemented)
         {
-            throw new CtlException(ExitCode.BadFeature, GoText.Of($"{unknown.Endpoint} does not know read replicas: it is etcd or an older KvStore; upgrade all members first"));
+            throw new CtlException(
+                ExitCode.BadFeature,
+                GoText.Of(
+                    $"{unknown.Endpoint} does not know read replicas: it is etcd or an older KvStore; upgrade all members first"
+                )
+            );
         }
     }
 
     /// <summary>Prints the settings with which the new member must be started.</summary>
-    public static void WriteEnvironment(Invocation call, string name, string peerUrls, ulong id, IEnumerable<Member> members)
+    public static void WriteEnvironment(
+        Invocation call,
+        string name,
+        string peerUrls,
+        ulong id,
+        IEnumerable<Member> members
+    )
     {
         var cluster = members.SelectMany(member =>
-            member.PeerURLs.Select(url => $"{(member.ID == id ? name : GoText.Of(member.Name))}={GoText.Of(url)}"));
+            member.PeerURLs.Select(url => $"{(member.ID == id ? name : GoText.Of(member.Name))}={GoText.Of(url)}")
+        );
         call.Output.Write("\n");
         call.Output.Write($"ETCD_NAME={GoText.Quote(name)}\n");
         call.Output.Write($"ETCD_INITIAL_CLUSTER={GoText.Quote(string.Join(',', cluster))}\n");
@@ -95,19 +160,27 @@ internal static class MemberCommands
             "s" => false,
             var other => throw new CtlException(ExitCode.BadFeature, $"unknown consistency flag {GoText.Quote(other)}"),
         };
-        call.Printer.MemberList(await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = linearizable }, call.Stopping));
+        call.Printer.MemberList(
+            await call.Client.Cluster.ListAsync(new MemberListRequest { Linearizable = linearizable }, call.Stopping)
+        );
     }
 
     private static async Task RemoveAsync(Invocation call)
     {
         var id = OnlyId(call);
-        call.Printer.MemberRemove(id, await call.Client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping));
+        call.Printer.MemberRemove(
+            id,
+            await call.Client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping)
+        );
     }
 
     private static async Task PromoteAsync(Invocation call)
     {
         var id = OnlyId(call);
-        call.Printer.MemberPromote(id, await call.Client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }, call.Stopping));
+        call.Printer.MemberPromote(
+            id,
+            await call.Client.Cluster.PromoteAsync(new MemberPromoteRequest { ID = id }, call.Stopping)
+        );
     }
 
     private static async Task UpdateAsync(Invocation call)
@@ -116,8 +189,15 @@ internal static class MemberCommands
         if (call.Line.IsGiven(ReadReplica.Name))
         {
             if (call.Line.IsGiven(PeerUrls.Name))
-                throw new CtlException(ExitCode.BadArguments, "change --peer-urls and --read-replica one after the other");
-            var set = await SetReplicaAsync(call.Client, new() { MemberId = id, IsReadReplica = call.Line.GetValue(ReadReplica) }, call.Stopping);
+                throw new CtlException(
+                    ExitCode.BadArguments,
+                    "change --peer-urls and --read-replica one after the other"
+                );
+            var set = await SetReplicaAsync(
+                call.Client,
+                new() { MemberId = id, IsReadReplica = call.Line.GetValue(ReadReplica) },
+                call.Stopping
+            );
             call.Printer.MemberUpdate(id, new MemberUpdateResponse { Header = set.Header, Members = { set.Members } });
             return;
         }
@@ -127,11 +207,13 @@ internal static class MemberCommands
         call.Printer.MemberUpdate(id, await call.Client.Cluster.UpdateAsync(request, call.Stopping));
     }
 
-    private static ulong OnlyId(Invocation call) => call.Arguments.Count == 1
-        ? Ids.Member(call.Arguments[0])
-        : throw new CtlException(ExitCode.BadArguments, "member ID is not provided");
+    private static ulong OnlyId(Invocation call) =>
+        call.Arguments.Count == 1
+            ? Ids.Member(call.Arguments[0])
+            : throw new CtlException(ExitCode.BadArguments, "member ID is not provided");
 
-    private static string[] Urls(Invocation call) => call.Line.GetRequiredValue<string>("--peer-urls") is { Length: > 0 } urls
-        ? [.. urls.Split(',').Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url)))]
-        : throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
+    private static string[] Urls(Invocation call) =>
+        call.Line.GetRequiredValue<string>("--peer-urls") is { Length: > 0 } urls
+            ? [.. urls.Split(',').Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url)))]
+            : throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
 }

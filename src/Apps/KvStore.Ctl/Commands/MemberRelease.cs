@@ -10,7 +10,9 @@ internal static class MemberRelease
     /// <summary>Scripts count the columns of etcdctl's output. So without the flag, only a table on a terminal gets one more.</summary>
     public static bool IsWanted(Invocation call) =>
         call.Line.GetValue<bool>("--release")
-        || (call.Environment.PrintsToTerminal && ProgramName.Current == ProgramName.Own && call.Printer is TablePrinter);
+        || (
+            call.Environment.PrintsToTerminal && ProgramName.Current == ProgramName.Own && call.Printer is TablePrinter
+        );
 
     /// <returns>In GoText form. Empty if the server names no release, as etcd does, or if its port serves only gRPC.</returns>
     public static async Task<string> ReadAsync(Invocation call, string endpoint, bool isQuiet = false)
@@ -18,12 +20,24 @@ internal static class MemberRelease
         var options = call.ClientOptions;
         using var channel = new GrpcChannel(
             GlobalFlags.WithScheme(GoText.ToUnicode(endpoint), options.Tls is not null),
-            new GrpcChannelOptions { Tls = options.Tls, ConnectTimeout = options.ConnectTimeout, OnTrace = options.OnTrace });
+            new GrpcChannelOptions
+            {
+                Tls = options.Tls,
+                ConnectTimeout = options.ConnectTimeout,
+                OnTrace = options.OnTrace,
+            }
+        );
         try
         {
-            var text = await channel.GetTextAsync("/version", new CallOptions { Timeout = options.CallTimeout }, call.Stopping);
+            var text = await channel.GetTextAsync(
+                "/version",
+                new CallOptions { Timeout = options.CallTimeout },
+                call.Stopping
+            );
             using var answer = JsonDocument.Parse(text);
-            return answer.RootElement is { ValueKind: JsonValueKind.Object } versions && versions.TryGetProperty("kvstore", out var release)
+            return
+                answer.RootElement is { ValueKind: JsonValueKind.Object } versions
+                && versions.TryGetProperty("kvstore", out var release)
                 ? GoText.Of(release.ToString())
                 : "";
         }
@@ -31,7 +45,9 @@ internal static class MemberRelease
         {
             call.Stopping.ThrowIfCancellationRequested();
             if (!isQuiet)
-                call.Errors.Write($"Failed to get the release of endpoint {endpoint} from /version ({GoText.Of(failed.Message)})\n");
+                call.Errors.Write(
+                    $"Failed to get the release of endpoint {endpoint} from /version ({GoText.Of(failed.Message)})\n"
+                );
             return "";
         }
     }

@@ -18,16 +18,25 @@ internal static class MemberReplaceCommand
     /// <summary>How long to wait for an answer. After the loss of a leader, a cluster answers again within seconds.</summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(60);
 
-    public static Command Definition { get; } = new CtlCommand("replace", "Replaces a voting member by a new one in one step; safe to repeat", "<memberID or name> <new peer URLs> [options]")
-    {
-        Flags = () => [Flag.Text("--name", "", "name of the new member (empty: member-ID, with the ID of the new member)")],
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand(
+            "replace",
+            "Replaces a voting member by a new one in one step; safe to repeat",
+            "<memberID or name> <new peer URLs> [options]"
+        )
+        {
+            Flags = () =>
+                [Flag.Text("--name", "", "name of the new member (empty: member-ID, with the ID of the new member)")],
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count != 2)
-            throw new CtlException(ExitCode.BadArguments, "member replace needs the ID or name of the old member and the peer URLs of the new one");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "member replace needs the ID or name of the old member and the peer URLs of the new one"
+            );
         var urls = Urls(call.Arguments[1]);
         using var silence = new RetryingClient(call, SilenceMax);
         using var progress = new ReplacementProgress(call.Errors, call.Environment.HasTerminal, call.Environment.Time);
@@ -55,7 +64,12 @@ internal static class MemberReplaceCommand
     }
 
     /// <summary>Requests the replacement if necessary. True when the new member is in the member list and the user knows how to start it.</summary>
-    private static async Task<bool> AskAsync(Invocation call, RetryingClient silence, ReplacementState state, string[] urls)
+    private static async Task<bool> AskAsync(
+        Invocation call,
+        RetryingClient silence,
+        ReplacementState state,
+        string[] urls
+    )
     {
         if (state.Replaced is not null && state.IsToBeAsked)
         {
@@ -75,8 +89,10 @@ internal static class MemberReplaceCommand
     {
         if (call.Printer is not SimplePrinter)
             return;
-        var name = call.Line.GetRequiredValue<string>("--name") is { Length: > 0 } given ? given : $"member-{added.ID:x}";
-        call.Output.Write($"Member {added.ID,16:x} is added as a learner; start it with\n");
+        var name = call.Line.GetRequiredValue<string>("--name") is { Length: > 0 } given
+            ? given
+            : $"member-{added.ID:x}";
+        call.Output.Write($"Member {added.ID, 16:x} is added as a learner; start it with\n");
         MemberCommands.WriteEnvironment(call, name, call.Arguments[1], added.ID, members);
         call.Output.Flush();
     }
@@ -84,14 +100,22 @@ internal static class MemberReplaceCommand
     private static void Report(Invocation call, ProgressResponse seen, ReplacementState state)
     {
         if (call.Printer is SimplePrinter)
-            call.Output.Write($"Member {state.Joining!.Replaces,16:x} is replaced by {state.Joining.Member.ID,16:x} in cluster {seen.Header.ClusterId,16:x}\n");
+            call.Output.Write(
+                $"Member {state.Joining!.Replaces, 16:x} is replaced by {state.Joining.Member.ID, 16:x} in cluster {seen.Header.ClusterId, 16:x}\n"
+            );
         else
             call.Printer.MemberList(new MemberListResponse { Header = seen.Header, Members = { state.Members } });
     }
 
-    private static string[] Urls(string text) => text.Length > 0
-        ? [.. text.Split(',').Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url))).Order(StringComparer.Ordinal)]
-        : throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
+    private static string[] Urls(string text) =>
+        text.Length > 0
+            ?
+            [
+                .. text.Split(',')
+                    .Select(url => GoText.ToUnicode(FoundingFlags.PeerUrl(url)))
+                    .Order(StringComparer.Ordinal),
+            ]
+            : throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
 }
 
 /// <summary>The state of a replacement, from the member list alone, so that any run of the command can continue it.</summary>
@@ -119,12 +143,21 @@ internal sealed record ReplacementState
     /// <summary>Throws if the arguments match no current or former member.</summary>
     public static ReplacementState Of(ProgressResponse seen, string oldMember, string[] urls)
     {
-        var joining = seen.Members.FirstOrDefault(member => member.Member.PeerURLs.Order(StringComparer.Ordinal).SequenceEqual(urls, StringComparer.Ordinal));
+        var joining = seen.Members.FirstOrDefault(member =>
+            member.Member.PeerURLs.Order(StringComparer.Ordinal).SequenceEqual(urls, StringComparer.Ordinal)
+        );
         // Both members may have the same name.
         var replaced = Find(seen.Members.Where(member => member != joining), oldMember);
-        var wasReplaced = replaced is null && joining is { Replaces: > 0 } && seen.Removed.Contains(joining.Replaces) && IsOrWas(joining.Replaces, oldMember);
+        var wasReplaced =
+            replaced is null
+            && joining is { Replaces: > 0 }
+            && seen.Removed.Contains(joining.Replaces)
+            && IsOrWas(joining.Replaces, oldMember);
         if (replaced is null && !wasReplaced && joining is not null && Find([joining], oldMember) is not null)
-            throw new CtlException(ExitCode.Error, $"member {oldMember} already uses these peer URLs; give the URLs of the new member");
+            throw new CtlException(
+                ExitCode.Error,
+                $"member {oldMember} already uses these peer URLs; give the URLs of the new member"
+            );
         if (replaced is null && !wasReplaced)
             throw new CtlException(ExitCode.Error, $"no member has the ID or name {oldMember}");
         if (replaced is { Member.IsLearner: true })
@@ -141,14 +174,20 @@ internal sealed record ReplacementState
 
     private static MemberProgress? Find(IEnumerable<MemberProgress> members, string idOrName)
     {
-        var fitting = members.Where(member => GoText.Of(member.Member.Name) == idOrName || IsId(idOrName, member.Member.ID)).ToList();
-        return fitting.Count < 2 ? fitting.FirstOrDefault() : throw new CtlException(ExitCode.BadArguments, $"several members have the name {idOrName}; use the ID");
+        var fitting = members
+            .Where(member => GoText.Of(member.Member.Name) == idOrName || IsId(idOrName, member.Member.ID))
+            .ToList();
+        return fitting.Count < 2
+            ? fitting.FirstOrDefault()
+            : throw new CtlException(ExitCode.BadArguments, $"several members have the name {idOrName}; use the ID");
     }
 
     /// <summary>A word that is not an id may be the name of a removed member, because the cluster does not keep those names.</summary>
-    private static bool IsOrWas(ulong id, string idOrName) => !GoNumbers.TryParseHexUInt64(idOrName, out var given, out _) || given == id;
+    private static bool IsOrWas(ulong id, string idOrName) =>
+        !GoNumbers.TryParseHexUInt64(idOrName, out var given, out _) || given == id;
 
-    private static bool IsId(string text, ulong id) => GoNumbers.TryParseHexUInt64(text, out var given, out _) && given == id;
+    private static bool IsId(string text, ulong id) =>
+        GoNumbers.TryParseHexUInt64(text, out var given, out _) && given == id;
 }
 
 /// <summary>
@@ -160,7 +199,9 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     private const string PrivateScheme = "https://";
 
     private readonly HashSet<string> _endpoints = [.. call.ClientOptions.Endpoints];
-    private readonly bool _isPrivate = call.ClientOptions.Endpoints.All(static url => url.StartsWith(PrivateScheme, StringComparison.OrdinalIgnoreCase));
+    private readonly bool _isPrivate = call.ClientOptions.Endpoints.All(static url =>
+        url.StartsWith(PrivateScheme, StringComparison.OrdinalIgnoreCase)
+    );
     private KvClient? _learned;
     private long _since = Stopwatch.GetTimestamp();
 
@@ -186,8 +227,11 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     /// </summary>
     public void Know(ProgressResponse seen)
     {
-        var urls = seen.Members.Where(static member => !member.Member.IsLearner).SelectMany(static member => member.Member.ClientURLs)
-            .Where(url => !_isPrivate || url.StartsWith(PrivateScheme, StringComparison.OrdinalIgnoreCase)).ToList();
+        var urls = seen
+            .Members.Where(static member => !member.Member.IsLearner)
+            .SelectMany(static member => member.Member.ClientURLs)
+            .Where(url => !_isPrivate || url.StartsWith(PrivateScheme, StringComparison.OrdinalIgnoreCase))
+            .ToList();
         if (urls.Count == 0 || urls.TrueForAll(_endpoints.Contains))
             return;
         _endpoints.UnionWith(urls);
@@ -199,5 +243,6 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
 
     /// <summary>The learner that refuses a call may be the one that is about to be promoted.</summary>
     private bool MayRepeat(GrpcException unanswered) =>
-        !call.Stopping.IsCancellationRequested && (unanswered.IsPassing() || unanswered.Message == "etcdserver: rpc not supported for learner");
+        !call.Stopping.IsCancellationRequested
+        && (unanswered.IsPassing() || unanswered.Message == "etcdserver: rpc not supported for learner");
 }

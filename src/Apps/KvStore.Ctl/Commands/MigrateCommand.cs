@@ -12,22 +12,31 @@ internal static class MigrateCommand
     /// <summary>The storage version that the server shows in its status.</summary>
     private const string StorageVersion = "3.7";
 
-    private static readonly Option<string> Target = Flag.Text("--target-version", "", "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for example 3.6.");
+    private static readonly Option<string> Target = Flag.Text(
+        "--target-version",
+        "",
+        "Target etcd version to migrate contents of data dir. Minimal value 3.5. Format \"X.Y\" for example 3.6."
+    );
 
-    public static CtlCommand Definition { get; } = new("migrate", "Checks the storage version of a data directory, and explains how to move the data to another version", "--data-dir {dir} --target-version {X.Y}")
-    {
-        Flags = () =>
-        [
-            DataDirectory.Flag,
-            Flag.Boolean("--force", "Has no effect; accepted for scripts written for etcdutl"),
-            Target,
-            DataDirectory.Timeout,
-            DataDirectory.WalFlag,
-        ],
-        HasTimeout = false,
-        NeedsCluster = false,
-        Run = RunAsync,
-    };
+    public static CtlCommand Definition { get; } =
+        new(
+            "migrate",
+            "Checks the storage version of a data directory, and explains how to move the data to another version",
+            "--data-dir {dir} --target-version {X.Y}"
+        )
+        {
+            Flags = () =>
+                [
+                    DataDirectory.Flag,
+                    Flag.Boolean("--force", "Has no effect; accepted for scripts written for etcdutl"),
+                    Target,
+                    DataDirectory.Timeout,
+                    DataDirectory.WalFlag,
+                ],
+            HasTimeout = false,
+            NeedsCluster = false,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
@@ -36,7 +45,9 @@ internal static class MigrateCommand
         try
         {
             // As with etcdutl, the server must be stopped.
-            await DataDirectory.WithAsync(call, (files, stores, options) => StoppedMember.Read(files, stores, options, _ => true));
+            await DataDirectory.WithAsync(call, (files, stores, options) =>
+                StoppedMember.Read(files, stores, options, _ => true)
+            );
         }
         catch (StorageException refused)
         {
@@ -48,7 +59,8 @@ internal static class MigrateCommand
             throw new CtlException(
                 ExitCode.Error,
                 $"cannot migrate to storage version {GoText.Quote(target)}: KvStore supports only {StorageVersion}; "
-                + "to move the data to another version of etcd, save a snapshot (kvctl snapshot save) and restore it there (etcdutl snapshot restore)");
+                    + "to move the data to another version of etcd, save a snapshot (kvctl snapshot save) and restore it there (etcdutl snapshot restore)"
+            );
         }
 
         call.Errors.Write($"storage version up-to-date: {StorageVersion}\n");
@@ -58,7 +70,10 @@ internal static class MigrateCommand
     {
         var parts = text.Split('.');
         if (parts.Length != 2)
-            throw new CtlException(ExitCode.BadArguments, $"wrong target version format, expected \"X.Y\", got {GoText.Quote(text)}");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"wrong target version format, expected \"X.Y\", got {GoText.Quote(text)}"
+            );
         var numbers = new long[2];
         for (var index = 0; index < 2; index++)
         {
@@ -68,7 +83,10 @@ internal static class MigrateCommand
 
         var version = $"{numbers[0]}.{numbers[1]}";
         if (numbers[0] < 3 || (numbers[0] == 3 && numbers[1] < 5))
-            throw new CtlException(ExitCode.BadArguments, $"target version {GoText.Quote(version)} not supported. Minimal \"3.5\"");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"target version {GoText.Quote(version)} not supported. Minimal \"3.5\""
+            );
         return version;
     }
 }

@@ -4,10 +4,11 @@ namespace KvStore.Ctl;
 
 internal static class MoveLeaderCommand
 {
-    public static Command Definition { get; } = new CtlCommand("move-leader", "Transfers leadership to another etcd cluster member.", "<transferee-member-id>")
-    {
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("move-leader", "Transfers leadership to another etcd cluster member.", "<transferee-member-id>")
+        {
+            Run = RunAsync,
+        };
 
     /// <summary>Only the leader can transfer its leadership, so this looks for it among the endpoints.</summary>
     private static async Task RunAsync(Invocation call)
@@ -22,11 +23,17 @@ internal static class MoveLeaderCommand
             var status = await client.Maintenance.StatusAsync(call.Stopping);
             if (status.Header.MemberId != status.Leader)
                 continue;
-            var answer = await client.Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, call.Stopping);
+            var answer = await client.Maintenance.MoveLeaderAsync(
+                new MoveLeaderRequest { TargetID = target },
+                call.Stopping
+            );
             call.Printer.MoveLeader(status.Leader, target, answer);
             return;
         }
 
-        throw new CtlException(ExitCode.BadArguments, $"no leader endpoint given at [{string.Join(' ', call.Endpoints)}]");
+        throw new CtlException(
+            ExitCode.BadArguments,
+            $"no leader endpoint given at [{string.Join(' ', call.Endpoints)}]"
+        );
     }
 }

@@ -7,17 +7,22 @@ internal static class PutCommand
 {
     private const string WrongCount = "put command needs 1 argument and input from stdin or 2 arguments";
 
-    public static Command Definition { get; } = new CtlCommand("put", "Puts the given key into the store", "[options] <key> <value> (<value> can also be given from stdin)")
-    {
-        Flags = () =>
-        [
-            Flag.Boolean("--ignore-lease", "updates the key using its current lease"),
-            Flag.Boolean("--ignore-value", "updates the key using its current value"),
-            Flag.Text("--lease", "0", "lease ID (in hexadecimal) to attach to the key"),
-            Flag.Boolean("--prev-kv", "return the previous key-value pair before modification"),
-        ],
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand(
+            "put",
+            "Puts the given key into the store",
+            "[options] <key> <value> (<value> can also be given from stdin)"
+        )
+        {
+            Flags = () =>
+                [
+                    Flag.Boolean("--ignore-lease", "updates the key using its current lease"),
+                    Flag.Boolean("--ignore-value", "updates the key using its current value"),
+                    Flag.Text("--lease", "0", "lease ID (in hexadecimal) to attach to the key"),
+                    Flag.Boolean("--prev-kv", "return the previous key-value pair before modification"),
+                ],
+            Run = RunAsync,
+        };
 
     public static PutRequest Request(List<string> arguments, ParseResult flags, Func<ByteString> readInput)
     {
@@ -25,8 +30,14 @@ internal static class PutCommand
             throw new CtlException(ExitCode.BadArguments, WrongCount);
         var ignoreValue = flags.GetValue<bool>("--ignore-value");
         if (ignoreValue && arguments.Count > 1)
-            throw new CtlException(ExitCode.BadArguments, "put command needs only 1 argument when 'ignore-value' is set");
-        var value = ignoreValue ? ByteString.Empty : arguments.Count > 1 ? GoText.ToBytes(arguments[1]) : NotEmpty(readInput());
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "put command needs only 1 argument when 'ignore-value' is set"
+            );
+        var value =
+            ignoreValue ? ByteString.Empty
+            : arguments.Count > 1 ? GoText.ToBytes(arguments[1])
+            : NotEmpty(readInput());
         if (!GoNumbers.TryParseInt64(flags.GetRequiredValue<string>("--lease"), 16, out var lease, out var error))
             throw new CtlException(ExitCode.BadArguments, $"bad lease ID ({error}), expecting ID in Hex");
         return new PutRequest
@@ -40,7 +51,8 @@ internal static class PutCommand
         };
     }
 
-    private static ByteString NotEmpty(ByteString input) => input.IsEmpty ? throw new CtlException(ExitCode.BadArguments, WrongCount) : input;
+    private static ByteString NotEmpty(ByteString input) =>
+        input.IsEmpty ? throw new CtlException(ExitCode.BadArguments, WrongCount) : input;
 
     private static async Task RunAsync(Invocation call)
     {

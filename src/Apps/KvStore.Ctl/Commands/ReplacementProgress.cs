@@ -50,13 +50,17 @@ internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, T
     }
 
     /// <summary>Short enough for one line of a terminal. A member publishes its name only when it has caught up, and an older leader sends no line.</summary>
-    private static string Text(ReplacementState state, CatchUpLine? behind) => state.Joining switch
-    {
-        null => "adding the new member",
-        { Changing: true } or { Member.IsLearner: false } => "the new member votes; completing the membership change",
-        _ when behind is not null => behind.HasProblem ? "the new member cannot catch up" : behind.Text[(behind.Text.IndexOf(':', StringComparison.Ordinal) + 1)..].TrimStart(),
-        { Member.Name.Length: 0 } => "waiting for the new member to start",
-        { Active: false } => "waiting for the new member to answer",
-        var joining => $"catching up: {joining.MatchIndex} of {state.LastIndex} entries",
-    };
+    private static string Text(ReplacementState state, CatchUpLine? behind) =>
+        state.Joining switch
+        {
+            null => "adding the new member",
+            { Changing: true } or { Member.IsLearner: false } =>
+                "the new member votes; completing the membership change",
+            _ when behind is not null => behind.HasProblem
+                ? "the new member cannot catch up"
+                : behind.Text[(behind.Text.IndexOf(':', StringComparison.Ordinal) + 1)..].TrimStart(),
+            { Member.Name.Length: 0 } => "waiting for the new member to start",
+            { Active: false } => "waiting for the new member to answer",
+            var joining => $"catching up: {joining.MatchIndex} of {state.LastIndex} entries",
+        };
 }

@@ -9,37 +9,53 @@ namespace KvStore.Ctl;
 internal static class RoleCommands
 {
     private static readonly Option<bool> Prefix = Flag.Boolean("--prefix", "grant a prefix permission");
-    private static readonly Option<bool> FromKey = Flag.Boolean("--from-key", "grant a permission of keys that are greater than or equal to the given key using byte compare");
+    private static readonly Option<bool> FromKey = Flag.Boolean(
+        "--from-key",
+        "grant a permission of keys that are greater than or equal to the given key using byte compare"
+    );
 
-    public static Command Group { get; } = new("role", "Role related commands")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("role", "Role related commands")
         {
-            new CtlCommand("add", "Adds a new role", "<role name>") { Run = AddAsync },
-            new CtlCommand("delete", "Deletes a role", "<role name>") { Run = DeleteAsync },
-            new CtlCommand("get", "Gets detailed information of a role", "<role name>") { Run = GetAsync },
-            new CtlCommand("grant-permission", "Grants a key to a role", "[options] <role name> <permission type> <key> [endkey]")
+            Subcommands =
             {
-                Flags = () => [FromKey, Prefix],
-                Run = GrantAsync,
+                new CtlCommand("add", "Adds a new role", "<role name>") { Run = AddAsync },
+                new CtlCommand("delete", "Deletes a role", "<role name>") { Run = DeleteAsync },
+                new CtlCommand("get", "Gets detailed information of a role", "<role name>") { Run = GetAsync },
+                new CtlCommand(
+                    "grant-permission",
+                    "Grants a key to a role",
+                    "[options] <role name> <permission type> <key> [endkey]"
+                )
+                {
+                    Flags = () => [FromKey, Prefix],
+                    Run = GrantAsync,
+                },
+                new CtlCommand("list", "Lists all roles") { Run = ListAsync },
+                new CtlCommand("revoke-permission", "Revokes a key from a role", "<role name> <key> [endkey]")
+                {
+                    Flags = () => [FromKey, Prefix],
+                    Run = RevokeAsync,
+                },
             },
-            new CtlCommand("list", "Lists all roles") { Run = ListAsync },
-            new CtlCommand("revoke-permission", "Revokes a key from a role", "<role name> <key> [endkey]")
-            {
-                Flags = () => [FromKey, Prefix],
-                Run = RevokeAsync,
-            },
-        },
-    };
+        };
 
     /// <summary>Lists the read permissions of a role, then its write permissions.</summary>
     public static string Describe(string name, AuthRoleGetResponse role)
     {
         var text = new StringBuilder($"Role {name}\nKV Read:");
-        foreach (var permission in role.Perm.Where(permission => permission.PermType is Permission.Types.Type.Read or Permission.Types.Type.Readwrite))
+        foreach (
+            var permission in role.Perm.Where(permission =>
+                permission.PermType is Permission.Types.Type.Read or Permission.Types.Type.Readwrite
+            )
+        )
             text.Append("\n\t").Append(Range(permission));
         text.Append("\nKV Write:");
-        foreach (var permission in role.Perm.Where(permission => permission.PermType is Permission.Types.Type.Write or Permission.Types.Type.Readwrite))
+        foreach (
+            var permission in role.Perm.Where(permission =>
+                permission.PermType is Permission.Types.Type.Write or Permission.Types.Type.Readwrite
+            )
+        )
             text.Append("\n\t").Append(Range(permission));
         return text.ToString();
     }
@@ -52,27 +68,38 @@ internal static class RoleCommands
         if (permission.RangeEnd.Equals(KeyRanges.FromKey))
             return $"[{key}, <open ended>";
         var end = GoText.OfBytes(permission.RangeEnd);
-        return permission.RangeEnd.Equals(KeyRanges.PrefixEnd(permission.Key.Span)) ? $"[{key}, {end}) (prefix {key})" : $"[{key}, {end})";
+        return permission.RangeEnd.Equals(KeyRanges.PrefixEnd(permission.Key.Span))
+            ? $"[{key}, {end}) (prefix {key})"
+            : $"[{key}, {end})";
     }
 
     private static async Task AddAsync(Invocation call)
     {
         Expect(call, 1, 1, "role add command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = Unicode(call, 0) }, call.Stopping);
+        var answer = await call.Client.Auth.RoleAddAsync(
+            new AuthRoleAddRequest { Name = Unicode(call, 0) },
+            call.Stopping
+        );
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} created");
     }
 
     private static async Task DeleteAsync(Invocation call)
     {
         Expect(call, 1, 1, "role delete command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleDeleteAsync(new AuthRoleDeleteRequest { Role = Unicode(call, 0) }, call.Stopping);
+        var answer = await call.Client.Auth.RoleDeleteAsync(
+            new AuthRoleDeleteRequest { Role = Unicode(call, 0) },
+            call.Stopping
+        );
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} deleted");
     }
 
     private static async Task GetAsync(Invocation call)
     {
         Expect(call, 1, 1, "role get command requires role name as its argument");
-        var answer = await call.Client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = Unicode(call, 0) }, call.Stopping);
+        var answer = await call.Client.Auth.RoleGetAsync(
+            new AuthRoleGetRequest { Role = Unicode(call, 0) },
+            call.Stopping
+        );
         call.Printer.Confirm(answer, Describe(call.Arguments[0], answer));
     }
 
@@ -97,7 +124,13 @@ internal static class RoleCommands
         var keys = Keys(call, 2);
         var request = new AuthRoleGrantPermissionRequest
         {
-            Name = Unicode(call, 0), Perm = new Permission { PermType = type, Key = keys.Key, RangeEnd = keys.RangeEnd },
+            Name = Unicode(call, 0),
+            Perm = new Permission
+            {
+                PermType = type,
+                Key = keys.Key,
+                RangeEnd = keys.RangeEnd,
+            },
         };
         var answer = await call.Client.Auth.RoleGrantPermissionAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"Role {call.Arguments[0]} updated");
@@ -107,15 +140,22 @@ internal static class RoleCommands
     {
         Expect(call, 2, 3, "role revoke-permission command requires role name and key [endkey] as its argument");
         var keys = Keys(call, 1);
-        var request = new AuthRoleRevokePermissionRequest { Role = Unicode(call, 0), Key = keys.Key, RangeEnd = keys.RangeEnd };
+        var request = new AuthRoleRevokePermissionRequest
+        {
+            Role = Unicode(call, 0),
+            Key = keys.Key,
+            RangeEnd = keys.RangeEnd,
+        };
         var answer = await call.Client.Auth.RoleRevokePermissionAsync(request, call.Stopping);
         // Shows the key as the user typed it. An empty key is sent to the server as the lowest possible key.
         var key = call.Arguments[1];
-        call.Printer.Confirm(answer, keys.RangeEnd.IsEmpty
-            ? $"Permission of key {key} is revoked from role {call.Arguments[0]}"
-            : keys.RangeEnd.Equals(KeyRanges.FromKey)
-                ? $"Permission of range [{key}, <open ended> is revoked from role {call.Arguments[0]}"
-                : $"Permission of range [{key}, {GoText.OfBytes(keys.RangeEnd)}) is revoked from role {call.Arguments[0]}");
+        call.Printer.Confirm(
+            answer,
+            keys.RangeEnd.IsEmpty ? $"Permission of key {key} is revoked from role {call.Arguments[0]}"
+                : keys.RangeEnd.Equals(KeyRanges.FromKey)
+                    ? $"Permission of range [{key}, <open ended> is revoked from role {call.Arguments[0]}"
+                : $"Permission of range [{key}, {GoText.OfBytes(keys.RangeEnd)}) is revoked from role {call.Arguments[0]}"
+        );
     }
 
     private static KeyArguments Keys(Invocation call, int first)
@@ -123,7 +163,10 @@ internal static class RoleCommands
         var (prefix, fromKey) = (call.Line.GetValue<bool>("--prefix"), call.Line.GetValue<bool>("--from-key"));
         var hasEnd = call.Arguments.Count > first + 1;
         if ((prefix || fromKey) && hasEnd)
-            throw new CtlException(ExitCode.BadArguments, $"unexpected endkey argument with --{(prefix ? "prefix" : "from-key")} flag");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"unexpected endkey argument with --{(prefix ? "prefix" : "from-key")} flag"
+            );
         if (prefix && fromKey)
             throw new CtlException(ExitCode.BadArguments, "--from-key and --prefix flags are mutually exclusive");
         var end = hasEnd ? GoText.ToBytes(call.Arguments[first + 1]) : ByteString.Empty;

@@ -24,7 +24,9 @@ internal static class SnapshotRestoreCommand
         var target = new RestoreTarget(call);
         var plan = await FoundingFlags.PlanAsync(target, call.Stopping);
         if (target.Replaces)
-            await Outcome.ReportAsync(call, () => ReadAsync(call, source => Replace(new DataReplacement(call, target.Directories), plan, source, bump)));
+            await Outcome.ReportAsync(call, () =>
+                ReadAsync(call, source => Replace(new DataReplacement(call, target.Directories), plan, source, bump))
+            );
         else
             await CreateAsync(call, target, plan, bump);
     }
@@ -46,10 +48,15 @@ internal static class SnapshotRestoreCommand
         var now = (call.Environment.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
         var above = call.Line.GetValue<long>("--above");
         if (revision >= now && above < revision)
-            throw new CtlException(ExitCode.Error, "the snapshot's revision is ahead of the clock; correct the clock, or give the highest revision that clients saw with --above");
+            throw new CtlException(
+                ExitCode.Error,
+                "the snapshot's revision is ahead of the clock; correct the clock, or give the highest revision that clients saw with --above"
+            );
         if (above > long.MaxValue / 4)
             throw new CtlException(ExitCode.BadArguments, "--above is too large");
-        call.Output.Write((Math.Max(now, above + UnsavedRevisions) - revision).ToString(CultureInfo.InvariantCulture) + "\n");
+        call.Output.Write(
+            (Math.Max(now, above + UnsavedRevisions) - revision).ToString(CultureInfo.InvariantCulture) + "\n"
+        );
         return Task.CompletedTask;
     }
 
@@ -69,11 +76,22 @@ internal static class SnapshotRestoreCommand
             var revision = await ReadAsync(call, source =>
             {
                 if (OsFileSystem.PrepareDataDirectory(options.DataDirectory) == DirectoryAccess.Open)
-                    call.Errors.Write(WarningLine.Of(DirectoryWarnings.Open, "data-dir", GoText.ToShown(target.DataDirectory)));
+                    call.Errors.Write(
+                        WarningLine.Of(DirectoryWarnings.Open, "data-dir", GoText.ToShown(target.DataDirectory))
+                    );
                 return SnapshotRestore.Run(
-                    new OsFileSystem(), new RocksOrderedStoreProvider(new RocksStoreOptions()), NoTrace.Instance, source, plan, options, bump);
+                    new OsFileSystem(),
+                    new RocksOrderedStoreProvider(new RocksStoreOptions()),
+                    NoTrace.Instance,
+                    source,
+                    plan,
+                    options,
+                    bump
+                );
             });
-            call.Errors.Write($"restored snapshot {call.Arguments[0]} at revision {revision} to {target.DataDirectory}: member {plan.Self} of cluster {plan.Cluster}\n");
+            call.Errors.Write(
+                $"restored snapshot {call.Arguments[0]} at revision {revision} to {target.DataDirectory}: member {plan.Self} of cluster {plan.Cluster}\n"
+            );
         }
         catch (CtlException)
         {
@@ -85,9 +103,17 @@ internal static class SnapshotRestoreCommand
 
     private static Outcome Replace(DataReplacement replacement, BootstrapPlan plan, SnapshotSource source, long bump)
     {
-        var name = bump > 0 && SnapshotStatus.Of(source) is var status ? FormattableString.Invariant($"snapshot {status.Hash:x8} {status.Revision.Value} bump {bump}") : null;
+        var name =
+            bump > 0 && SnapshotStatus.Of(source) is var status
+                ? FormattableString.Invariant($"snapshot {status.Hash:x8} {status.Revision.Value} bump {bump}")
+                : null;
         RestoredData Data(Revision revision) => new(revision, name);
-        return replacement.Run(plan, name, () => Data(SnapshotRestore.Verify(source, bump)), store => Data(SnapshotRestore.Fill(store, source, bump)));
+        return replacement.Run(
+            plan,
+            name,
+            () => Data(SnapshotRestore.Verify(source, bump)),
+            store => Data(SnapshotRestore.Fill(store, source, bump))
+        );
     }
 
     /// <summary>Checks the file's hash first, and shows the progress.</summary>
@@ -95,12 +121,14 @@ internal static class SnapshotRestoreCommand
     {
         ReadOnlyFile? opened = null;
         var reading = Task.Run(() => SnapshotReading.With(call.Arguments[0], "open", (source, file) =>
-        {
-            Volatile.Write(ref opened, file);
-            if (!call.Line.GetValue<bool>("--skip-hash-check"))
-                source.CheckSum();
-            return read(source);
-        }));
-        return call.Progress.WhileAsync(reading, () => $"{GoNumbers.Size((ulong)(Volatile.Read(ref opened)?.BytesRead ?? 0))} read");
+            {
+                Volatile.Write(ref opened, file);
+                if (!call.Line.GetValue<bool>("--skip-hash-check"))
+                    source.CheckSum();
+                return read(source);
+            }));
+        return call.Progress.WhileAsync(reading, () =>
+            $"{GoNumbers.Size((ulong)(Volatile.Read(ref opened)?.BytesRead ?? 0))} read"
+        );
     }
 }

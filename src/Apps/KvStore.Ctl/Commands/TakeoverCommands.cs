@@ -10,31 +10,44 @@ namespace KvStore.Ctl;
 /// <summary>The commands around a start on etcd's data directory (docs/operate/takeover.md).</summary>
 internal static class TakeoverCommands
 {
-    public static Command Group { get; } = new("takeover", "Commands for starting KvStore on etcd's data directories")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("takeover", "Commands for starting KvStore on etcd's data directories")
         {
-            new CtlCommand("check", "Checks a running etcd cluster, or with --data-dir one member's files, and shows the space and the order")
+            Subcommands =
             {
-                Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
-                Run = CheckAsync,
+                new CtlCommand(
+                    "check",
+                    "Checks a running etcd cluster, or with --data-dir one member's files, and shows the space and the order"
+                )
+                {
+                    Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
+                    Run = CheckAsync,
+                },
+                new CtlCommand(
+                    "finish",
+                    "Removes etcd's files from a data directory that KvStore has taken over; the member may run",
+                    "--data-dir {dir}"
+                )
+                {
+                    Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
+                    HasTimeout = false,
+                    NeedsCluster = false,
+                    Run = FinishAsync,
+                },
             },
-            new CtlCommand("finish", "Removes etcd's files from a data directory that KvStore has taken over; the member may run", "--data-dir {dir}")
-            {
-                Flags = () => [DataDirectory.Flag, DataDirectory.WalFlag],
-                HasTimeout = false,
-                NeedsCluster = false,
-                Run = FinishAsync,
-            },
-        },
-    };
+        };
 
     private static async Task CheckAsync(Invocation call)
     {
         RefuseArguments(call);
-        var problems = call.Line.IsGiven(DataDirectory.Flag.Name) ? CheckDirectory(call) : await CheckClusterAsync(call);
+        var problems = call.Line.IsGiven(DataDirectory.Flag.Name)
+            ? CheckDirectory(call)
+            : await CheckClusterAsync(call);
         if (problems.Count > 0)
-            throw new CtlException(ExitCode.Error, GoText.Of("not ready for a takeover:\n  " + string.Join("\n  ", problems)));
+            throw new CtlException(
+                ExitCode.Error,
+                GoText.Of("not ready for a takeover:\n  " + string.Join("\n  ", problems))
+            );
     }
 
     private static Task FinishAsync(Invocation call)
@@ -46,7 +59,11 @@ internal static class TakeoverCommands
             var (files, etcd) = (new OsFileSystem(), DataDirectory.Options(call.Line));
             var bytes = TakeoverFiles.RemoveEtcdFiles(files, etcd);
             // A short text has taken the place of etcd's database. Like all files there, it must be the member's, and not root's.
-            if (Environment.IsPrivilegedProcess && OperatingSystem.IsLinux() && FileOwner.Of(etcd.StoreDirectory) is { User: not 0 } owner)
+            if (
+                Environment.IsPrivilegedProcess
+                && OperatingSystem.IsLinux()
+                && FileOwner.Of(etcd.StoreDirectory) is { User: not 0 } owner
+            )
                 owner.Give(etcd.StoreDirectory + "/db");
             Say(call, $"removed etcd's files: {Size(bytes)}");
             return Task.CompletedTask;
@@ -65,8 +82,14 @@ internal static class TakeoverCommands
             return TakeoverFiles.Find(files, etcd) switch
             {
                 DirectoryOwner.Etcd => CheckSpace(call, etcd, EtcdDirectory.Verify(files, etcd)),
-                DirectoryOwner.TakenOver => throw new CtlException(ExitCode.Error, GoText.Of($"KvStore has already taken over {etcd.DataDirectory}")),
-                _ => throw new CtlException(ExitCode.Error, GoText.Of($"{etcd.DataDirectory} is not a data directory of etcd")),
+                DirectoryOwner.TakenOver => throw new CtlException(
+                    ExitCode.Error,
+                    GoText.Of($"KvStore has already taken over {etcd.DataDirectory}")
+                ),
+                _ => throw new CtlException(
+                    ExitCode.Error,
+                    GoText.Of($"{etcd.DataDirectory} is not a data directory of etcd")
+                ),
             };
         }
         catch (StorageException refused)
@@ -77,14 +100,26 @@ internal static class TakeoverCommands
 
     private static List<string> CheckSpace(Invocation call, NodeOptions etcd, EtcdDirectory directory)
     {
-        var (needed, free) = (EtcdDirectory.SpaceFor(directory.DatabaseBytes), new DriveInfo(etcd.StoreDirectory).AvailableFreeSpace);
-        Say(call, $"member {directory.Identity.Member} of cluster {directory.Identity.Cluster}: cluster version {directory.Version}, "
-            + $"database {Size(directory.DatabaseBytes)}, needs up to {Size(needed)}, has {Size(free)} free");
+        var (needed, free) = (
+            EtcdDirectory.SpaceFor(directory.DatabaseBytes),
+            new DriveInfo(etcd.StoreDirectory).AvailableFreeSpace
+        );
+        Say(
+            call,
+            $"member {directory.Identity.Member} of cluster {directory.Identity.Cluster}: cluster version {directory.Version}, "
+                + $"database {Size(directory.DatabaseBytes)}, needs up to {Size(needed)}, has {Size(free)} free"
+        );
         SayOrder(call, [.. directory.Members.Members.Select(static member => member.ToMessage())], leader: 0);
         if (directory.Members.Members.Count > 1)
-            Say(call, "this order does not know the leader; if the check without --data-dir gives another one, follow that on all machines");
+            Say(
+                call,
+                "this order does not know the leader; if the check without --data-dir gives another one, follow that on all machines"
+            );
         if (free < needed)
-            return [$"the disk of {etcd.DataDirectory} has too little space; free {Size(needed - free)} more, or shrink the database with defrag"];
+            return
+            [
+                $"the disk of {etcd.DataDirectory} has too little space; free {Size(needed - free)} more, or shrink the database with defrag",
+            ];
         // The log may have a disk of its own.
         if (etcd.Wal.SegmentBytes - new DriveInfo(etcd.WalDirectory).AvailableFreeSpace is > 0 and var missing)
             return [$"the disk of {etcd.WalDirectory} has too little space; free {Size(missing)} more"];
@@ -102,14 +137,20 @@ internal static class TakeoverCommands
             if (await StatusOfAsync(call, member, problems) is not { } status)
                 continue;
             leader = status.Leader == member.ID ? member.ID : leader;
-            Say(call, $"{NameOf(member)}: etcd {status.Version}, database {Size(status.DbSize)}, needs up to {Size(EtcdDirectory.SpaceFor(status.DbSize))} free");
+            Say(
+                call,
+                $"{NameOf(member)}: etcd {status.Version}, database {Size(status.DbSize)}, needs up to {Size(EtcdDirectory.SpaceFor(status.DbSize))} free"
+            );
             problems.AddRange(Problems(status).Select(problem => $"{NameOf(member)}: {problem}"));
         }
 
         await TakeoverPeerUrls.WarnAsync(call);
         SayOrder(call, [.. members], leader);
         if (problems.Count == 0)
-            Say(call, "this cluster can be taken over; also run this command with --data-dir on each member, to check its files and its disk");
+            Say(
+                call,
+                "this cluster can be taken over; also run this command with --data-dir on each member, to check its files and its disk"
+            );
         return problems;
     }
 
@@ -136,13 +177,19 @@ internal static class TakeoverCommands
             }
         }
 
-        problems.Add($"{NameOf(member)} does not answer ({failure}); start it or remove it, because etcd needs all other members while the first ones wait");
+        problems.Add(
+            $"{NameOf(member)} does not answer ({failure}); start it or remove it, because etcd needs all other members while the first ones wait"
+        );
         return null;
     }
 
     private static IEnumerable<string> Problems(StatusResponse status)
     {
-        if (!Version.TryParse(status.Version.Split('-')[0], out var version) || version < new Version(3, 5) || version >= new Version(3, 8))
+        if (
+            !Version.TryParse(status.Version.Split('-')[0], out var version)
+            || version < new Version(3, 5)
+            || version >= new Version(3, 8)
+        )
             yield return $"KvStore takes over etcd 3.5, 3.6 and 3.7, not {status.Version}";
         // These could save an index without its data, or lose a write in a defragmentation. Their files do not show the release.
         else if (version < new Version(3, 5, 6))
@@ -163,21 +210,34 @@ internal static class TakeoverCommands
     /// </remarks>
     private static void SayOrder(Invocation call, List<Member> members, ulong leader)
     {
-        var voters = members.Where(static member => !member.IsLearner)
-            .OrderBy(member => member.ID == leader).ThenBy(NameOf, StringComparer.Ordinal).ToList();
+        var voters = members
+            .Where(static member => !member.IsLearner)
+            .OrderBy(member => member.ID == leader)
+            .ThenBy(NameOf, StringComparer.Ordinal)
+            .ToList();
         var minority = (voters.Count - 1) / 2;
         (string When, IEnumerable<Member> Members)[] steps =
-            [("first", voters.Take(minority)), ("together", voters.Skip(minority)), ("last", members.Where(static member => member.IsLearner))];
+        [
+            ("first", voters.Take(minority)),
+            ("together", voters.Skip(minority)),
+            ("last", members.Where(static member => member.IsLearner)),
+        ];
         foreach (var (when, step) in steps.Where(static step => step.Members.Any()))
             Say(call, $"{when}: {string.Join(' ', step.Select(NameOf).Order(StringComparer.Ordinal))}");
         if (voters.Skip(minority).Select(NameOf).ToList() is [var head, _, ..] last)
-            Say(call, $"stop order: {head} with SIGTERM; when it has ended, {string.Join(' ', last.Skip(1))} with SIGKILL");
+            Say(
+                call,
+                $"stop order: {head} with SIGTERM; when it has ended, {string.Join(' ', last.Skip(1))} with SIGKILL"
+            );
     }
 
     private static void RefuseArguments(Invocation call)
     {
         if (call.Arguments.Count > 0)
-            throw new CtlException(ExitCode.BadArguments, "this command takes no arguments; give a directory with --data-dir");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "this command takes no arguments; give a directory with --data-dir"
+            );
     }
 
     private static string NameOf(Member member) => member.Name.Length > 0 ? member.Name : $"{member.ID:x}";

@@ -7,8 +7,18 @@ internal static class TakeoverPeerUrls
     {
         var cluster = await Examination.RunAsync(call, Doctor.IntervalDefault, Hashing.Never, call.Stopping);
         foreach (var symptom in PeerUrlChecks.OfOneWay(cluster))
-            call.Output.Write(GoText.Of($"warning: {symptom.Member}: {symptom.Text} KvStore serves that way, too. {symptom.Advice}\n"));
-        if (cluster.Members.Count > 1 && cluster.Readings.Where(static reading => reading.Metrics is null).Select(cluster.NameOf).ToList() is [_, ..] unread)
-            call.Output.Write(GoText.Of($"not checked: the connections to other members of {string.Join(", ", unread)}, whose client URLs serve no metrics\n"));
+            call.Output.Write(
+                GoText.Of($"warning: {symptom.Member}: {symptom.Text} KvStore serves that way, too. {symptom.Advice}\n")
+            );
+        if (
+            cluster.Members.Count > 1
+            && cluster.Readings.Where(static reading => reading.Metrics is null).Select(cluster.NameOf).ToList()
+                is [_, ..] unread
+        )
+            call.Output.Write(
+                GoText.Of(
+                    $"not checked: the connections to other members of {string.Join(", ", unread)}, whose client URLs serve no metrics\n"
+                )
+            );
     }
 }

@@ -6,23 +6,42 @@ namespace KvStore.Ctl;
 /// <summary>Reads compares, success requests and failure requests from standard input. An empty line ends each part.</summary>
 internal static class TxnCommand
 {
-    public static Command Definition { get; } = new CtlCommand("txn", "Txn processes all the requests in one transaction", "[options]")
-    {
-        Flags = () => [Flag.Boolean("--interactive", "Input transaction in interactive mode", letter: 'i')],
-        HasTimeout = false,
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("txn", "Txn processes all the requests in one transaction", "[options]")
+        {
+            Flags = () => [Flag.Boolean("--interactive", "Input transaction in interactive mode", letter: 'i')],
+            HasTimeout = false,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
         if (call.Arguments.Count != 0)
             throw new CtlException(ExitCode.BadArguments, "txn command does not accept argument");
         var request = new TxnRequest();
-        var operations = new Command("line") { PutCommand.Definition, GetCommand.Definition, DelCommand.Definition, CommandLine.Help };
+        var operations = new Command("line")
+        {
+            PutCommand.Definition,
+            GetCommand.Definition,
+            DelCommand.Definition,
+            CommandLine.Help,
+        };
         var bytes = 0L;
         Read(call, "compares:", request.Compare, TxnCompare.Parse, ref bytes);
-        Read(call, "success requests (get, put, del):", request.Success, line => Operation(operations, line, call), ref bytes);
-        Read(call, "failure requests (get, put, del):", request.Failure, line => Operation(operations, line, call), ref bytes);
+        Read(
+            call,
+            "success requests (get, put, del):",
+            request.Success,
+            line => Operation(operations, line, call),
+            ref bytes
+        );
+        Read(
+            call,
+            "failure requests (get, put, del):",
+            request.Failure,
+            line => Operation(operations, line, call),
+            ref bytes
+        );
         call.Printer.Txn(await call.Client.Kv.TxnAsync(request, call.Stopping));
     }
 
@@ -144,9 +163,11 @@ internal static class TxnCompare
         }
     }
 
-    private static long Number(string value, string line) => GoNumbers.TryParseInt64(value, 10, out var number, out _) ? number : throw Invalid(line);
+    private static long Number(string value, string line) =>
+        GoNumbers.TryParseInt64(value, 10, out var number, out _) ? number : throw Invalid(line);
 
-    private static CtlException Invalid(string line) => new(ExitCode.InvalidInput, $"invalid txn compare request: {line}");
+    private static CtlException Invalid(string line) =>
+        new(ExitCode.InvalidInput, $"invalid txn compare request: {line}");
 
     private static CtlException Malformed(string what) => new(ExitCode.InvalidInput, $"malformed comparison: {what}");
 }

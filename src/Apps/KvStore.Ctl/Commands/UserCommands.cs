@@ -4,34 +4,46 @@ namespace KvStore.Ctl;
 
 internal static class UserCommands
 {
-    private static readonly Option<bool> Interactive = Flag.Boolean("--interactive", "Read password from stdin instead of interactive terminal", standard: true);
+    private static readonly Option<bool> Interactive = Flag.Boolean(
+        "--interactive",
+        "Read password from stdin instead of interactive terminal",
+        standard: true
+    );
 
-    public static Command Group { get; } = new("user", "User related commands")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("user", "User related commands")
         {
-            new CtlCommand("add", "Adds a new user", "<user name or user:password> [options]")
+            Subcommands =
             {
-                Flags = () =>
-                [
-                    Interactive,
-                    Flag.Text("--new-user-password", "", "Supply password from the command line flag"),
-                    Flag.Boolean("--no-password", "Create a user without password (CN based auth only)"),
-                ],
-                Run = AddAsync,
+                new CtlCommand("add", "Adds a new user", "<user name or user:password> [options]")
+                {
+                    Flags = () =>
+                        [
+                            Interactive,
+                            Flag.Text("--new-user-password", "", "Supply password from the command line flag"),
+                            Flag.Boolean("--no-password", "Create a user without password (CN based auth only)"),
+                        ],
+                    Run = AddAsync,
+                },
+                new CtlCommand("delete", "Deletes a user", "<user name>") { Run = DeleteAsync },
+                new CtlCommand("get", "Gets detailed information of a user", "<user name> [options]")
+                {
+                    Flags = () => [Flag.Boolean("--detail", "Show permissions of roles granted to the user")],
+                    Run = GetAsync,
+                },
+                new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>") { Run = GrantAsync },
+                new CtlCommand("list", "Lists all users") { Run = ListAsync },
+                new CtlCommand("passwd", "Changes password of user", "<user name> [options]")
+                {
+                    Flags = () => [Interactive],
+                    Run = PasswordAsync,
+                },
+                new CtlCommand("revoke-role", "Revokes a role from a user", "<user name> <role name>")
+                {
+                    Run = RevokeAsync,
+                },
             },
-            new CtlCommand("delete", "Deletes a user", "<user name>") { Run = DeleteAsync },
-            new CtlCommand("get", "Gets detailed information of a user", "<user name> [options]")
-            {
-                Flags = () => [Flag.Boolean("--detail", "Show permissions of roles granted to the user")],
-                Run = GetAsync,
-            },
-            new CtlCommand("grant-role", "Grants a role to a user", "<user name> <role name>") { Run = GrantAsync },
-            new CtlCommand("list", "Lists all users") { Run = ListAsync },
-            new CtlCommand("passwd", "Changes password of user", "<user name> [options]") { Flags = () => [Interactive], Run = PasswordAsync },
-            new CtlCommand("revoke-role", "Revokes a role from a user", "<user name> <role name>") { Run = RevokeAsync },
-        },
-    };
+        };
 
     private static async Task AddAsync(Invocation call)
     {
@@ -53,7 +65,9 @@ internal static class UserCommands
 
         var request = new AuthUserAddRequest
         {
-            Name = GoText.ToUnicode(name), Password = GoText.ToSecret(password), Options = new Protocol.Auth.UserAddOptions { NoPassword = withoutPassword },
+            Name = GoText.ToUnicode(name),
+            Password = GoText.ToSecret(password),
+            Options = new Protocol.Auth.UserAddOptions { NoPassword = withoutPassword },
         };
         var answer = await call.Client.Auth.UserAddAsync(request, call.Stopping);
         call.Printer.Confirm(answer, $"User {name} created");
@@ -62,17 +76,26 @@ internal static class UserCommands
     private static async Task DeleteAsync(Invocation call)
     {
         Expect(call, 1, "user delete command requires user name as its argument");
-        var answer = await call.Client.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = Unicode(call, 0) }, call.Stopping);
+        var answer = await call.Client.Auth.UserDeleteAsync(
+            new AuthUserDeleteRequest { Name = Unicode(call, 0) },
+            call.Stopping
+        );
         call.Printer.Confirm(answer, $"User {call.Arguments[0]} deleted");
     }
 
     private static async Task GetAsync(Invocation call)
     {
         Expect(call, 1, "user get command requires user name as its argument");
-        var answer = await call.Client.Auth.UserGetAsync(new AuthUserGetRequest { Name = Unicode(call, 0) }, call.Stopping);
+        var answer = await call.Client.Auth.UserGetAsync(
+            new AuthUserGetRequest { Name = Unicode(call, 0) },
+            call.Stopping
+        );
         if (!call.Line.GetValue<bool>("--detail"))
         {
-            call.Printer.Confirm(answer, $"User: {call.Arguments[0]}\nRoles:{string.Concat(answer.Roles.Select(role => " " + GoText.Of(role)))}");
+            call.Printer.Confirm(
+                answer,
+                $"User: {call.Arguments[0]}\nRoles:{string.Concat(answer.Roles.Select(role => " " + GoText.Of(role)))}"
+            );
             return;
         }
 
@@ -96,8 +119,15 @@ internal static class UserCommands
     private static async Task PasswordAsync(Invocation call)
     {
         Expect(call, 1, "user passwd command requires user name as its argument");
-        var request = new AuthUserChangePasswordRequest { Name = Unicode(call, 0), Password = GoText.ToSecret(AskPassword(call, call.Arguments[0])) };
-        call.Printer.Confirm(await call.Client.Auth.UserChangePasswordAsync(request, call.Stopping), "Password updated");
+        var request = new AuthUserChangePasswordRequest
+        {
+            Name = Unicode(call, 0),
+            Password = GoText.ToSecret(AskPassword(call, call.Arguments[0])),
+        };
+        call.Printer.Confirm(
+            await call.Client.Auth.UserChangePasswordAsync(request, call.Stopping),
+            "Password updated"
+        );
     }
 
     private static async Task GrantAsync(Invocation call)

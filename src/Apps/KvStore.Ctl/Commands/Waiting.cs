@@ -21,7 +21,12 @@ internal static class Waiting
     /// <param name="ttlSeconds">The session's time to live.</param>
     /// <param name="lostText">etcdctl's error if the key or the lease is removed while waiting.</param>
     /// <param name="enter">Waits, and returns the key.</param>
-    public static async Task<WonPlace> InLineAsync(Invocation call, long ttlSeconds, string lostText, Func<Session, Task<KvBytes>> enter)
+    public static async Task<WonPlace> InLineAsync(
+        Invocation call,
+        long ttlSeconds,
+        string lostText,
+        Func<Session, Task<KvBytes>> enter
+    )
     {
         var timeToLive = TimeSpan.FromSeconds(Math.Min(ttlSeconds, (long)TimeSpan.MaxValue.TotalSeconds));
         while (true)
@@ -32,7 +37,8 @@ internal static class Waiting
                 session = await Session.OpenAsync(call.Client, timeToLive, call.Stopping);
                 return new WonPlace(call, session, await enter(session).WaitAsync(call.Stopping));
             }
-            catch (PlaceLostException) when (session!.Lost.IsCancellationRequested && !call.Stopping.IsCancellationRequested)
+            catch (PlaceLostException)
+                when (session!.Lost.IsCancellationRequested && !call.Stopping.IsCancellationRequested)
             {
                 // The old place would block the new one until it expires.
                 await session.DisposeAsync();
@@ -43,9 +49,13 @@ internal static class Waiting
             {
                 // The lock may have been acquired in this moment. Revoking the lease releases it.
                 if (session is not null)
-                    await FinishAsync(call, limit => session.DisposeAsync().AsTask().WaitAsync(limit)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    await FinishAsync(call, limit => session.DisposeAsync().AsTask().WaitAsync(limit))
+                        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 var text = failed is GrpcException refused ? ErrorText.Of(refused) : lostText;
-                throw new CtlException(ExitCode.Error, call.Stopping.IsCancellationRequested ? "context canceled" : text);
+                throw new CtlException(
+                    ExitCode.Error,
+                    call.Stopping.IsCancellationRequested ? "context canceled" : text
+                );
             }
         }
     }
@@ -82,14 +92,17 @@ internal static class Waiting
     /// <summary>Makes calls that a signal must not cancel. After a signal, they have --command-timeout left, so that the program also ends without a cluster.</summary>
     public static async Task FinishAsync(Invocation call, Func<CancellationToken, Task> send)
     {
-        var timeout = call.Line.GetValue<TimeSpan>("--command-timeout") is { Ticks: > 0 } given ? LongTimes.Limit(given) : Timeout.InfiniteTimeSpan;
+        var timeout = call.Line.GetValue<TimeSpan>("--command-timeout") is { Ticks: > 0 } given
+            ? LongTimes.Limit(given)
+            : Timeout.InfiniteTimeSpan;
         using var limit = new CancellationTokenSource();
         await using var registration = call.Stopping.Register(() => limit.CancelAfter(timeout));
         try
         {
             await send(limit.Token);
         }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && limit.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is OperationCanceledException or GrpcException && limit.IsCancellationRequested)
         {
             throw new CtlException(ExitCode.Error, "context deadline exceeded");
         }

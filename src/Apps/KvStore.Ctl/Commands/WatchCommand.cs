@@ -10,25 +10,36 @@ internal static class WatchCommand
     private const string Compacted = "etcdserver: mvcc: required revision has been compacted";
     private const string Future = "etcdserver: mvcc: required revision is a future revision";
 
-    public static Command Definition { get; } = new CtlCommand("watch", "Watches events stream on keys or prefixes", "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]")
-    {
-        Flags = () =>
-        [
-            ValueDisplay.DecodeFlag(),
-            Flag.Boolean("--interactive", "Interactive mode", letter: 'i'),
-            Flag.Boolean("--prefix", "Watch on a prefix if prefix is set"),
-            Flag.Boolean("--prev-kv", "get the previous key-value pair before the event happens"),
-            Flag.Boolean("--progress-notify", "get periodic watch progress notification from server"),
-            Flag.Integer("--rev", "0", "Revision to start watching"),
-            .. ValueDisplay.DetailFlags(),
-        ],
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand(
+            "watch",
+            "Watches events stream on keys or prefixes",
+            "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]"
+        )
+        {
+            Flags = () =>
+                [
+                    ValueDisplay.DecodeFlag(),
+                    Flag.Boolean("--interactive", "Interactive mode", letter: 'i'),
+                    Flag.Boolean("--prefix", "Watch on a prefix if prefix is set"),
+                    Flag.Boolean("--prev-kv", "get the previous key-value pair before the event happens"),
+                    Flag.Boolean("--progress-notify", "get periodic watch progress notification from server"),
+                    Flag.Integer("--rev", "0", "Revision to start watching"),
+                    .. ValueDisplay.DetailFlags(),
+                ],
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
-        if (string.IsNullOrEmpty(Variable(call, "WATCH_KEY")) && Variable(call, "WATCH_RANGE_END") is { Length: > 0 } end)
-            throw new CtlException(ExitCode.BadArguments, $"ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={GoText.Quote(end)}");
+        if (
+            string.IsNullOrEmpty(Variable(call, "WATCH_KEY"))
+            && Variable(call, "WATCH_RANGE_END") is { Length: > 0 } end
+        )
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={GoText.Quote(end)}"
+            );
         call.Environment.EndWithReader();
         var display = ValueDisplay.Of(call.Line, call);
         if (call.Line.GetValue<bool>("--interactive"))
@@ -54,7 +65,11 @@ internal static class WatchCommand
         while (true)
         {
             // On another thread, because a watch may fail while the user types nothing.
-            var first = await Task.WhenAny(Task.Run(() => GoLines.TryRead(call.Input, out var line) ? line : null), failure.Task).WaitAsync(call.Stopping);
+            var first = await Task.WhenAny(
+                    Task.Run(() => GoLines.TryRead(call.Input, out var line) ? line : null),
+                    failure.Task
+                )
+                .WaitAsync(call.Stopping);
             var text = await first
                 ?? throw new CtlException(ExitCode.InvalidInput, "error reading watch request line: EOF");
             text = text.TrimEnd('\r');
@@ -79,7 +94,13 @@ internal static class WatchCommand
         }
     }
 
-    private static Watcher? Start(Invocation call, List<string> words, string text, ValueDisplay? display, TaskCompletionSource<string?> failure)
+    private static Watcher? Start(
+        Invocation call,
+        List<string> words,
+        string text,
+        ValueDisplay? display,
+        TaskCompletionSource<string?> failure
+    )
     {
         if (words.Count < 2 && string.IsNullOrEmpty(Variable(call, "WATCH_KEY")))
         {
@@ -115,7 +136,12 @@ internal static class WatchCommand
     }
 
     private static async Task FollowOrFailAsync(
-        Invocation call, Watcher watcher, IReadOnlyList<string> program, ValueDisplay? display, TaskCompletionSource<string?> failure)
+        Invocation call,
+        Watcher watcher,
+        IReadOnlyList<string> program,
+        ValueDisplay? display,
+        TaskCompletionSource<string?> failure
+    )
     {
         try
         {
@@ -131,7 +157,12 @@ internal static class WatchCommand
         }
     }
 
-    private static async Task FollowAsync(Invocation call, Watcher watcher, IReadOnlyList<string> program, ValueDisplay? display)
+    private static async Task FollowAsync(
+        Invocation call,
+        Watcher watcher,
+        IReadOnlyList<string> program,
+        ValueDisplay? display
+    )
     {
         await foreach (var answer in watcher.ReadAllAsync(call.Stopping))
         {
@@ -161,7 +192,12 @@ internal static class WatchCommand
         return answer.CancelReason.Length > 0 ? GoText.Of(answer.CancelReason) : Future;
     }
 
-    private static async Task ExecuteAsync(Invocation call, IReadOnlyList<string> program, WatchResponse answer, Event change)
+    private static async Task ExecuteAsync(
+        Invocation call,
+        IReadOnlyList<string> program,
+        WatchResponse answer,
+        Event change
+    )
     {
         var shown = $"[{string.Join(' ', program.Select(GoText.Quote))}]";
         try
@@ -174,7 +210,12 @@ internal static class WatchCommand
                 ("ETCD_WATCH_VALUE", GoText.Quote(GoText.OfBytes(change.Kv.Value))),
             ];
             // A signal ends only the wait: the terminal sends its signals to the program too.
-            if (await ChildProgram.RunAsync(program, hasInput: true, variables, CancellationToken.None).WaitAsync(call.Stopping) is not { } failure)
+            if (
+                await ChildProgram
+                    .RunAsync(program, hasInput: true, variables, CancellationToken.None)
+                    .WaitAsync(call.Stopping)
+                is not { } failure
+            )
                 return;
             Complain(call, $"command {shown} error ({failure.Message})");
         }
@@ -193,7 +234,9 @@ internal static class WatchCommand
     }
 
     private static string? Variable(Invocation call, string name) =>
-        call.Environment.Variables.GetValueOrDefault("KVCTL_" + name) is { Length: > 0 } ours ? ours : call.Environment.Variables.GetValueOrDefault("ETCDCTL_" + name);
+        call.Environment.Variables.GetValueOrDefault("KVCTL_" + name) is { Length: > 0 } ours
+            ? ours
+            : call.Environment.Variables.GetValueOrDefault("ETCDCTL_" + name);
 }
 
 /// <summary>The arguments of a watch: what to watch, and a program to run for each event.</summary>
@@ -208,23 +251,40 @@ internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<
     /// <param name="end">The default end of the range, from the environment.</param>
     public static WatchArguments Of(ParseResult line, string? key, string? end)
     {
-        var behind = line.Tokens.SkipWhile(static token => token.Type != TokenType.DoubleDash).Select(static token => token.Value).ToList();
+        var behind = line
+            .Tokens.SkipWhile(static token => token.Type != TokenType.DoubleDash)
+            .Select(static token => token.Value)
+            .ToList();
         var program = behind.Skip(1).ToList();
         var own = line.GetRequiredValue(CtlCommand.Words).SkipLast(program.Count).ToList();
         if (behind.Count == 1)
-            throw new CtlException(ExitCode.BadArguments, "bad number of arguments (found separator --, but no commands)");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "bad number of arguments (found separator --, but no commands)"
+            );
         if (!string.IsNullOrEmpty(key))
         {
             if (own.Count > 0)
-                throw new CtlException(ExitCode.BadArguments, "bad number of arguments (found conflicting environment key)");
+                throw new CtlException(
+                    ExitCode.BadArguments,
+                    "bad number of arguments (found conflicting environment key)"
+                );
             own = string.IsNullOrEmpty(end) ? [key] : [key, end];
         }
 
         if (own.Count == 0)
             throw new CtlException(ExitCode.BadArguments, "bad number of arguments");
         var rangeEnd = own.Count == 2 ? own[1] : "";
-        var conflict = own.Count == 2 && line.GetValue<bool>("--prefix") ? "`range_end` and `--prefix` are mutually exclusive" : null;
-        var keys = KeyArguments.Of(GoText.ToBytes(own[0]), GoText.ToBytes(rangeEnd), line.GetValue<bool>("--prefix"), fromKey: false);
+        var conflict =
+            own.Count == 2 && line.GetValue<bool>("--prefix")
+                ? "`range_end` and `--prefix` are mutually exclusive"
+                : null;
+        var keys = KeyArguments.Of(
+            GoText.ToBytes(own[0]),
+            GoText.ToBytes(rangeEnd),
+            line.GetValue<bool>("--prefix"),
+            fromKey: false
+        );
         var request = new WatchCreateRequest
         {
             Key = keys.Key,

@@ -43,48 +43,69 @@ internal sealed class ConsoleApi : IDisposable
 
     public ClusterMonitor Monitor { get; }
 
-    private MaintenanceActions Actions => _mayWrite
-        ? new MaintenanceActions(Client, Monitor)
-        : throw new ConsoleException(HttpStatusCode.Forbidden, $"the console {(_mayEdit ? "may only edit keys" : "is read-only")}; start it with --write");
+    private MaintenanceActions Actions =>
+        _mayWrite
+            ? new MaintenanceActions(Client, Monitor)
+            : throw new ConsoleException(
+                HttpStatusCode.Forbidden,
+                $"the console {(_mayEdit ? "may only edit keys" : "is read-only")}; start it with --write"
+            );
 
-    private KeyEdits Edits => _mayEdit
-        ? new KeyEdits(Client)
-        : throw new ConsoleException(HttpStatusCode.Forbidden, "the console may not change keys; start it with --edit");
+    private KeyEdits Edits =>
+        _mayEdit
+            ? new KeyEdits(Client)
+            : throw new ConsoleException(
+                HttpStatusCode.Forbidden,
+                "the console may not change keys; start it with --edit"
+            );
 
     private KeyScans Scans => new(_keys, _access, _pace, Client.Options.Time);
 
-    public Task<JsonObject> AnswerAsync(string name, ConsoleRequest request, CancellationToken cancellation) => name switch
-    {
-        "session" => Task.FromResult(new JsonObject { ["mayWrite"] = _mayWrite, ["mayEdit"] = _mayEdit, ["user"] = _access.OwnName }),
-        "cluster" => Monitor.ReportAsync(request.Integer("after"), cancellation),
-        "tree" => new KeyTree(_keys, _access, Client.Options.Time).ListAsync(request, cancellation),
-        "sizes" => new FolderSizes(Client, _pace).ReadAsync(request, cancellation),
-        "value" => new KeyHistory(_keys, Client).ValueAsync(request, cancellation),
-        "history" => new KeyHistory(_keys, Client).ListAsync(request, cancellation),
-        "leases" => new LeaseLists(Client).PageAsync(request, cancellation),
-        "lease" => new LeaseLists(Client).KeysAsync(request.Id("id"), cancellation),
-        "users" => _access.UsersAsync(request, cancellation),
-        "roles" => _access.RolesAsync(request, cancellation),
-        "top" => TopFigures.ReadAsync(_top, request, cancellation),
-        "limits" => LimitLists.ReadAsync(Client, cancellation),
-        "doctor" => _doctor.ReadAsync(cancellation),
-        "edit" => Edits.PutAsync(request, cancellation),
-        "delete" => Edits.DeleteAsync(request, cancellation),
-        "disarm" => Actions.DisarmAsync(request.Id("member"), request.Text("alarm"), cancellation),
-        "compact" => Actions.CompactAsync(request.Integer("revision"), cancellation),
-        "defragment" => Actions.DefragmentAsync(request.Id("member"), cancellation),
-        _ => throw new ConsoleException(HttpStatusCode.NotFound, "unknown call"),
-    };
+    public Task<JsonObject> AnswerAsync(string name, ConsoleRequest request, CancellationToken cancellation) =>
+        name switch
+        {
+            "session" => Task.FromResult(
+                new JsonObject
+                {
+                    ["mayWrite"] = _mayWrite,
+                    ["mayEdit"] = _mayEdit,
+                    ["user"] = _access.OwnName,
+                }
+            ),
+            "cluster" => Monitor.ReportAsync(request.Integer("after"), cancellation),
+            "tree" => new KeyTree(_keys, _access, Client.Options.Time).ListAsync(request, cancellation),
+            "sizes" => new FolderSizes(Client, _pace).ReadAsync(request, cancellation),
+            "value" => new KeyHistory(_keys, Client).ValueAsync(request, cancellation),
+            "history" => new KeyHistory(_keys, Client).ListAsync(request, cancellation),
+            "leases" => new LeaseLists(Client).PageAsync(request, cancellation),
+            "lease" => new LeaseLists(Client).KeysAsync(request.Id("id"), cancellation),
+            "users" => _access.UsersAsync(request, cancellation),
+            "roles" => _access.RolesAsync(request, cancellation),
+            "top" => TopFigures.ReadAsync(_top, request, cancellation),
+            "limits" => LimitLists.ReadAsync(Client, cancellation),
+            "doctor" => _doctor.ReadAsync(cancellation),
+            "edit" => Edits.PutAsync(request, cancellation),
+            "delete" => Edits.DeleteAsync(request, cancellation),
+            "disarm" => Actions.DisarmAsync(request.Id("member"), request.Text("alarm"), cancellation),
+            "compact" => Actions.CompactAsync(request.Integer("revision"), cancellation),
+            "defragment" => Actions.DefragmentAsync(request.Id("member"), cancellation),
+            _ => throw new ConsoleException(HttpStatusCode.NotFound, "unknown call"),
+        };
 
     /// <summary>The calls that answer with many lines. Null for the others.</summary>
-    public IAsyncEnumerable<JsonObject>? LinesOf(string name, ConsoleRequest request, CancellationToken cancellation) => name switch
-    {
-        "watch" => LiveChanges.ReadAsync(
-            Client, KeyRange.Prefix(request.Bytes("prefix")), request.IsSet("decode") ? new WatchedValues(_keys, Client.Options.Time) : null, cancellation),
-        "search" => Scans.SearchAsync(request, cancellation),
-        "measure" => Scans.MeasureAsync(request, cancellation),
-        _ => null,
-    };
+    public IAsyncEnumerable<JsonObject>? LinesOf(string name, ConsoleRequest request, CancellationToken cancellation) =>
+        name switch
+        {
+            "watch" => LiveChanges.ReadAsync(
+                Client,
+                KeyRange.Prefix(request.Bytes("prefix")),
+                request.IsSet("decode") ? new WatchedValues(_keys, Client.Options.Time) : null,
+                cancellation
+            ),
+            "search" => Scans.SearchAsync(request, cancellation),
+            "measure" => Scans.MeasureAsync(request, cancellation),
+            _ => null,
+        };
 
     public void Dispose()
     {

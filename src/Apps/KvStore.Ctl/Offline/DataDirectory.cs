@@ -11,15 +11,25 @@ internal static class DataDirectory
 {
     private static readonly TimeSpan LockRetryInterval = TimeSpan.FromMilliseconds(100); // short enough that the user does not notice it
 
-    public static Option<string> Flag { get; } = KvStore.Ctl.Flag.Text("--data-dir", "", "Path to the server's data directory");
+    public static Option<string> Flag { get; } =
+        KvStore.Ctl.Flag.Text("--data-dir", "", "Path to the server's data directory");
 
-    public static Option<string> WalFlag { get; } = KvStore.Ctl.Flag.Text("--wal-dir", "", "Path to the WAL directory, if the server uses --wal-dir");
+    public static Option<string> WalFlag { get; } =
+        KvStore.Ctl.Flag.Text("--wal-dir", "", "Path to the WAL directory, if the server uses --wal-dir");
 
-    public static Option<TimeSpan> Timeout { get; } = KvStore.Ctl.Flag.Duration("--timeout", "10s", "time to wait to obtain a file lock on db file, 0 to block indefinitely");
+    public static Option<TimeSpan> Timeout { get; } =
+        KvStore.Ctl.Flag.Duration(
+            "--timeout",
+            "10s",
+            "time to wait to obtain a file lock on db file, 0 to block indefinitely"
+        );
 
     /// <summary>Runs an action on the data directory. If another process uses it, tries again until `--timeout`.</summary>
     /// <exception cref="StorageException">The data directory cannot be used.</exception>
-    public static async Task<T> WithAsync<T>(Invocation call, Func<IFileSystem, IOrderedStoreProvider, NodeOptions, T> act)
+    public static async Task<T> WithAsync<T>(
+        Invocation call,
+        Func<IFileSystem, IOrderedStoreProvider, NodeOptions, T> act
+    )
     {
         var files = new OsFileSystem();
         var given = Options(call.Line);
@@ -32,7 +42,10 @@ internal static class DataDirectory
             {
                 return act(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), options);
             }
-            catch (StorageException refused) when (refused.Failure == StorageFailure.Locked && (limit == TimeSpan.Zero || Stopwatch.GetElapsedTime(started) < limit))
+            catch (StorageException refused)
+                when (refused.Failure == StorageFailure.Locked
+                    && (limit == TimeSpan.Zero || Stopwatch.GetElapsedTime(started) < limit)
+                )
             {
                 await Task.Delay(LockRetryInterval, call.Stopping);
             }
@@ -42,7 +55,15 @@ internal static class DataDirectory
     /// <summary>The directories as the flags name them.</summary>
     public static NodeOptions Options(ParseResult flags)
     {
-        var options = new NodeOptions { DataDirectory = Path.GetFullPath(GoText.ToUnicode(flags.GetRequiredValue(Flag))) };
-        return flags.GetRequiredValue(WalFlag) is { Length: > 0 } log ? options with { WalDirectory = Path.GetFullPath(GoText.ToUnicode(log)) } : options;
+        var options = new NodeOptions
+        {
+            DataDirectory = Path.GetFullPath(GoText.ToUnicode(flags.GetRequiredValue(Flag))),
+        };
+        return flags.GetRequiredValue(WalFlag) is { Length: > 0 } log
+            ? options with
+            {
+                WalDirectory = Path.GetFullPath(GoText.ToUnicode(log)),
+            }
+            : options;
     }
 }

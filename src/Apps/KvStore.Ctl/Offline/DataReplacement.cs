@@ -35,25 +35,37 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// <summary>The member's own data is the source, so no refusal may advise to move it away.</summary>
     public bool IsRecovery { get; init; }
 
-    private NodeOptions Staged => _hasOwnLog ? new() { DataDirectory = _work, WalDirectory = live.WalDirectory + ".restoring" } : new() { DataDirectory = _work };
+    private NodeOptions Staged =>
+        _hasOwnLog
+            ? new() { DataDirectory = _work, WalDirectory = live.WalDirectory + ".restoring" }
+            : new() { DataDirectory = _work };
 
     /// <summary>As the mark has it. Empty for a log in member/.</summary>
     private string Log => _hasOwnLog ? Uri.EscapeDataString(live.WalDirectory) : "";
 
-    private string MoveAway => IsRecovery ? "recover another member, or restore a backup" : $"move {live.MemberDirectory} away, and run this again";
+    private string MoveAway =>
+        IsRecovery
+            ? "recover another member, or restore a backup"
+            : $"move {live.MemberDirectory} away, and run this again";
 
     private string Act => IsRecovery ? "member recover" : "--replace";
 
     /// <summary>For directories that cannot be exchanged.</summary>
-    private string InPlace => IsRecovery
-        ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
-        : "move the old data away, and restore without --replace";
+    private string InPlace =>
+        IsRecovery
+            ? "keep a copy of the member's directories, and start it once with --force-new-cluster"
+            : "move the old data away, and restore without --replace";
 
     /// <param name="plan">The new cluster.</param>
     /// <param name="source">Names the data and its bump. Null if these are not known yet, or if there is no bump: the member then gets new data in any case.</param>
     /// <param name="verify">Reads all of the source, for a dry run.</param>
     /// <param name="fill">Writes the source to an empty store.</param>
-    public Outcome Run(BootstrapPlan plan, string? source, Func<RestoredData> verify, Func<IOrderedStore, RestoredData> fill)
+    public Outcome Run(
+        BootstrapPlan plan,
+        string? source,
+        Func<RestoredData> verify,
+        Func<IOrderedStore, RestoredData> fill
+    )
     {
         using var only = Begin();
         var last = ReadMark(live);
@@ -61,7 +73,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         if (isRepeated || IsUnfinished(last))
             CheckSameLog(last!);
         if (isRepeated && !IsUnfinished(last))
-            return Outcome.Unchanged($"{live.DataDirectory} was already restored from this, at revision {last!.Revision}");
+            return Outcome.Unchanged(
+                $"{live.DataDirectory} was already restored from this, at revision {last!.Revision}"
+            );
         if (Outcome.IsDryRun(call))
         {
             if (!IsUnfinished(last) && FindStaged() is null)
@@ -86,7 +100,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         using var only = Begin();
         var last = ReadMark(live);
         if (Outcome.IsDryRun(call) && (IsUnfinished(last) || FindStaged() is not null))
-            return Outcome.Changed($"an earlier run on {live.DataDirectory} was interrupted, and would be finished or repeated");
+            return Outcome.Changed(
+                $"an earlier run on {live.DataDirectory} was interrupted, and would be finished or repeated"
+            );
         if (IsUnfinished(last))
         {
             CheckSameLog(last!);
@@ -97,17 +113,21 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         if (!Outcome.IsDryRun(call))
             RemoveStaged();
         CheckLog();
-        return work((plan, revision, fill) =>
-        {
-            // A dry run refuses only now, because it must show the data of every member.
-            CheckPlaces();
-            CheckExchange(WorkingCopy.PlaceIn(live));
-            return Outcome.IsDryRun(call) ? Outcome.Changed(Described(plan, revision)) : Done(plan, Replace(plan, last, store =>
+        return work(
+            (plan, revision, fill) =>
             {
-                fill(store);
-                return new RestoredData(revision, Source: null);
-            }));
-        });
+                // A dry run refuses only now, because it must show the data of every member.
+                CheckPlaces();
+                CheckExchange(WorkingCopy.PlaceIn(live));
+                return Outcome.IsDryRun(call)
+                    ? Outcome.Changed(Described(plan, revision))
+                    : Done(plan, Replace(plan, last, store =>
+                        {
+                            fill(store);
+                            return new RestoredData(revision, Source: null);
+                        }));
+            }
+        );
     }
 
     private DirectoryLock? Begin()
@@ -128,21 +148,42 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
     private void CheckPlaces()
     {
-        static bool IsIn(string inner, string outer) => (inner + "/").StartsWith(outer.TrimEnd('/') + "/", StringComparison.Ordinal);
+        static bool IsIn(string inner, string outer) =>
+            (inner + "/").StartsWith(outer.TrimEnd('/') + "/", StringComparison.Ordinal);
 
-        if (_hasOwnLog && (IsIn(live.WalDirectory, live.MemberDirectory) || IsIn(live.WalDirectory, _work) || IsIn(live.DataDirectory, live.WalDirectory)))
+        if (
+            _hasOwnLog
+            && (
+                IsIn(live.WalDirectory, live.MemberDirectory)
+                || IsIn(live.WalDirectory, _work)
+                || IsIn(live.DataDirectory, live.WalDirectory)
+            )
+        )
             throw Outcome.Refusal($"{Act} cannot exchange a log in {live.WalDirectory}; {InPlace}");
-        foreach (var path in new[] { live.MemberDirectory, live.WalDirectory, _work, Staged.MemberDirectory, Staged.WalDirectory })
+        foreach (
+            var path in new[]
+            {
+                live.MemberDirectory,
+                live.WalDirectory,
+                _work,
+                Staged.MemberDirectory,
+                Staged.WalDirectory,
+            }
+        )
         {
             if (FileNames.Obstacle(path) is { } obstacle)
-                throw Outcome.Refusal($"{Act} must rename {path}, but it is {obstacle}; give the member a plain directory, or {InPlace}");
+                throw Outcome.Refusal(
+                    $"{Act} must rename {path}, but it is {obstacle}; give the member a plain directory, or {InPlace}"
+                );
         }
     }
 
     private void CheckExchange(string scratch)
     {
         if (Path.Exists(live.MemberDirectory) && !FileNames.CanExchangeIn(scratch))
-            throw Outcome.Refusal($"the file system of {live.DataDirectory} cannot exchange two directories; {(IsRecovery ? InPlace : MoveAway)}");
+            throw Outcome.Refusal(
+                $"the file system of {live.DataDirectory} cannot exchange two directories; {(IsRecovery ? InPlace : MoveAway)}"
+            );
     }
 
     /// <summary>A log that stayed in another place would be applied to the new store.</summary>
@@ -150,8 +191,14 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     {
         bool HasFiles(string directory) => _files.List(directory).Any(static name => name != "LOCK");
 
-        if (HasFiles(live.StoreDirectory) && !HasFiles(live.WalDirectory) && !HasFiles(TakeoverFiles.InUse(_files, live).WalDirectory))
-            throw Outcome.Refusal($"the member has no log in {live.WalDirectory}; give its --wal-dir. If the log is lost, {MoveAway}");
+        if (
+            HasFiles(live.StoreDirectory)
+            && !HasFiles(live.WalDirectory)
+            && !HasFiles(TakeoverFiles.InUse(_files, live).WalDirectory)
+        )
+            throw Outcome.Refusal(
+                $"the member has no log in {live.WalDirectory}; give its --wal-dir. If the log is lost, {MoveAway}"
+            );
     }
 
     private Mark Replace(BootstrapPlan plan, Mark? last, Func<IOrderedStore, RestoredData> fill)
@@ -189,7 +236,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         }
         catch (StorageException refused) when (refused.Failure == StorageFailure.Locked)
         {
-            throw Outcome.Refusal($"a running member uses {live.DataDirectory}; stop it first (systemctl stop kvstore)");
+            throw Outcome.Refusal(
+                $"a running member uses {live.DataDirectory}; stop it first (systemctl stop kvstore)"
+            );
         }
     }
 
@@ -199,10 +248,22 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         _files.CreateDirectory(_work);
         CheckExchange(_work);
         RestoredData data = default;
-        SnapshotRestore.Run(_files, new RocksOrderedStoreProvider(new RocksStoreOptions()), NoTrace.Instance, store => (data = Above(last, fill(store))).Revision, plan, Staged);
+        SnapshotRestore.Run(
+            _files,
+            new RocksOrderedStoreProvider(new RocksStoreOptions()),
+            NoTrace.Instance,
+            store => (data = Above(last, fill(store))).Revision,
+            plan,
+            Staged
+        );
         var mark = new Mark(data.Source is null ? "" : WithMember(plan, data.Source), data.Revision, FreeName(), Log);
         var text = FormattableString.Invariant($"{mark.Source}\n{mark.Revision.Value}\n{mark.Kept}\n{mark.Log}\n");
-        SmallFiles.Create(Staged.MemberDirectory + MarkName, Encoding.UTF8.GetBytes(text), SmallFiles.Private, owner: null);
+        SmallFiles.Create(
+            Staged.MemberDirectory + MarkName,
+            Encoding.UTF8.GetBytes(text),
+            SmallFiles.Private,
+            owner: null
+        );
         _files.SyncDirectory(Staged.MemberDirectory);
         _files.Create($"{_work}/{mark.Kept}").Dispose();
         _files.SyncDirectory(_work);
@@ -219,7 +280,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         var path = live.DataDirectory;
         for (; !Path.Exists(path); path = Path.GetDirectoryName(path)!)
             missing.Push(path);
-        FileOwner? owner = Environment.IsPrivilegedProcess ? FileOwner.Of(Path.Exists(live.MemberDirectory) ? live.MemberDirectory : path) : null;
+        FileOwner? owner = Environment.IsPrivilegedProcess
+            ? FileOwner.Of(Path.Exists(live.MemberDirectory) ? live.MemberDirectory : path)
+            : null;
         foreach (var directory in missing)
         {
             _files.CreateDirectory(directory);
@@ -263,14 +326,20 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
     /// <summary>The mark of complete new data that was not exchanged. Refuses if restoring/ may have the old data instead.</summary>
     private Mark? FindStaged()
     {
-        var kept = _files.List(_work).FirstOrDefault(static name => name.StartsWith(KeptPrefix, StringComparison.Ordinal));
+        var kept = _files
+            .List(_work)
+            .FirstOrDefault(static name => name.StartsWith(KeptPrefix, StringComparison.Ordinal));
         if (kept is null || !Directory.Exists(Staged.MemberDirectory))
             return null;
         if (ReadMark(Staged) is not { } staged || staged.Kept != kept)
-            throw Outcome.Refusal($"{_work} may have the only copy of the old data, from a restore that was interrupted; move it away, and run this again");
+            throw Outcome.Refusal(
+                $"{_work} may have the only copy of the old data, from a restore that was interrupted; move it away, and run this again"
+            );
         return staged.Log == Log || !Directory.Exists($"{Uri.UnescapeDataString(staged.Log)}.{kept}")
             ? staged
-            : throw Outcome.Refusal($"a restore with --wal-dir {Uri.UnescapeDataString(staged.Log)} was interrupted; run it again with that flag");
+            : throw Outcome.Refusal(
+                $"a restore with --wal-dir {Uri.UnescapeDataString(staged.Log)} was interrupted; run it again with that flag"
+            );
     }
 
     private void RemoveStaged()
@@ -299,28 +368,45 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
 
     private string FreeName()
     {
-        var name = string.Create(CultureInfo.InvariantCulture, $"{KeptPrefix}{call.Environment.Time.GetUtcNow():yyyyMMdd'T'HHmmss'Z'}");
+        var name = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{KeptPrefix}{call.Environment.Time.GetUtcNow():yyyyMMdd'T'HHmmss'Z'}"
+        );
         var last = ReadMark(live)?.Kept;
-        return Enumerable.Range(1, int.MaxValue - 1).Select(count => count == 1 ? name : FormattableString.Invariant($"{name}-{count}"))
-            .First(free => free != last && !Path.Exists($"{live.DataDirectory}/{free}") && !Path.Exists($"{live.WalDirectory}.{free}"));
+        return Enumerable
+            .Range(1, int.MaxValue - 1)
+            .Select(count => count == 1 ? name : FormattableString.Invariant($"{name}-{count}"))
+            .First(free =>
+                free != last
+                && !Path.Exists($"{live.DataDirectory}/{free}")
+                && !Path.Exists($"{live.WalDirectory}.{free}")
+            );
     }
 
     /// <summary>Clients may have seen the revisions of the last restore, unless that was from the same source.</summary>
     private static RestoredData Above(Mark? last, RestoredData data) =>
-        data.Source is null || last is null || data.Revision > last.Revision || last.Source.StartsWith(data.Source + " ", StringComparison.Ordinal)
+        data.Source is null
+        || last is null
+        || data.Revision > last.Revision
+        || last.Source.StartsWith(data.Source + " ", StringComparison.Ordinal)
             ? data
-            : throw Outcome.Refusal($"the new revision {data.Revision} is not above {last.Revision}, that of the last restore; choose a higher bump (kvctl snapshot bump)");
+            : throw Outcome.Refusal(
+                $"the new revision {data.Revision} is not above {last.Revision}, that of the last restore; choose a higher bump (kvctl snapshot bump)"
+            );
 
     /// <summary>Null also for a damaged file, because a restore is the remedy for damage.</summary>
     private static Mark? ReadMark(NodeOptions data)
     {
         try
         {
-            return SmallFiles.ReadText(data.MemberDirectory + MarkName, MarkBytesMax).Split('\n') is [var source, var number, var kept, var log, ""]
+            return
+                SmallFiles.ReadText(data.MemberDirectory + MarkName, MarkBytesMax).Split('\n')
+                    is [var source, var number, var kept, var log, ""]
                 && long.TryParse(number, CultureInfo.InvariantCulture, out var revision)
-                && kept.StartsWith(KeptPrefix, StringComparison.Ordinal) && !kept.Contains('/', StringComparison.Ordinal)
-                    ? new Mark(source, new Revision(revision), kept, log)
-                    : null;
+                && kept.StartsWith(KeptPrefix, StringComparison.Ordinal)
+                && !kept.Contains('/', StringComparison.Ordinal)
+                ? new Mark(source, new Revision(revision), kept, log)
+                : null;
         }
         catch (IOException)
         {
@@ -328,16 +414,23 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         }
     }
 
-    private static string WithMember(BootstrapPlan plan, string source) => $"{source} member {plan.Self} cluster {plan.Cluster}";
+    private static string WithMember(BootstrapPlan plan, string source) =>
+        $"{source} member {plan.Self} cluster {plan.Cluster}";
 
     private string KeptOf(Mark mark) => $"{live.DataDirectory}/{mark.Kept}";
 
-    private string Described(BootstrapPlan plan, Revision revision) => $"{live.DataDirectory} is restored at revision {revision}, as member {plan.Self} of cluster {plan.Cluster}";
+    private string Described(BootstrapPlan plan, Revision revision) =>
+        $"{live.DataDirectory} is restored at revision {revision}, as member {plan.Self} of cluster {plan.Cluster}";
 
     private Outcome Done(BootstrapPlan plan, Mark mark)
     {
-        var kept = string.Join(" and ", new[] { KeptOf(mark), $"{live.WalDirectory}.{mark.Kept}" }.Where(Directory.Exists));
-        return Outcome.Changed(Described(plan, mark.Revision) + (kept.Length > 0 ? $"; the old data is in {kept}" : ""));
+        var kept = string.Join(
+            " and ",
+            new[] { KeptOf(mark), $"{live.WalDirectory}.{mark.Kept}" }.Where(Directory.Exists)
+        );
+        return Outcome.Changed(
+            Described(plan, mark.Revision) + (kept.Length > 0 ? $"; the old data is in {kept}" : "")
+        );
     }
 
     private sealed record Mark(string Source, Revision Revision, string Kept, string Log);

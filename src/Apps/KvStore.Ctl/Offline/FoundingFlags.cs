@@ -8,9 +8,21 @@ internal static class FoundingFlags
 {
     public static IReadOnlyList<Option> All { get; } =
     [
-        Flag.Text("--initial-advertise-peer-urls", "http://localhost:2380", "List of this member's peer URLs to advertise to the rest of the cluster"),
-        Flag.Text("--initial-cluster", "default=http://localhost:2380", "Initial cluster configuration for restore bootstrap"),
-        Flag.Text("--initial-cluster-token", "etcd-cluster", "Initial cluster token for the etcd cluster during restore bootstrap"),
+        Flag.Text(
+            "--initial-advertise-peer-urls",
+            "http://localhost:2380",
+            "List of this member's peer URLs to advertise to the rest of the cluster"
+        ),
+        Flag.Text(
+            "--initial-cluster",
+            "default=http://localhost:2380",
+            "Initial cluster configuration for restore bootstrap"
+        ),
+        Flag.Text(
+            "--initial-cluster-token",
+            "etcd-cluster",
+            "Initial cluster token for the etcd cluster during restore bootstrap"
+        ),
         Flag.Text("--name", "default", "Human-readable name for this member"),
     ];
 
@@ -21,22 +33,43 @@ internal static class FoundingFlags
         var cluster = new SortedDictionary<string, List<string>>(StringComparer.Ordinal);
         foreach (var entry in Flag.Split(flags["--initial-cluster"]))
         {
-            var (name, url) = entry.IndexOf('=', StringComparison.Ordinal) is >= 0 and var at ? (entry[..at], entry[(at + 1)..]) : (entry, "");
+            var (name, url) = entry.IndexOf('=', StringComparison.Ordinal) is >= 0 and var at
+                ? (entry[..at], entry[(at + 1)..])
+                : (entry, "");
             if (!cluster.TryGetValue(name, out var urls))
                 cluster.Add(name, urls = []);
             urls.Add(PeerUrl(url, isOwn: name == self));
         }
 
         if (!cluster.TryGetValue(self, out var own))
-            throw new CtlException(ExitCode.Error, $"couldn't find local name {GoText.Quote(self)} in the initial cluster configuration");
-        List<string> advertised = [.. Flag.Split(flags["--initial-advertise-peer-urls"]).Select(url => PeerUrl(url, isOwn: true))];
-        if (!await SameMember.IsAtAsync([.. own.Select(GoText.ToUnicode)], [.. advertised.Select(GoText.ToUnicode)], SameMember.Patience, onUnresolved: null, stopping))
+            throw new CtlException(
+                ExitCode.Error,
+                $"couldn't find local name {GoText.Quote(self)} in the initial cluster configuration"
+            );
+        List<string> advertised =
+        [
+            .. Flag.Split(flags["--initial-advertise-peer-urls"]).Select(url => PeerUrl(url, isOwn: true)),
+        ];
+        if (
+            !await SameMember.IsAtAsync(
+                [.. own.Select(GoText.ToUnicode)],
+                [.. advertised.Select(GoText.ToUnicode)],
+                SameMember.Patience,
+                onUnresolved: null,
+                stopping
+            )
+        )
             CheckAdvertised(self, own, advertised);
         CheckDistinct(cluster);
         return BootstrapPlan.Found(
-            [.. cluster.Select(entry => (GoText.ToUnicode(entry.Key), (IReadOnlyList<string>)[.. entry.Value.Select(GoText.ToUnicode)]))],
+            [
+                .. cluster.Select(entry =>
+                    (GoText.ToUnicode(entry.Key), (IReadOnlyList<string>)[.. entry.Value.Select(GoText.ToUnicode)])
+                ),
+            ],
             GoText.ToUnicode(flags["--initial-cluster-token"]),
-            GoText.ToUnicode(self));
+            GoText.ToUnicode(self)
+        );
     }
 
     private static void CheckAdvertised(string self, List<string> own, List<string> advertised)
@@ -48,14 +81,16 @@ internal static class FoundingFlags
         {
             throw new CtlException(
                 ExitCode.Error,
-                $"--initial-cluster has {string.Join(',', missing)} but missing from --initial-advertise-peer-urls={string.Join(',', advertised)} ({Unequal(advertised, own)})");
+                $"--initial-cluster has {string.Join(',', missing)} but missing from --initial-advertise-peer-urls={string.Join(',', advertised)} ({Unequal(advertised, own)})"
+            );
         }
 
         if (advertised.Find(url => !own.Contains(url)) is { } extra)
         {
             throw new CtlException(
                 ExitCode.Error,
-                $"--initial-advertise-peer-urls has {extra} but missing from --initial-cluster={string.Join(',', advertised.Select(url => $"{self}={url}"))}");
+                $"--initial-advertise-peer-urls has {extra} but missing from --initial-cluster={string.Join(',', advertised.Select(url => $"{self}={url}"))}"
+            );
         }
     }
 
@@ -82,7 +117,9 @@ internal static class FoundingFlags
     public static string PeerUrl(string text, bool isOwn = false)
     {
         var given = MemberUrl.WithoutSlash(GoText.ToUnicode(text));
-        var isRead = isOwn ? MemberUrl.TryReadOwn(given, out var url, out var problem) : MemberUrl.TryRead(given, out url, out problem);
+        var isRead = isOwn
+            ? MemberUrl.TryReadOwn(given, out var url, out var problem)
+            : MemberUrl.TryRead(given, out url, out problem);
         return isRead ? GoText.Of(url!.Text) : throw new CtlException(ExitCode.Error, GoText.Of(problem!));
     }
 }

@@ -36,7 +36,10 @@ internal sealed class ReadOnlyFile : IFile
     {
         Stopping.ThrowIfCancellationRequested();
         var read = 0;
-        while (read < destination.Length && RandomAccess.Read(_handle, destination[read..], offset + read) is > 0 and var more)
+        while (
+            read < destination.Length
+            && RandomAccess.Read(_handle, destination[read..], offset + read) is > 0 and var more
+        )
             read += more;
         Interlocked.Add(ref _bytesRead, read);
         return read;

@@ -19,7 +19,10 @@ internal sealed class RestoreTarget
             return;
         // The --initial-cluster flags of the file describe the cluster at this member's first start, so they differ between members.
         if (!_flags.IsGiven("--initial-cluster"))
-            throw new CtlException(ExitCode.BadArguments, "--env-file needs --initial-cluster with the present members; give all members the same");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "--env-file needs --initial-cluster with the present members; give all members the same"
+            );
         var path = GoText.ToUnicode(_flags.GetRequiredValue<string>("--env-file"));
         var settings = new MemberSettings(EnvironmentFile.Read(path));
         settings.RefuseConfigFile(path);
@@ -34,7 +37,11 @@ internal sealed class RestoreTarget
     [
         Flag.Text("--data-dir", "", "Path to the output data directory (NAME.etcd if none given)"),
         Outcome.DryRun,
-        Flag.Text("--env-file", "", "Take the name, the directories and the peer URLs from this file, such as /etc/kvstore/kvstore.env"),
+        Flag.Text(
+            "--env-file",
+            "",
+            "Take the name, the directories and the peer URLs from this file, such as /etc/kvstore/kvstore.env"
+        ),
         .. FoundingFlags.All,
         Flag.Boolean("--replace", "Replace the data of a stopped member, and keep the old data"),
         Flag.Text("--wal-dir", "", "Path to the WAL directory (use --data-dir if none given)"),
@@ -49,7 +56,8 @@ internal sealed class RestoreTarget
     {
         get
         {
-            static string Full(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(GoText.ToUnicode(path)));
+            static string Full(string path) =>
+                Path.TrimEndingDirectorySeparator(Path.GetFullPath(GoText.ToUnicode(path)));
 
             var options = new NodeOptions { DataDirectory = Full(DataDirectory) };
             return this["--wal-dir"] is { Length: > 0 } log ? options with { WalDirectory = Full(log) } : options;
@@ -58,7 +66,9 @@ internal sealed class RestoreTarget
 
     /// <summary>In GoText form.</summary>
     public string this[string flag] =>
-        !_flags.IsGiven(flag) && _fromFile.GetValueOrDefault(flag) is { } value ? GoText.Of(value) : _flags.GetRequiredValue<string>(flag);
+        !_flags.IsGiven(flag) && _fromFile.GetValueOrDefault(flag) is { } value
+            ? GoText.Of(value)
+            : _flags.GetRequiredValue<string>(flag);
 
     /// <summary>For a restore that does not replace, with etcdutl's error texts.</summary>
     public NodeOptions EmptyDirectories()
@@ -66,7 +76,9 @@ internal sealed class RestoreTarget
         var (data, log) = (DataDirectory, this["--wal-dir"]);
         if (Path.Exists(GoText.ToUnicode(data)) && !IsEmptyDirectory(GoText.ToUnicode(data)))
             throw new CtlException(ExitCode.Error, $"data-dir {GoText.Quote(data)} not empty or could not be read");
-        return log.Length > 0 && Path.Exists(GoText.ToUnicode(log)) ? throw new CtlException(ExitCode.Error, $"wal-dir {GoText.Quote(log)} exists") : Directories;
+        return log.Length > 0 && Path.Exists(GoText.ToUnicode(log))
+            ? throw new CtlException(ExitCode.Error, $"wal-dir {GoText.Quote(log)} exists")
+            : Directories;
     }
 
     private static bool IsEmptyDirectory(string path)

@@ -16,12 +16,15 @@ internal sealed class SnapshotDownload
     private ulong _arrived;
     private ulong _remaining;
 
-    private SnapshotDownload()
-    {
-    }
+    private SnapshotDownload() { }
 
     /// <returns>The storage version. Empty from older servers.</returns>
-    public static async Task<string> SaveAsync(KvClient client, string target, ProgressLine progress, CancellationToken stopping)
+    public static async Task<string> SaveAsync(
+        KvClient client,
+        string target,
+        ProgressLine progress,
+        CancellationToken stopping
+    )
     {
         var part = target + Unfinished;
         var download = new SnapshotDownload();
@@ -68,10 +71,13 @@ internal sealed class SnapshotDownload
         }
 
         if (!hash.GetHashAndReset().AsSpan().SequenceEqual(before.Span))
-            throw new IOException("the snapshot was damaged in transfer (SHA-256 does not match); run the command again");
+            throw new IOException(
+                "the snapshot was damaged in transfer (SHA-256 does not match); run the command again"
+            );
         file.Flush(flushToDisk: true);
         return version;
     }
 
-    private string Shown() => $"{GoNumbers.Size(Volatile.Read(ref _arrived))} of {GoNumbers.Size(Volatile.Read(ref _arrived) + Volatile.Read(ref _remaining))}";
+    private string Shown() =>
+        $"{GoNumbers.Size(Volatile.Read(ref _arrived))} of {GoNumbers.Size(Volatile.Read(ref _arrived) + Volatile.Read(ref _remaining))}";
 }

@@ -64,19 +64,33 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
         var at = request.Revision > 0 ? new Revision(request.Revision) : keys.Latest;
         var isDescending = request is { SortTarget: SortTarget.Key, SortOrder: SortOrder.Descend };
         // As in etcd, a sort target without an order sorts only one key more than the limit.
-        var isLimited = request is
-            { Limit: > 0, SortOrder: SortOrder.None, MinModRevision: 0, MaxModRevision: 0, MinCreateRevision: 0, MaxCreateRevision: 0 };
-        foreach (var key in keys.Find(request.Key.ToByteArray(), request.RangeEnd.ToByteArray(), at, isDescending, PassBytes))
+        var isLimited =
+            request is
+            {
+                Limit: > 0,
+                SortOrder: SortOrder.None,
+                MinModRevision: 0,
+                MaxModRevision: 0,
+                MinCreateRevision: 0,
+                MaxCreateRevision: 0
+            };
+        foreach (
+            var key in keys.Find(request.Key.ToByteArray(), request.RangeEnd.ToByteArray(), at, isDescending, PassBytes)
+        )
         {
-            if ((_count++ <= request.Limit || !isLimited) && !request.CountOnly
+            if (
+                (_count++ <= request.Limit || !isLimited)
+                && !request.CountOnly
                 && IsWithin(key.Modified.Main.Value, request.MinModRevision, request.MaxModRevision)
-                && IsWithin(key.CreateRevision, request.MinCreateRevision, request.MaxCreateRevision))
+                && IsWithin(key.CreateRevision, request.MinCreateRevision, request.MaxCreateRevision)
+            )
             {
                 yield return key;
             }
         }
 
-        static bool IsWithin(long revision, long min, long max) => (min == 0 || revision >= min) && (max == 0 || revision <= max);
+        static bool IsWithin(long revision, long min, long max) =>
+            (min == 0 || revision >= min) && (max == 0 || revision <= max);
     }
 
     private IEnumerable<SnapshotKey> Sorted(IEnumerable<SnapshotKey> found)
@@ -86,22 +100,28 @@ internal sealed class SnapshotRange(SnapshotKeys keys, RangeRequest request)
             SortTarget.Create => By(static key => key.CreateRevision, null),
             SortTarget.Mod => By(static key => key.Modified.Main.Value, null),
             SortTarget.Version => By(static key => key.Version, null),
-            SortTarget.Value => By(keys.ValueOf, Comparer<byte[]>.Create(static (one, other) => one.AsSpan().SequenceCompareTo(other))),
+            SortTarget.Value => By(
+                keys.ValueOf,
+                Comparer<byte[]>.Create(static (one, other) => one.AsSpan().SequenceCompareTo(other))
+            ),
             _ => found,
         };
 
         IEnumerable<SnapshotKey> By<T>(Func<SnapshotKey, T> target, IComparer<T>? order) =>
-            request.SortOrder == SortOrder.Descend ? found.OrderByDescending(target, order) : found.OrderBy(target, order);
+            request.SortOrder == SortOrder.Descend
+                ? found.OrderByDescending(target, order)
+                : found.OrderBy(target, order);
     }
 
     /// <summary>As in etcd 3.7, a key without its value has no lease, unless it was sorted by value.</summary>
-    private KeyValue PairOf(SnapshotKey key) => new()
-    {
-        Key = UnsafeByteOperations.UnsafeWrap(key.Key),
-        CreateRevision = key.CreateRevision,
-        ModRevision = key.Modified.Main.Value,
-        Version = key.Version,
-        Value = request.KeysOnly ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(keys.ValueOf(key)),
-        Lease = request.KeysOnly && request.SortTarget != SortTarget.Value ? 0 : key.Lease,
-    };
+    private KeyValue PairOf(SnapshotKey key) =>
+        new()
+        {
+            Key = UnsafeByteOperations.UnsafeWrap(key.Key),
+            CreateRevision = key.CreateRevision,
+            ModRevision = key.Modified.Main.Value,
+            Version = key.Version,
+            Value = request.KeysOnly ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(keys.ValueOf(key)),
+            Lease = request.KeysOnly && request.SortTarget != SortTarget.Value ? 0 : key.Lease,
+        };
 }

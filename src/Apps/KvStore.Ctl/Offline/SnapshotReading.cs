@@ -12,7 +12,8 @@ internal static class SnapshotReading
     /// <param name="path">The file.</param>
     /// <param name="act">The operation that etcdutl names if the file is missing: `open` or `stat`.</param>
     /// <param name="read">Reads the snapshot.</param>
-    public static T With<T>(string path, string act, Func<SnapshotSource, T> read) => With(path, act, (source, _) => read(source));
+    public static T With<T>(string path, string act, Func<SnapshotSource, T> read) =>
+        With(path, act, (source, _) => read(source));
 
     /// <summary>Also passes the file, which shows how much of it has been read.</summary>
     public static T With<T>(string path, string act, Func<SnapshotSource, ReadOnlyFile, T> read)
@@ -21,7 +22,10 @@ internal static class SnapshotReading
         try
         {
             if (Directory.Exists(name))
-                throw new CtlException(ExitCode.Error, $"{act} {path}: is a directory; give a snapshot's file, which `kvctl snapshot save` makes");
+                throw new CtlException(
+                    ExitCode.Error,
+                    $"{act} {path}: is a directory; give a snapshot's file, which `kvctl snapshot save` makes"
+                );
             if (!File.Exists(name))
                 throw new CtlException(ExitCode.Error, $"{act} {path}: no such file or directory");
             using var file = new ReadOnlyFile(name);
@@ -30,7 +34,8 @@ internal static class SnapshotReading
             {
                 return read(SnapshotSource.Open(file, name), file);
             }
-            catch (StorageException unreadable) when (unreadable.Failure == StorageFailure.Corrupt && AlteredSnapshot.CauseOf(file) is { } cause)
+            catch (StorageException unreadable)
+                when (unreadable.Failure == StorageFailure.Corrupt && AlteredSnapshot.CauseOf(file) is { } cause)
             {
                 throw new CtlException(ExitCode.Error, $"{path} {cause}");
             }
@@ -57,21 +62,32 @@ internal static class SnapshotReading
         catch (StorageException)
         {
             throw new StorageException(
-                StorageFailure.Corrupt, $"{GoText.ToUnicode(path)} is damaged: its SHA-256 {(source.HasSum ? "does not match" : "is missing")}; {remedy}");
+                StorageFailure.Corrupt,
+                $"{GoText.ToUnicode(path)} is damaged: its SHA-256 {(source.HasSum ? "does not match" : "is missing")}; {remedy}"
+            );
         }
     }
 
     private static void RefuseRemainsOfEtcd(ReadOnlyFile file, string name, string path)
     {
         if (EtcdRemains.IsNote(file))
-            throw new CtlException(ExitCode.Error, $"{path} has no data: it is the note that replaces etcd's member/snap/db after a takeover; {Remedy}");
+            throw new CtlException(
+                ExitCode.Error,
+                $"{path} has no data: it is the note that replaces etcd's member/snap/db after a takeover; {Remedy}"
+            );
         RefuseOutdatedDatabase(name, path);
     }
 
     private static void RefuseOutdatedDatabase(string name, string path)
     {
-        var target = File.ResolveLinkTarget(Path.GetFullPath(name), returnFinalTarget: true)?.FullName ?? Path.GetFullPath(name);
-        if (EtcdRemains.IsOutdatedDatabase(new OsFileSystem(), Path.GetDirectoryName(target)!, Path.GetFileName(target)))
-            throw new CtlException(ExitCode.Error, $"{path} is outdated: it lacks all writes since the takeover from etcd; {Remedy}. To use the old data anyway, copy the file elsewhere");
+        var target = File.ResolveLinkTarget(Path.GetFullPath(name), returnFinalTarget: true)?.FullName
+            ?? Path.GetFullPath(name);
+        if (
+            EtcdRemains.IsOutdatedDatabase(new OsFileSystem(), Path.GetDirectoryName(target)!, Path.GetFileName(target))
+        )
+            throw new CtlException(
+                ExitCode.Error,
+                $"{path} is outdated: it lacks all writes since the takeover from etcd; {Remedy}. To use the old data anyway, copy the file elsewhere"
+            );
     }
 }

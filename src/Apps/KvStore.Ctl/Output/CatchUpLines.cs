@@ -7,7 +7,11 @@ namespace KvStore.Ctl;
 internal static class CatchUpLines
 {
     /// <summary>The leader's line is preferred, because the member only repeats it. Null if there is none.</summary>
-    public static CatchUpLine? About(ulong member, IEnumerable<StatusResponse?> statuses) => statuses.OfType<StatusResponse>()
-        .OrderByDescending(static status => (status.RaftTerm, status.Leader == status.Header.MemberId))
-        .SelectMany(static status => status.CatchingUp).Select(CatchUpLine.Parse).FirstOrDefault(line => line?.Member.Value == member);
+    public static CatchUpLine? About(ulong member, IEnumerable<StatusResponse?> statuses) =>
+        statuses
+            .OfType<StatusResponse>()
+            .OrderByDescending(static status => (status.RaftTerm, status.Leader == status.Header.MemberId))
+            .SelectMany(static status => status.CatchingUp)
+            .Select(CatchUpLine.Parse)
+            .FirstOrDefault(line => line?.Member.Value == member);
 }

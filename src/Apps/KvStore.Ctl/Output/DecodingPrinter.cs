@@ -8,8 +8,12 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Ctl;
 
 /// <summary>`get` and `watch` with `--decode`. JSON has a line for each key or event, so that no answer is in memory twice.</summary>
-internal sealed class DecodingPrinter(ValueDisplay display, Invocation call, bool valuesOnly = false, bool keysOnly = false)
-    : Printer(call.Output)
+internal sealed class DecodingPrinter(
+    ValueDisplay display,
+    Invocation call,
+    bool valuesOnly = false,
+    bool keysOnly = false
+) : Printer(call.Output)
 {
     private bool _hasPrinted;
     private bool _hasWarned;
@@ -23,7 +27,10 @@ internal sealed class DecodingPrinter(ValueDisplay display, Invocation call, boo
         if (ValueDisplay.Of(call.Line, call) is { } display)
             return new DecodingPrinter(display, call, valuesOnly, keysOnly);
         if (valuesOnly)
-            (call.Printer as SimplePrinter ?? throw new CtlException(ExitCode.BadArguments, "print-value-only is only for `--write-out=simple`")).ValuesOnly = true;
+            (
+                call.Printer as SimplePrinter
+                ?? throw new CtlException(ExitCode.BadArguments, "print-value-only is only for `--write-out=simple`")
+            ).ValuesOnly = true;
         return call.Printer;
     }
 
@@ -68,7 +75,9 @@ internal sealed class DecodingPrinter(ValueDisplay display, Invocation call, boo
         // In a pipe or a file, nobody sees the placeholders before they are applied.
         if (value.SecretsHidden && !_hasWarned)
         {
-            call.Errors.Write("Warning: the output has placeholders for the data of Secrets; --show-secrets prints the data\n");
+            call.Errors.Write(
+                "Warning: the output has placeholders for the data of Secrets; --show-secrets prints the data\n"
+            );
             _hasWarned = true;
         }
 
@@ -92,7 +101,11 @@ internal sealed class DecodingPrinter(ValueDisplay display, Invocation call, boo
     {
         var json = new JsonObject();
         ValueDisplay.AddKey(json, pair.Key);
-        (json["create_revision"], json["mod_revision"], json["version"]) = (pair.CreateRevision, pair.ModRevision, pair.Version);
+        (json["create_revision"], json["mod_revision"], json["version"]) = (
+            pair.CreateRevision,
+            pair.ModRevision,
+            pair.Version
+        );
         if (pair.Lease != 0)
             json["lease"] = pair.Lease;
         if (hasValue)

@@ -270,11 +270,13 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
 
     private void Id(string name, ulong id) => Field(name, hex ? Rows.Hex(id) : Rows.Number(id));
 
-    private void Lease(string name, long id) => Field(name, hex ? id.ToString("x16", CultureInfo.InvariantCulture) : Rows.Number(id));
+    private void Lease(string name, long id) =>
+        Field(name, hex ? id.ToString("x16", CultureInfo.InvariantCulture) : Rows.Number(id));
 
     private void Quoted(string name, string text) => Field(name, GoText.Quote(text));
 
-    private void Field(string name, IFormattable number) => Field(name, number.ToString(null, CultureInfo.InvariantCulture));
+    private void Field(string name, IFormattable number) =>
+        Field(name, number.ToString(null, CultureInfo.InvariantCulture));
 
     private void Field(string name, string value) => Line($"\"{name}\" : {value}");
 }

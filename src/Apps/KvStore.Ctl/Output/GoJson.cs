@@ -32,7 +32,8 @@ internal static class GoJson
         foreach (var field in message.Descriptor.Fields.InDeclarationOrder())
         {
             var value = field.Accessor.GetValue(message);
-            var isChosen = field.ContainingOneof is { } choice && choice.Accessor.GetCaseFieldDescriptor(message) == field;
+            var isChosen =
+                field.ContainingOneof is { } choice && choice.Accessor.GetCaseFieldDescriptor(message) == field;
             if (field.ContainingOneof is not null ? !isChosen : IsZero(field, value))
                 continue;
             if (!first)
@@ -129,17 +130,18 @@ internal static class GoJson
         }
     }
 
-    private static bool IsZero(FieldDescriptor field, object? value) => value switch
-    {
-        null => true,
-        _ when field.IsRepeated => ((ICollection)value).Count == 0,
-        ByteString bytes => bytes.IsEmpty,
-        string text => text.Length == 0,
-        bool flag => !flag,
-        IMessage => false,
-        Enum number => Convert.ToInt32(number, CultureInfo.InvariantCulture) == 0,
-        _ => Convert.ToDecimal(value, CultureInfo.InvariantCulture) == 0,
-    };
+    private static bool IsZero(FieldDescriptor field, object? value) =>
+        value switch
+        {
+            null => true,
+            _ when field.IsRepeated => ((ICollection)value).Count == 0,
+            ByteString bytes => bytes.IsEmpty,
+            string text => text.Length == 0,
+            bool flag => !flag,
+            IMessage => false,
+            Enum number => Convert.ToInt32(number, CultureInfo.InvariantCulture) == 0,
+            _ => Convert.ToDecimal(value, CultureInfo.InvariantCulture) == 0,
+        };
 
     private static string GoName(string name) => char.ToUpperInvariant(name[0]) + name[1..];
 }

@@ -24,41 +24,65 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
         }
 
         json.Append(CultureInfo.InvariantCulture, $"],\"CompactRevision\":{answer.CompactRevision}");
-        json.Append($",\"Canceled\":{Rows.Bool(answer.Canceled)},\"Created\":{Rows.Bool(answer.Created)},\"CancelReason\":");
+        json.Append(
+            $",\"Canceled\":{Rows.Bool(answer.Canceled)},\"Created\":{Rows.Bool(answer.Created)},\"CancelReason\":"
+        );
         GoJson.AppendText(json, GoText.Of(answer.CancelReason));
         Line(json.Append('}').ToString());
     }
 
     public override void Grant(LeaseGrantResponse answer)
     {
-        var json = Embedded(answer.Header).Append(CultureInfo.InvariantCulture, $"\"ID\":{answer.ID},\"TTL\":{answer.TTL},\"Error\":");
+        var json = Embedded(answer.Header)
+            .Append(CultureInfo.InvariantCulture, $"\"ID\":{answer.ID},\"TTL\":{answer.TTL},\"Error\":");
         GoJson.AppendText(json, GoText.Of(answer.Error));
         Line(json.Append('}').ToString());
     }
 
     public override void KeepAlive(LeaseKeepAliveResponse answer) =>
-        Line(Embedded(answer.Header).Append(CultureInfo.InvariantCulture, $"\"ID\":{answer.ID},\"TTL\":{answer.TTL}}}").ToString());
+        Line(
+            Embedded(answer.Header)
+                .Append(CultureInfo.InvariantCulture, $"\"ID\":{answer.ID},\"TTL\":{answer.TTL}}}")
+                .ToString()
+        );
 
     public override void TimeToLive(LeaseTimeToLiveResponse answer, bool withKeys)
     {
         var json = Embedded(answer.Header)
-            .Append(CultureInfo.InvariantCulture, $"\"id\":{answer.ID},\"ttl\":{answer.TTL},\"granted-ttl\":{answer.GrantedTTL},\"keys\":");
+            .Append(
+                CultureInfo.InvariantCulture,
+                $"\"id\":{answer.ID},\"ttl\":{answer.TTL},\"granted-ttl\":{answer.GrantedTTL},\"keys\":"
+            );
         // An unused Go slice is null.
-        json.Append(answer.Keys.Count == 0 ? "null" : $"[{string.Join(',', answer.Keys.Select(key => $"\"{key.ToBase64()}\""))}]");
+        json.Append(
+            answer.Keys.Count == 0
+                ? "null"
+                : $"[{string.Join(',', answer.Keys.Select(key => $"\"{key.ToBase64()}\""))}]"
+        );
         Line(json.Append('}').ToString());
     }
 
     public override void Leases(LeaseLeasesResponse answer) =>
-        Line(Embedded(answer.Header)
-            .Append(CultureInfo.InvariantCulture, $"\"leases\":[{string.Join(',', answer.Leases.Select(lease => $"{{\"id\":{lease.ID}}}"))}]}}").ToString());
+        Line(
+            Embedded(answer.Header)
+                .Append(
+                    CultureInfo.InvariantCulture,
+                    $"\"leases\":[{string.Join(',', answer.Leases.Select(lease => $"{{\"id\":{lease.ID}}}"))}]}}"
+                )
+                .ToString()
+        );
 
-    public override void MemberAdd(MemberAddResponse answer) => Members(answer, answer.Header, answer.Members, answer.Member);
+    public override void MemberAdd(MemberAddResponse answer) =>
+        Members(answer, answer.Header, answer.Members, answer.Member);
 
-    public override void MemberRemove(ulong id, MemberRemoveResponse answer) => Members(answer, answer.Header, answer.Members);
+    public override void MemberRemove(ulong id, MemberRemoveResponse answer) =>
+        Members(answer, answer.Header, answer.Members);
 
-    public override void MemberUpdate(ulong id, MemberUpdateResponse answer) => Members(answer, answer.Header, answer.Members);
+    public override void MemberUpdate(ulong id, MemberUpdateResponse answer) =>
+        Members(answer, answer.Header, answer.Members);
 
-    public override void MemberPromote(ulong id, MemberPromoteResponse answer) => Members(answer, answer.Header, answer.Members);
+    public override void MemberPromote(ulong id, MemberPromoteResponse answer) =>
+        Members(answer, answer.Header, answer.Members);
 
     public override void MemberList(MemberListResponse answer) => Members(answer, answer.Header, answer.Members);
 
@@ -72,8 +96,7 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
                 GoJson.AppendText(GoJson.AppendName(json.Append(','), "error"), endpoint.Error);
         });
 
-    public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints) =>
-        List(endpoints, (json, endpoint) =>
+    public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints) => List(endpoints, (json, endpoint) =>
         {
             Pair(json, endpoint.Endpoint, "Status", endpoint.Status);
             if (endpoint.Release is { } release)
@@ -83,15 +106,20 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
     public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) =>
         List(endpoints, (json, endpoint) => Pair(json, endpoint.Endpoint, "HashKV", endpoint.Hash));
 
-    public override void SnapshotHash(SnapshotHash hash) => Line(string.Create(
-        CultureInfo.InvariantCulture,
-        $"{{\"hash\":{hash.Hash},\"hashRevision\":{hash.HashRevision.Value},\"compactRevision\":{hash.CompactRevision}}}"));
+    public override void SnapshotHash(SnapshotHash hash) =>
+        Line(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{{\"hash\":{hash.Hash},\"hashRevision\":{hash.HashRevision.Value},\"compactRevision\":{hash.CompactRevision}}}"
+            )
+        );
 
     public override void Snapshot(SnapshotStatus status)
     {
         var json = new StringBuilder().Append(
             CultureInfo.InvariantCulture,
-            $"{{\"hash\":{status.Hash},\"revision\":{status.Revision.Value},\"totalKey\":{status.TotalKeys},\"totalSize\":{status.TotalBytes}");
+            $"{{\"hash\":{status.Hash},\"revision\":{status.Revision.Value},\"totalKey\":{status.TotalKeys},\"totalSize\":{status.TotalBytes}"
+        );
         GoJson.AppendText(GoJson.AppendName(json.Append(','), "version"), GoText.Of(status.Version));
         Line(json.Append('}').ToString());
     }
@@ -132,7 +160,10 @@ internal sealed class JsonPrinter(bool hex, TextWriter output) : Printer(output)
             return;
         }
 
-        var json = new StringBuilder().Append(CultureInfo.InvariantCulture, $"{{\"header\":{{\"cluster_id\":\"{header.ClusterId:x}\",\"member_id\":\"{header.MemberId:x}\"");
+        var json = new StringBuilder().Append(
+            CultureInfo.InvariantCulture,
+            $"{{\"header\":{{\"cluster_id\":\"{header.ClusterId:x}\",\"member_id\":\"{header.MemberId:x}\""
+        );
         if (header.Revision != 0)
             json.Append(CultureInfo.InvariantCulture, $",\"revision\":{header.Revision}");
         if (header.RaftTerm != 0)

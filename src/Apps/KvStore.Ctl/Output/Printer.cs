@@ -10,15 +10,16 @@ internal abstract class Printer(TextWriter output)
 {
     protected TextWriter Output => output;
 
-    public static Printer Create(string format, bool hex, TextWriter output) => format switch
-    {
-        "simple" => new SimplePrinter(hex, output),
-        "fields" => new FieldsPrinter(hex, output),
-        "json" => new JsonPrinter(hex, output),
-        "protobuf" => new ProtobufPrinter(output),
-        "table" => new TablePrinter(output),
-        _ => throw new CtlException(ExitCode.BadFeature, "unsupported output format"),
-    };
+    public static Printer Create(string format, bool hex, TextWriter output) =>
+        format switch
+        {
+            "simple" => new SimplePrinter(hex, output),
+            "fields" => new FieldsPrinter(hex, output),
+            "json" => new JsonPrinter(hex, output),
+            "protobuf" => new ProtobufPrinter(output),
+            "table" => new TablePrinter(output),
+            _ => throw new CtlException(ExitCode.BadFeature, "unsupported output format"),
+        };
 
     public virtual void Get(RangeResponse answer) => Message(answer);
 
@@ -79,7 +80,13 @@ internal abstract class Printer(TextWriter output)
 }
 
 /// <summary>The health of one endpoint. An empty error means healthy. The cause is the line of <see cref="ErrorText.CauseOf"/>.</summary>
-internal sealed record EndpointHealth(string Endpoint, bool IsHealthy, TimeSpan Took, string Error, string? Cause = null);
+internal sealed record EndpointHealth(
+    string Endpoint,
+    bool IsHealthy,
+    TimeSpan Took,
+    string Error,
+    string? Cause = null
+);
 
 /// <summary>The status of one endpoint. The release is null if it is not to be shown.</summary>
 internal sealed record EndpointStatus(string Endpoint, StatusResponse Status, string? Release);

@@ -22,8 +22,7 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
     {
         if (hasTerminal && !await EndsWithinAsync(work, Silence))
         {
-            do
-                await WriteAsync($"{Wiped}{text()}");
+            do await WriteAsync($"{Wiped}{text()}");
             while (!await EndsWithinAsync(work, Interval));
             await WriteAsync(Wiped);
         }
@@ -47,7 +46,10 @@ internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProv
         var share = total <= 0 ? 1 : Math.Clamp((double)done / total, 0, 1);
         var filled = (int)(share * BarColumns);
         var bar = new string('=', filled) + (filled < BarColumns ? ">" : "");
-        return string.Create(CultureInfo.InvariantCulture, $"{done} / {total} [{bar.PadRight(BarColumns)}] {share * 100:0} %");
+        return string.Create(
+            CultureInfo.InvariantCulture,
+            $"{done} / {total} [{bar.PadRight(BarColumns)}] {share * 100:0} %"
+        );
     }
 
     private async Task<bool> EndsWithinAsync(Task work, TimeSpan limit) =>

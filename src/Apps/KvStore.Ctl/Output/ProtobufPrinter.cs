@@ -10,14 +10,17 @@ internal sealed class ProtobufPrinter(TextWriter output) : Printer(output)
 {
     protected override string Format => "protobuf";
 
-    public override void Watch(WatchResponse answer) => Message(new WatchResponse
-    {
-        Header = answer.Header,
-        Events = { answer.Events },
-        CompactRevision = answer.CompactRevision,
-        Canceled = answer.Canceled,
-        Created = answer.Created,
-    });
+    public override void Watch(WatchResponse answer) =>
+        Message(
+            new WatchResponse
+            {
+                Header = answer.Header,
+                Events = { answer.Events },
+                CompactRevision = answer.CompactRevision,
+                Canceled = answer.Canceled,
+                Created = answer.Created,
+            }
+        );
 
     public override void Grant(LeaseGrantResponse answer) => Message(answer.Header);
 

@@ -18,33 +18,55 @@ internal static class Rows
 
     public static string[] StatusHeads { get; } =
     [
-        "endpoint", "ID", "version", "storage version", "db size", "in use", "percentage not in use", "quota", "is leader", "is learner",
-        "raft term", "raft index", "raft applied index", "errors", "downgrade target version", "downgrade enabled",
+        "endpoint",
+        "ID",
+        "version",
+        "storage version",
+        "db size",
+        "in use",
+        "percentage not in use",
+        "quota",
+        "is leader",
+        "is learner",
+        "raft term",
+        "raft index",
+        "raft applied index",
+        "errors",
+        "downgrade target version",
+        "downgrade enabled",
     ];
 
     public static string[] SnapshotHeads { get; } = ["hash", "revision", "total keys", "total size", "version"];
 
     public static string[] SnapshotHashHeads { get; } = ["hash", "hash revision", "compact revision"];
 
-    public static string[] Of(SnapshotHash hash) => [Number(hash.Hash), Number(hash.HashRevision.Value), Number(hash.CompactRevision)];
+    public static string[] Of(SnapshotHash hash) =>
+        [Number(hash.Hash), Number(hash.HashRevision.Value), Number(hash.CompactRevision)];
 
     public static string[] Of(SnapshotStatus status) =>
-        [Hex(status.Hash), Number(status.Revision.Value), Number(status.TotalKeys), GoNumbers.Size((ulong)status.TotalBytes), GoText.Of(status.Version)];
+        [
+            Hex(status.Hash),
+            Number(status.Revision.Value),
+            Number(status.TotalKeys),
+            GoNumbers.Size((ulong)status.TotalBytes),
+            GoText.Of(status.Version),
+        ];
 
     public static string[] Of(Member member) =>
-    [
-        Hex(member.ID),
-        member.Name.Length == 0 ? "unstarted" : "started",
-        GoText.Of(member.Name),
-        GoText.Of(string.Join(",", member.PeerURLs)),
-        GoText.Of(string.Join(",", member.ClientURLs)),
-        Bool(member.IsLearner),
-    ];
+        [
+            Hex(member.ID),
+            member.Name.Length == 0 ? "unstarted" : "started",
+            GoText.Of(member.Name),
+            GoText.Of(string.Join(",", member.PeerURLs)),
+            GoText.Of(string.Join(",", member.ClientURLs)),
+            Bool(member.IsLearner),
+        ];
 
     public static string[] Of(EndpointHealth health) =>
         [health.Endpoint, Bool(health.IsHealthy), GoNumbers.Duration(health.Took), health.Error];
 
-    public static string[] Of(EndpointHash hash) => [hash.Endpoint, Number(hash.Hash.Hash), Number(hash.Hash.HashRevision)];
+    public static string[] Of(EndpointHash hash) =>
+        [hash.Endpoint, Number(hash.Hash.Hash), Number(hash.Hash.HashRevision)];
 
     public static string[] Of(EndpointStatus endpoint)
     {
@@ -58,7 +80,9 @@ internal static class Rows
             GoNumbers.Size((ulong)status.DbSize),
             GoNumbers.Size((ulong)status.DbSizeInUse),
             // With a size of zero, etcdctl would crash in the division.
-            status.DbSize == 0 ? "0%" : Number(100 - (status.DbSizeInUse * 100 / status.DbSize)) + "%",
+            status.DbSize == 0
+                ? "0%"
+                : Number(100 - (status.DbSizeInUse * 100 / status.DbSize)) + "%",
             GoNumbers.Size((ulong)status.DbSizeQuota),
             Bool(status.Leader == status.Header.MemberId),
             Bool(status.IsLearner),
@@ -78,14 +102,19 @@ internal static class Rows
     }
 
     /// <summary>Without a comma, which separates the columns of the simple format.</summary>
-    public static string CatchingUp(StatusResponse status) => GoText.Of(string.Join(". ", status.CatchingUp)).Replace(',', ';');
+    public static string CatchingUp(StatusResponse status) =>
+        GoText.Of(string.Join(". ", status.CatchingUp)).Replace(',', ';');
 
     /// <summary>Without a comma, which separates the columns of the simple format.</summary>
     public static string Of(ArchiveStatus archive) =>
         $"archive lag {GoNumbers.Duration(TimeSpan.FromMilliseconds(archive.LagMs))}{(archive.IsWriter ? " (writer)" : "")}"
         + (archive.Gaps == 0 ? "" : $"; gaps: {Number(archive.Gaps)}")
         + (archive.Problem.Length == 0 ? "" : "; " + GoText.Of(archive.Problem).Replace(',', ';'))
-        + ((archive.Problem.Length == 0 && archive.LagMs < 30_000) || archive.QueueBytes == 0 ? "" : $"; room on disk for {GoNumbers.Duration(TimeSpan.FromSeconds(archive.QueueSecondsLeft))} more");
+        + (
+            (archive.Problem.Length == 0 && archive.LagMs < 30_000) || archive.QueueBytes == 0
+                ? ""
+                : $"; room on disk for {GoNumbers.Duration(TimeSpan.FromSeconds(archive.QueueSecondsLeft))} more"
+        );
 
     public static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 

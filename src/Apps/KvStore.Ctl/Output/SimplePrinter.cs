@@ -56,11 +56,13 @@ internal sealed class SimplePrinter(bool hex, TextWriter output) : Printer(outpu
         }
     }
 
-    public override void Grant(LeaseGrantResponse answer) => Line($"lease {answer.ID:x16} granted with TTL({answer.TTL}s)");
+    public override void Grant(LeaseGrantResponse answer) =>
+        Line($"lease {answer.ID:x16} granted with TTL({answer.TTL}s)");
 
     public override void Revoke(long id, LeaseRevokeResponse answer) => Line($"lease {id:x16} revoked");
 
-    public override void KeepAlive(LeaseKeepAliveResponse answer) => Line($"lease {answer.ID:x16} keepalived with TTL({answer.TTL})");
+    public override void KeepAlive(LeaseKeepAliveResponse answer) =>
+        Line($"lease {answer.ID:x16} keepalived with TTL({answer.TTL})");
 
     public override void TimeToLive(LeaseTimeToLiveResponse answer, bool withKeys)
     {
@@ -82,26 +84,34 @@ internal sealed class SimplePrinter(bool hex, TextWriter output) : Printer(outpu
     }
 
     public override void MemberAdd(MemberAddResponse answer) =>
-        Line($"Member {answer.Member.ID,16:x} added{(answer.Member.IsReadReplica ? " as read replica " : answer.Member.IsLearner ? " as learner " : " ")}to cluster {answer.Header.ClusterId,16:x}");
+        Line(
+            $"Member {answer.Member.ID, 16:x} added{(answer.Member.IsReadReplica ? " as read replica " : answer.Member.IsLearner ? " as learner " : " ")}to cluster {answer.Header.ClusterId, 16:x}"
+        );
 
     public override void MemberRemove(ulong id, MemberRemoveResponse answer) =>
-        Line($"Member {id,16:x} removed from cluster {answer.Header.ClusterId,16:x}");
+        Line($"Member {id, 16:x} removed from cluster {answer.Header.ClusterId, 16:x}");
 
     public override void MemberUpdate(ulong id, MemberUpdateResponse answer) =>
-        Line($"Member {id,16:x} updated in cluster {answer.Header.ClusterId,16:x}");
+        Line($"Member {id, 16:x} updated in cluster {answer.Header.ClusterId, 16:x}");
 
     public override void MemberPromote(ulong id, MemberPromoteResponse answer) =>
-        Line($"Member {id,16:x} promoted in cluster {answer.Header.ClusterId,16:x}");
+        Line($"Member {id, 16:x} promoted in cluster {answer.Header.ClusterId, 16:x}");
 
     public override void MemberList(MemberListResponse answer) =>
-        Lines(answer.Members.Select(static member => member.IsReadReplica ? [.. Rows.Of(member), Rows.ReadReplica] : Rows.Of(member)));
+        Lines(
+            answer.Members.Select(static member =>
+                member.IsReadReplica ? [.. Rows.Of(member), Rows.ReadReplica] : Rows.Of(member)
+            )
+        );
 
     public override void EndpointHealth(IReadOnlyList<EndpointHealth> endpoints, TextWriter errors)
     {
         foreach (var endpoint in endpoints)
         {
             if (endpoint.Error.Length == 0)
-                Line($"{endpoint.Endpoint} is healthy: successfully committed proposal: took = {GoNumbers.Duration(endpoint.Took)}");
+                Line(
+                    $"{endpoint.Endpoint} is healthy: successfully committed proposal: took = {GoNumbers.Duration(endpoint.Took)}"
+                );
             else
                 errors.Write($"{endpoint.Endpoint} is unhealthy: failed to commit proposal: {endpoint.Error}\n");
         }
@@ -116,7 +126,7 @@ internal sealed class SimplePrinter(bool hex, TextWriter output) : Printer(outpu
     public override void Snapshot(SnapshotStatus status) => Line(string.Join(", ", Rows.Of(status)));
 
     public override void MoveLeader(ulong from, ulong to, MoveLeaderResponse answer) =>
-        Line($"Leadership transferred from {from,16:x} to {to,16:x}");
+        Line($"Leadership transferred from {from, 16:x} to {to, 16:x}");
 
     public override void Alarm(AlarmResponse answer)
     {

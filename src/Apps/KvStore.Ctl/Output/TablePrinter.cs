@@ -13,12 +13,16 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
     public override void MemberList(MemberListResponse answer)
     {
         if (answer.Members.Any(static member => member.IsReadReplica))
-            Table([.. Rows.MemberHeads, "is " + Rows.ReadReplica], answer.Members.Select(static member => (string[])[.. Rows.Of(member), Rows.Bool(member.IsReadReplica)]));
+            Table(
+                [.. Rows.MemberHeads, "is " + Rows.ReadReplica],
+                answer.Members.Select(static member => (string[])[.. Rows.Of(member), Rows.Bool(member.IsReadReplica)])
+            );
         else
             Table(Rows.MemberHeads, answer.Members.Select(Rows.Of));
     }
 
-    public override void EndpointHealth(IReadOnlyList<EndpointHealth> endpoints, TextWriter errors) => Table(Rows.HealthHeads, endpoints.Select(Rows.Of));
+    public override void EndpointHealth(IReadOnlyList<EndpointHealth> endpoints, TextWriter errors) =>
+        Table(Rows.HealthHeads, endpoints.Select(Rows.Of));
 
     public override void EndpointStatus(IReadOnlyList<EndpointStatus> endpoints)
     {
@@ -27,21 +31,28 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
         void AddIfAny(string head, Func<StatusResponse, string> cell)
         {
             if (endpoints.Any(endpoint => cell(endpoint.Status).Length > 0))
-                (heads, rows) = ([.. heads, head], [.. rows.Zip(endpoints, (row, endpoint) => (string[])[.. row, cell(endpoint.Status)])]);
+                (heads, rows) = (
+                    [.. heads, head],
+                    [.. rows.Zip(endpoints, (row, endpoint) => (string[])[.. row, cell(endpoint.Status)])]
+                );
         }
 
         AddIfAny("archive", static status => status.Archive is { } archive ? Rows.Of(archive) : "");
         AddIfAny("catching up", Rows.CatchingUp);
         AddIfAny("zone", static status => GoText.Of(status.Placement?.Zone ?? ""));
         if (endpoints.Any(static endpoint => endpoint.Status.Placement is not null))
-            AddIfAny("leader priority", static status => Rows.Number(status.Placement?.LeaderPriority ?? Primitives.LeaderPriority.Default));
+            AddIfAny("leader priority", static status =>
+                Rows.Number(status.Placement?.LeaderPriority ?? Primitives.LeaderPriority.Default)
+            );
         AddIfAny("is " + Rows.ReadReplica, static status => status.IsReadReplica ? Rows.Bool(true) : "");
         Table(heads, rows);
     }
 
-    public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) => Table(Rows.HashHeads, endpoints.Select(Rows.Of));
+    public override void EndpointHash(IReadOnlyList<EndpointHash> endpoints) =>
+        Table(Rows.HashHeads, endpoints.Select(Rows.Of));
 
-    public override void Limits(IMessage answer, IEnumerable<LimitUse> limits) => Table(LimitRows.Heads, limits.Select(LimitRows.Of));
+    public override void Limits(IMessage answer, IEnumerable<LimitUse> limits) =>
+        Table(LimitRows.Heads, limits.Select(LimitRows.Of));
 
     public override void SnapshotHash(SnapshotHash hash) => Table(Rows.SnapshotHashHeads, [Rows.Of(hash)]);
 
@@ -52,7 +63,9 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
         var rows = cells.ToList();
         // As in Go's tablewriter, underscores in column titles become spaces.
         var shown = heads.Select(head => head.ToUpperInvariant().Replace('_', ' ')).ToArray();
-        var widths = shown.Select((head, column) => rows.Select(row => Width(row[column])).Append(head.Length).Max()).ToArray();
+        var widths = shown
+            .Select((head, column) => rows.Select(row => Width(row[column])).Append(head.Length).Max())
+            .ToArray();
         Rule(widths, "┌", "┬", "┐");
         Row(shown, widths, Centered);
         Rule(widths, "├", "┼", "┤");
@@ -62,7 +75,13 @@ internal sealed class TablePrinter(TextWriter output) : Printer(output)
     }
 
     private void Rule(int[] widths, string left, string cross, string right) =>
-        Line(GoText.Of(left + string.Join(cross, widths.Select(width => string.Concat(Enumerable.Repeat("─", width + 2)))) + right));
+        Line(
+            GoText.Of(
+                left
+                    + string.Join(cross, widths.Select(width => string.Concat(Enumerable.Repeat("─", width + 2))))
+                    + right
+            )
+        );
 
     private void Row(string[] cells, int[] widths, Func<string, int, string> align)
     {

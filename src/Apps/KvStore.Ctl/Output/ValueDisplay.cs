@@ -22,22 +22,29 @@ internal sealed class ValueDisplay
     /// <param name="call">Has the format.</param>
     public ValueDisplay(ParseResult line, Invocation call)
     {
-        (_showsSecrets, _showsManagedFields) = (line.GetValue<bool>("--show-secrets"), line.GetValue<bool>("--show-managed-fields"));
+        (_showsSecrets, _showsManagedFields) = (
+            line.GetValue<bool>("--show-secrets"),
+            line.GetValue<bool>("--show-managed-fields")
+        );
         var format = call.Line.GetRequiredValue<string>("--write-out");
         if (format is not ("simple" or "json") || call.Line.GetValue(GlobalFlags.Hex))
-            throw new CtlException(ExitCode.BadArguments, "decoded values need `--write-out=simple` or `--write-out=json`, without `--hex`");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "decoded values need `--write-out=simple` or `--write-out=json`, without `--hex`"
+            );
         IsJson = format == "json";
     }
 
     public bool IsJson { get; }
 
-    public static Option DecodeFlag() => Flag.Boolean("--decode", "Show Kubernetes' objects as kubectl does, and other values as safe text");
+    public static Option DecodeFlag() =>
+        Flag.Boolean("--decode", "Show Kubernetes' objects as kubectl does, and other values as safe text");
 
     public static Option[] DetailFlags() =>
-    [
-        Flag.Boolean("--show-managed-fields", "Show metadata.managedFields of decoded objects"),
-        Flag.Boolean("--show-secrets", "Show the data of decoded Secrets"),
-    ];
+        [
+            Flag.Boolean("--show-managed-fields", "Show metadata.managedFields of decoded objects"),
+            Flag.Boolean("--show-secrets", "Show the data of decoded Secrets"),
+        ];
 
     /// <summary>Null without `--decode`.</summary>
     public static ValueDisplay? Of(ParseResult line, Invocation call)
@@ -78,20 +85,29 @@ internal sealed class ValueDisplay
         if (before is null || after is null)
         {
             var text = (before ?? after) is { } only ? Text(only) : "";
-            output.Write(text.Length == 0 ? "" : Indent + text[..^1].Replace("\n", "\n" + Indent, StringComparison.Ordinal) + "\n");
+            output.Write(
+                text.Length == 0
+                    ? ""
+                    : Indent + text[..^1].Replace("\n", "\n" + Indent, StringComparison.Ordinal) + "\n"
+            );
             return;
         }
 
         var changes = ValueChanges.Between(before, after);
         foreach (var change in changes)
         {
-            output.Write(GoText.Of(Indent + change switch
-            {
-                { Kind: ChangeKind.Added } => $"+ {change.Path}: {change.After}\n",
-                { Kind: ChangeKind.Removed } => $"- {change.Path}: {change.Before}\n",
-                { After: null } => $"~ {change.Path}\n",
-                _ => $"~ {change.Path}: {change.Before} -> {change.After}\n",
-            }));
+            output.Write(
+                GoText.Of(
+                    Indent
+                        + change switch
+                        {
+                            { Kind: ChangeKind.Added } => $"+ {change.Path}: {change.After}\n",
+                            { Kind: ChangeKind.Removed } => $"- {change.Path}: {change.Before}\n",
+                            { After: null } => $"~ {change.Path}\n",
+                            _ => $"~ {change.Path}: {change.Before} -> {change.After}\n",
+                        }
+                )
+            );
         }
 
         output.Write(changes.Count == 0 ? Indent + "the same value\n" : "");
@@ -124,22 +140,34 @@ internal sealed class ValueDisplay
         json["value"] = value.ToJsonNode();
     }
 
-    public static void AddChanges(JsonObject json, DecodedValue before, DecodedValue after) => json["changes"] = new JsonArray(
-    [
-        .. ValueChanges.Between(before, after).Select(static change => new JsonObject
-        {
-            ["change"] = change.Kind switch { ChangeKind.Added => "added", ChangeKind.Removed => "removed", _ => "changed" },
-            ["path"] = change.Path,
-            ["before"] = change.Before,
-            ["after"] = change.After,
-        }),
-    ]);
+    public static void AddChanges(JsonObject json, DecodedValue before, DecodedValue after) =>
+        json["changes"] = new JsonArray([
+            .. ValueChanges
+                .Between(before, after)
+                .Select(static change => new JsonObject
+                {
+                    ["change"] = change.Kind switch
+                    {
+                        ChangeKind.Added => "added",
+                        ChangeKind.Removed => "removed",
+                        _ => "changed",
+                    },
+                    ["path"] = change.Path,
+                    ["before"] = change.Before,
+                    ["after"] = change.After,
+                }),
+        ]);
 
     /// <summary>One line in ASCII. The default encoder would also write quotes and angle brackets as numbers, which are hard to read.</summary>
     public static void WriteJson(TextWriter output, JsonObject json)
     {
         var bytes = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(bytes, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
+        using (
+            var writer = new Utf8JsonWriter(
+                bytes,
+                new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+            )
+        )
             json.WriteTo(writer);
         var line = new StringBuilder(bytes.WrittenCount + 1);
         foreach (var character in Encoding.UTF8.GetString(bytes.WrittenSpan))

@@ -11,8 +11,11 @@ internal static class WarningLine
     public static string Of(string message, string field, string value)
     {
         var time = DateTimeOffset.UtcNow.ToString("yyyy-MM-ddTHH:mm:ss.ffffffZ", CultureInfo.InvariantCulture);
-        return GoText.Of($"{{\"level\":\"warn\",\"ts\":\"{time}\",\"logger\":\"kvctl\",\"msg\":\"{Escaped(message)}\",\"{field}\":\"{Escaped(value)}\"}}\n");
+        return GoText.Of(
+            $"{{\"level\":\"warn\",\"ts\":\"{time}\",\"logger\":\"kvctl\",\"msg\":\"{Escaped(message)}\",\"{field}\":\"{Escaped(value)}\"}}\n"
+        );
     }
 
-    private static string Escaped(string text) => JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping).Value;
+    private static string Escaped(string text) =>
+        JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping).Value;
 }

@@ -18,11 +18,23 @@ internal static class Certificates
     public static (string Certificate, string Key) NewAuthority(DateTimeOffset now, TimeSpan life)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = new CertificateRequest($"CN=kvstore-ca-{RandomNumberGenerator.GetHexString(8, lowercase: true)}", key, HashAlgorithmName.SHA256);
+        var request = new CertificateRequest(
+            $"CN=kvstore-ca-{RandomNumberGenerator.GetHexString(8, lowercase: true)}",
+            key,
+            HashAlgorithmName.SHA256
+        );
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
+        );
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
-        using var made = request.Create(request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), now - ClockErrorMax, now + life, NewSerial());
+        using var made = request.Create(
+            request.SubjectName,
+            X509SignatureGenerator.CreateForECDsa(key),
+            now - ClockErrorMax,
+            now + life,
+            NewSerial()
+        );
         return (Pem(made), key.ExportECPrivateKeyPem() + "\n");
     }
 
@@ -31,24 +43,35 @@ internal static class Certificates
     /// <param name="holder">The names and the purpose.</param>
     /// <param name="now">The time.</param>
     /// <param name="life">How long it is valid.</param>
-    public static (string Certificate, string Key) Issue(X509Certificate2 authority, CertificateHolder holder, DateTimeOffset now, TimeSpan life)
+    public static (string Certificate, string Key) Issue(
+        X509Certificate2 authority,
+        CertificateHolder holder,
+        DateTimeOffset now,
+        TimeSpan life
+    )
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest(holder.Subject, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForEndEntity(critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
         OidCollection usages = [new Oid(ClientUsage)];
         if (holder.IsMember)
             usages.Add(new Oid(ServerUsage));
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(usages, critical: false));
         if (authority.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() is { } identifier)
-            request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(identifier));
+            request.CertificateExtensions.Add(
+                X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(identifier)
+            );
         if (holder.Hosts is { } hosts)
             request.CertificateExtensions.Add(hosts);
 
         using var curve = authority.GetECDsaPrivateKey();
         using var rsa = authority.GetRSAPrivateKey();
-        var signer = curve is not null ? X509SignatureGenerator.CreateForECDsa(curve) : X509SignatureGenerator.CreateForRSA(rsa!, RSASignaturePadding.Pkcs1);
+        var signer = curve is not null
+            ? X509SignatureGenerator.CreateForECDsa(curve)
+            : X509SignatureGenerator.CreateForRSA(rsa!, RSASignaturePadding.Pkcs1);
         var end = EndOf(authority) < now + life ? EndOf(authority) : now + life;
         using var made = request.Create(authority.SubjectName, signer, now - ClockErrorMax, end, NewSerial());
         return (Pem(made), key.ExportECPrivateKeyPem() + "\n");
@@ -60,7 +83,9 @@ internal static class Certificates
     {
         try
         {
-            return PemCertificates.Parse(pem) is { Count: > 0 } found ? found : throw new InvalidDataException("it has no certificate");
+            return PemCertificates.Parse(pem) is { Count: > 0 } found
+                ? found
+                : throw new InvalidDataException("it has no certificate");
         }
         catch (Exception damaged) when (damaged is CryptographicException or InvalidDataException)
         {
@@ -82,24 +107,31 @@ internal static class Certificates
     }
 
     /// <summary>Checks only the signature, because an expired certificate still shows its cluster.</summary>
-    public static bool IsIssuedBy(X509Certificate2 certificate, IEnumerable<X509Certificate2> authorities) => authorities.Any(authority =>
-    {
-        using var chain = new X509Chain();
-        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        chain.ChainPolicy.CustomTrustStore.Add(authority);
-        chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
-        chain.ChainPolicy.DisableCertificateDownloads = true;
-        _ = chain.Build(certificate);
-        return chain.ChainElements.Any(element => element.Certificate.RawDataMemory.Span.SequenceEqual(authority.RawDataMemory.Span))
-            && !chain.ChainStatus.Any(static status => status.Status.HasFlag(X509ChainStatusFlags.NotSignatureValid));
-    });
+    public static bool IsIssuedBy(X509Certificate2 certificate, IEnumerable<X509Certificate2> authorities) =>
+        authorities.Any(authority =>
+        {
+            using var chain = new X509Chain();
+            chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+            chain.ChainPolicy.CustomTrustStore.Add(authority);
+            chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
+            chain.ChainPolicy.DisableCertificateDownloads = true;
+            _ = chain.Build(certificate);
+            return chain.ChainElements.Any(element =>
+                    element.Certificate.RawDataMemory.Span.SequenceEqual(authority.RawDataMemory.Span)
+                )
+                && !chain.ChainStatus.Any(static status =>
+                    status.Status.HasFlag(X509ChainStatusFlags.NotSignatureValid)
+                );
+        });
 
     public static string Pem(X509Certificate2 certificate) => certificate.ExportCertificatePem() + "\n";
 
     public static DateTimeOffset EndOf(X509Certificate2 certificate) => new(certificate.NotAfter.ToUniversalTime());
 
     public static bool Serves(X509Certificate2 certificate) =>
-        certificate.Extensions.OfType<X509EnhancedKeyUsageExtension>().Any(static usages => usages.EnhancedKeyUsages[ServerUsage] is not null);
+        certificate
+            .Extensions.OfType<X509EnhancedKeyUsageExtension>()
+            .Any(static usages => usages.EnhancedKeyUsages[ServerUsage] is not null);
 
     private static byte[] NewSerial() => [1, .. RandomNumberGenerator.GetBytes(15)];
 }

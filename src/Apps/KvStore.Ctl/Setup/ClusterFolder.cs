@@ -27,18 +27,24 @@ internal sealed class ClusterFolder : IDisposable
     public ClusterFolder(Invocation call)
     {
         Shown = GoText.ToUnicode(call.Line.GetRequiredValue(Flag));
-        FullPath = Shown.Length > 0 ? Path.GetFullPath(Shown) : throw Outcome.Refusal("--dir needs the name of a folder", ExitCode.BadArguments);
+        FullPath =
+            Shown.Length > 0
+                ? Path.GetFullPath(Shown)
+                : throw Outcome.Refusal("--dir needs the name of a folder", ExitCode.BadArguments);
         _isDryRun = Outcome.IsDryRun(call);
         _existed = Directory.Exists(FullPath);
         _lock = _existed ? DirectoryLock.Take(FullPath) : null;
         foreach (var name in _files.List(PathOf(Pending)))
         {
             var isDeleted = name.EndsWith(Deleted, StringComparison.Ordinal);
-            _changes[isDeleted ? name[..^Deleted.Length] : name] = isDeleted ? null : SmallFiles.ReadText(PathOf($"{Pending}/{name}"), FileBytesMax);
+            _changes[isDeleted ? name[..^Deleted.Length] : name] = isDeleted
+                ? null
+                : SmallFiles.ReadText(PathOf($"{Pending}/{name}"), FileBytesMax);
         }
     }
 
-    public static Option<string> Flag { get; } = KvStore.Ctl.Flag.Text("--dir", "cluster", "The folder with the cluster's CA, certificates and member files");
+    public static Option<string> Flag { get; } =
+        KvStore.Ctl.Flag.Text("--dir", "cluster", "The folder with the cluster's CA, certificates and member files");
 
     public string FullPath { get; }
 
@@ -51,8 +57,14 @@ internal sealed class ClusterFolder : IDisposable
 
     /// <summary>The names, without their suffix, of the files that have it.</summary>
     public List<string> Names(string suffix) =>
-        [.. _files.List(FullPath).Union(_changes.Keys).Where(name => name.EndsWith(suffix, StringComparison.Ordinal) && Read(name) is not null)
-            .Select(name => name[..^suffix.Length]).Order(StringComparer.Ordinal)];
+        [
+            .. _files
+                .List(FullPath)
+                .Union(_changes.Keys)
+                .Where(name => name.EndsWith(suffix, StringComparison.Ordinal) && Read(name) is not null)
+                .Select(name => name[..^suffix.Length])
+                .Order(StringComparer.Ordinal),
+        ];
 
     /// <summary>Null if there is no such file.</summary>
     public string? Read(string name) => Read(name, SmallFiles.ReadSavedText);
@@ -72,13 +84,17 @@ internal sealed class ClusterFolder : IDisposable
             return Outcome.Unchanged(unchanged);
         if (!_isDryRun)
             Write();
-        return Outcome.Changed($"{string.Join(", ", _changes.Select(static change => change.Value is null ? $"{change.Key} (deleted)" : change.Key))} in {Shown}");
+        return Outcome.Changed(
+            $"{string.Join(", ", _changes.Select(static change => change.Value is null ? $"{change.Key} (deleted)" : change.Key))} in {Shown}"
+        );
     }
 
     public void Dispose() => _lock?.Dispose();
 
     private string? Read(string name, Func<string, int, string> read) =>
-        _changes.TryGetValue(name, out var text) ? text : Path.Exists(PathOf(name)) ? read(PathOf(name), FileBytesMax) : null;
+        _changes.TryGetValue(name, out var text) ? text
+        : Path.Exists(PathOf(name)) ? read(PathOf(name), FileBytesMax)
+        : null;
 
     private bool Has(string name, string? text)
     {
@@ -108,7 +124,12 @@ internal sealed class ClusterFolder : IDisposable
         _files.DeleteDirectory(PathOf(Unfinished));
         CreatePrivate(PathOf(Unfinished));
         foreach (var (name, text) in _changes)
-            SmallFiles.Create(PathOf($"{Unfinished}/{name}{(text is null ? Deleted : "")}"), Encoding.UTF8.GetBytes(text ?? ""), SmallFiles.Private, owner: null);
+            SmallFiles.Create(
+                PathOf($"{Unfinished}/{name}{(text is null ? Deleted : "")}"),
+                Encoding.UTF8.GetBytes(text ?? ""),
+                SmallFiles.Private,
+                owner: null
+            );
         FileNames.Sync(PathOf($"{Unfinished}/{_changes.Keys.First()}"));
         Directory.Move(PathOf(Unfinished), PathOf(Pending));
         FileNames.Sync(PathOf(Pending));

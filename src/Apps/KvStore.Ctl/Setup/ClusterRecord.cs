@@ -15,10 +15,12 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 
     public const string OwnSettings = "settings.env";
 
-    public string InitialCluster => string.Join(',', Members.SelectMany(static member => member.PeerUrls.Select(url => $"{member.Name}={url}")));
+    public string InitialCluster =>
+        string.Join(',', Members.SelectMany(static member => member.PeerUrls.Select(url => $"{member.Name}={url}")));
 
     /// <summary>A member that joined, or that the cluster named, shows it. Without one, the folder cannot know.</summary>
-    public bool HasRun => Members.Exists(static member => member.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_STATE") != "new");
+    public bool HasRun =>
+        Members.Exists(static member => member.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_STATE") != "new");
 
     public static ClusterRecord New() => new(RandomNumberGenerator.GetHexString(16, lowercase: true), []);
 
@@ -27,18 +29,29 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     {
         static string[] Urls(JsonNode member, string name) => Flag.Split(FolderJson.Text(member, name));
 
-        static RecordedMember MemberOf(JsonNode? member) => member is null
-            ? throw new JsonException()
-            : new(FolderJson.Text(member, "name"), Urls(member, "peerUrls"), Urls(member, "clientUrls"), FolderJson.Settings(member));
+        static RecordedMember MemberOf(JsonNode? member) =>
+            member is null
+                ? throw new JsonException()
+                : new(
+                    FolderJson.Text(member, "name"),
+                    Urls(member, "peerUrls"),
+                    Urls(member, "clientUrls"),
+                    FolderJson.Settings(member)
+                );
 
-        var damaged = $"{folder.ShownOf(FileName)} is damaged; delete it, and run \"kvctl cluster create\" with the present members";
+        var damaged =
+            $"{folder.ShownOf(FileName)} is damaged; delete it, and run \"kvctl cluster create\" with the present members";
         return folder.Read(FileName) is { } text
-            ? FolderJson.Read(text, damaged, static root => new ClusterRecord(FolderJson.Text(root, "token"), [.. FolderJson.Field(root, "members").AsArray().Select(MemberOf)]))
+            ? FolderJson.Read(text, damaged, static root => new ClusterRecord(
+                FolderJson.Text(root, "token"),
+                [.. FolderJson.Field(root, "members").AsArray().Select(MemberOf)]
+            ))
             : null;
     }
 
     /// <summary>Throws now what <see cref="Refresh"/> would throw after the cluster has changed.</summary>
-    public static void CheckFolder(ClusterFolder folder, FolderAuthority authority) => _ = MemberFiles(folder, authority, record: null);
+    public static void CheckFolder(ClusterFolder folder, FolderAuthority authority) =>
+        _ = MemberFiles(folder, authority, record: null);
 
     /// <summary>Sets the files that follow from the others.</summary>
     public static void Refresh(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)
@@ -58,7 +71,11 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         var there = Members.Find(member => member.IsAt([address.PeerUrl]) && !member.IsNameless);
         if (there is not null && there != named)
             throw Outcome.Refusal($"{there.Name} has the address {address.PeerUrl}; remove that member first");
-        return named == there ? named is not null : throw Outcome.Refusal($"the member at {named!.PeerUrls[0]} has the name {address.Name}; choose another, or remove it first");
+        return named == there
+            ? named is not null
+            : throw Outcome.Refusal(
+                $"the member at {named!.PeerUrls[0]} has the name {address.Name}; choose another, or remove it first"
+            );
     }
 
     /// <summary>Gives a listed member the settings for its first start.</summary>
@@ -71,13 +88,24 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     private static List<MemberFile> MemberFiles(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)
     {
         var (bundle, own) = (authority.Required(FolderAuthority.Bundle), ReadOwnSettings(folder));
-        return authority.Holders.FindAll(name => Certificates.Serves(authority.Find(name)!)).ConvertAll(name =>
-        {
-            var settings = new OrderedDictionary<string, string>(record?.Members.Find(member => member.Name == name)?.Settings ?? [], StringComparer.Ordinal);
-            foreach (var (variable, value) in settings.Count > 0 ? own : [])
-                settings[variable] = value;
-            return new MemberFile(name, settings, bundle, authority.Required(name + ".crt"), authority.Required(name + ".key"));
-        });
+        return authority
+            .Holders.FindAll(name => Certificates.Serves(authority.Find(name)!))
+            .ConvertAll(name =>
+            {
+                var settings = new OrderedDictionary<string, string>(
+                    record?.Members.Find(member => member.Name == name)?.Settings ?? [],
+                    StringComparer.Ordinal
+                );
+                foreach (var (variable, value) in settings.Count > 0 ? own : [])
+                    settings[variable] = value;
+                return new MemberFile(
+                    name,
+                    settings,
+                    bundle,
+                    authority.Required(name + ".crt"),
+                    authority.Required(name + ".key")
+                );
+            });
     }
 
     private static List<KeyValuePair<string, string>> ReadOwnSettings(ClusterFolder folder)
@@ -86,21 +114,28 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         if (file.Problems is [var problem, ..])
             throw Outcome.Refusal($"{folder.ShownOf(OwnSettings)}: {problem}");
         return file.Values.ContainsKey("ETCD_NAME")
-            ? throw Outcome.Refusal($"{folder.ShownOf(OwnSettings)} is for all members; remove ETCD_NAME and the settings of single members")
+            ? throw Outcome.Refusal(
+                $"{folder.ShownOf(OwnSettings)} is for all members; remove ETCD_NAME and the settings of single members"
+            )
             : [.. file.Values.OrderBy(static setting => setting.Key, StringComparer.Ordinal)];
     }
 
-    private string ToText() => FolderJson.Write(new JsonObject
-    {
-        ["token"] = Token,
-        ["members"] = new JsonArray([.. Members.Select(static member => new JsonObject
-        {
-            ["name"] = member.Name,
-            ["peerUrls"] = string.Join(',', member.PeerUrls),
-            ["clientUrls"] = string.Join(',', member.ClientUrls),
-            ["settings"] = FolderJson.Of(member.Settings),
-        })]),
-    });
+    private string ToText() =>
+        FolderJson.Write(
+            new JsonObject
+            {
+                ["token"] = Token,
+                ["members"] = new JsonArray([
+                    .. Members.Select(static member => new JsonObject
+                    {
+                        ["name"] = member.Name,
+                        ["peerUrls"] = string.Join(',', member.PeerUrls),
+                        ["clientUrls"] = string.Join(',', member.ClientUrls),
+                        ["settings"] = FolderJson.Of(member.Settings),
+                    }),
+                ]),
+            }
+        );
 
     private string ShellSettings(ClusterFolder folder)
     {
@@ -122,9 +157,15 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 /// <param name="PeerUrls">They identify the member, which has no name in the cluster until it has started.</param>
 /// <param name="ClientUrls">For kvctl.env.</param>
 /// <param name="Settings">For its first start. Empty for a member that was added without this folder.</param>
-internal sealed record RecordedMember(string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls, OrderedDictionary<string, string> Settings)
+internal sealed record RecordedMember(
+    string Name,
+    IReadOnlyList<string> PeerUrls,
+    IReadOnlyList<string> ClientUrls,
+    OrderedDictionary<string, string> Settings
+)
 {
-    public static RecordedMember Of(MemberAddress address) => new(address.Name, [address.PeerUrl], [address.ClientUrl], []);
+    public static RecordedMember Of(MemberAddress address) =>
+        new(address.Name, [address.PeerUrl], [address.ClientUrl], []);
 
     /// <summary>True if it was added without this folder, or by a run that was killed, and has not started yet.</summary>
     public bool IsNameless => ClientUrls.Count == 0;

@@ -31,7 +31,11 @@ internal sealed class ConfigDirectory : IDisposable
         if (!FileNames.MayChange(path))
             throw Outcome.Refusal($"cannot write in {path}; use sudo");
         (SettingsPath, CertificatesPath) = (Path.Combine(path, "kvstore.env"), Path.Combine(path, "certs"));
-        if (Environment.IsPrivilegedProcess && UserAccount.Find(Service) is { } user && (CertificatesPath == MemberFile.CertificatesDirectory || FileOwner.Of(path).Group == user.Ids.Group))
+        if (
+            Environment.IsPrivilegedProcess
+            && UserAccount.Find(Service) is { } user
+            && (CertificatesPath == MemberFile.CertificatesDirectory || FileOwner.Of(path).Group == user.Ids.Group)
+        )
             _service = user;
         _lock = DirectoryLock.Take(path);
     }
@@ -42,7 +46,8 @@ internal sealed class ConfigDirectory : IDisposable
 
     public string CertificatesPath { get; }
 
-    public EnvironmentFile Settings => field ??= File.Exists(SettingsPath) ? EnvironmentFile.Read(SettingsPath) : new EnvironmentFile("");
+    public EnvironmentFile Settings =>
+        field ??= File.Exists(SettingsPath) ? EnvironmentFile.Read(SettingsPath) : new EnvironmentFile("");
 
     /// <summary>A warning of the check that the caller is about to make untrue. It is not shown.</summary>
     public string? OutdatedWarning { get; set; }
@@ -54,7 +59,8 @@ internal sealed class ConfigDirectory : IDisposable
     private FileOwner? Owner => _service is null ? null : new FileOwner(0, _service.Ids.Group);
 
     /// <summary>Null if there is no such file.</summary>
-    public string? ReadCertificate(string name) => Path.Combine(CertificatesPath, name) is var path && File.Exists(path) ? File.ReadAllText(path) : null;
+    public string? ReadCertificate(string name) =>
+        Path.Combine(CertificatesPath, name) is var path && File.Exists(path) ? File.ReadAllText(path) : null;
 
     /// <summary>Checks, and then changes what differs.</summary>
     /// <param name="settings">The whole new file.</param>
@@ -62,7 +68,10 @@ internal sealed class ConfigDirectory : IDisposable
     /// <returns>The paths of what differs.</returns>
     public List<string> Change(EnvironmentFile settings, IReadOnlyDictionary<string, string> certificates)
     {
-        var (hasSettings, hasCertificates) = (settings.Text != Settings.Text, certificates.Any(file => ReadCertificate(file.Key) != file.Value));
+        var (hasSettings, hasCertificates) = (
+            settings.Text != Settings.Text,
+            certificates.Any(file => ReadCertificate(file.Key) != file.Value)
+        );
         if (!hasSettings && !hasCertificates)
             return [];
         try
@@ -82,7 +91,10 @@ internal sealed class ConfigDirectory : IDisposable
             _files.DeleteDirectory(StagedCertificates);
         }
 
-        return [.. new[] { hasCertificates ? CertificatesPath : null, hasSettings ? SettingsPath : null }.OfType<string>()];
+        return
+        [
+            .. new[] { hasCertificates ? CertificatesPath : null, hasSettings ? SettingsPath : null }.OfType<string>(),
+        ];
     }
 
     public void WriteSettings(EnvironmentFile settings, string keptAs)
@@ -97,11 +109,15 @@ internal sealed class ConfigDirectory : IDisposable
     private void Stage(IReadOnlyDictionary<string, string> certificates)
     {
         if (FileNames.Obstacle(CertificatesPath) is { } obstacle)
-            throw Outcome.Refusal($"cannot exchange {CertificatesPath}, because it is {obstacle}; make it a plain directory, or copy the certificates by hand");
+            throw Outcome.Refusal(
+                $"cannot exchange {CertificatesPath}, because it is {obstacle}; make it a plain directory, or copy the certificates by hand"
+            );
         _files.DeleteDirectory(StagedCertificates);
         CopyDirectory(CertificatesPath, StagedCertificates);
         if (Path.Exists(CertificatesPath) && !FileNames.CanExchangeIn(StagedCertificates))
-            throw Outcome.Refusal($"the file system of {CertificatesPath} cannot exchange two directories; move that directory away, and run this again");
+            throw Outcome.Refusal(
+                $"the file system of {CertificatesPath} cannot exchange two directories; move that directory away, and run this again"
+            );
         foreach (var (name, text) in certificates)
             SmallFiles.Create(Path.Combine(StagedCertificates, name), Encoding.UTF8.GetBytes(text), FileMode, Owner);
         _files.SyncDirectory(StagedCertificates);
@@ -121,7 +137,12 @@ internal sealed class ConfigDirectory : IDisposable
             else if (Directory.Exists(source))
                 CopyDirectory(source, target);
             else
-                SmallFiles.Create(target, File.ReadAllBytes(source), File.GetUnixFileMode(source), Environment.IsPrivilegedProcess ? FileOwner.Of(source) : null);
+                SmallFiles.Create(
+                    target,
+                    File.ReadAllBytes(source),
+                    File.GetUnixFileMode(source),
+                    Environment.IsPrivilegedProcess ? FileOwner.Of(source) : null
+                );
         }
 
         _files.SyncDirectory(to);
@@ -145,19 +166,35 @@ internal sealed class ConfigDirectory : IDisposable
 
     private void Check(EnvironmentFile settings, bool hasCertificates)
     {
-        var text = hasCertificates ? settings.Text.Replace(CertificatesPath + "/", StagedCertificates + "/", StringComparison.Ordinal) : settings.Text;
+        var text = hasCertificates
+            ? settings.Text.Replace(CertificatesPath + "/", StagedCertificates + "/", StringComparison.Ordinal)
+            : settings.Text;
         SmallFiles.Create(StagedSettings, Encoding.UTF8.GetBytes(text), FileMode, Owner);
-        var check = ServerCheck.Find(_call) ?? throw Outcome.Refusal("cannot find the program kvstore, which checks the settings; install it, or add its folder to PATH");
+        var check = ServerCheck.Find(_call)
+            ?? throw Outcome.Refusal(
+                "cannot find the program kvstore, which checks the settings; install it, or add its folder to PATH"
+            );
         var (isSound, output) = check.Run(StagedSettings, _service?.Name);
-        var lines = output.Replace(StagedSettings, SettingsPath, StringComparison.Ordinal).Replace(StagedCertificates, CertificatesPath, StringComparison.Ordinal)
+        var lines = output
+            .Replace(StagedSettings, SettingsPath, StringComparison.Ordinal)
+            .Replace(StagedCertificates, CertificatesPath, StringComparison.Ordinal)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Where(static line => !line.StartsWith("ok: ", StringComparison.Ordinal) || line.Contains(" has no data in ", StringComparison.Ordinal)).ToList();
+            .Where(static line =>
+                !line.StartsWith("ok: ", StringComparison.Ordinal)
+                || line.Contains(" has no data in ", StringComparison.Ordinal)
+            )
+            .ToList();
         lines.Remove($"warning: {OutdatedWarning}");
         lines.ForEach(line => _call.Errors.Write(GoText.Of(line + "\n")));
         if (!isSound)
             throw Outcome.Refusal("the member would not work with these files, so nothing was changed");
         // A start only warns of these. Here it is certainly a typing error.
-        if (settings.Values.Keys.Except(Settings.Values.Keys).FirstOrDefault(name => lines.Contains(ServerCheck.Unrecognized + name)) is { } unknown)
+        if (
+            settings
+                .Values.Keys.Except(Settings.Values.Keys)
+                .FirstOrDefault(name => lines.Contains(ServerCheck.Unrecognized + name)) is
+            { } unknown
+        )
             throw Outcome.Refusal($"kvstore has no setting {unknown}, so nothing was changed; see \"kvstore --help\"");
     }
 }

@@ -31,11 +31,15 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     private readonly DateTimeOffset _now = call.Environment.Time.GetUtcNow();
 
     // `cluster remove` has no such flag, and makes no certificate.
-    private readonly TimeSpan _life = (call.Command.Options.Contains(Days) ? call.Line.GetValue(Days) : DaysDefault) is > 0 and <= DaysMax and var days
+    private readonly TimeSpan _life = (call.Command.Options.Contains(Days) ? call.Line.GetValue(Days) : DaysDefault)
+        is > 0
+            and <= DaysMax
+            and var days
         ? TimeSpan.FromDays(days)
         : throw Outcome.Refusal($"--days must be from 1 to {DaysMax}", ExitCode.BadArguments);
 
-    public static Option<long> Days { get; } = Flag.Unsigned("--days", $"{DaysDefault}", "How many days new certificates are valid");
+    public static Option<long> Days { get; } =
+        Flag.Unsigned("--days", $"{DaysDefault}", "How many days new certificates are valid");
 
     /// <summary>The names of the members and clients that have a certificate.</summary>
     public List<string> Holders => [.. folder.Names(".crt").Where(static name => !IsOfAuthority(name))];
@@ -47,13 +51,19 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
 
     /// <summary>A name is also that of files.</summary>
     public static string CheckName(string name) =>
-        name.Length is > 0 and <= NameLengthMax && char.IsAsciiLetterOrDigit(name[0]) && !IsOfAuthority(name)
+        name.Length is > 0 and <= NameLengthMax
+        && char.IsAsciiLetterOrDigit(name[0])
+        && !IsOfAuthority(name)
         && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or '@')
             ? name
-            : throw Outcome.Refusal($"invalid name \"{name}\": use up to {NameLengthMax} letters, digits and -_.@, and not ca, ca-next or ca-old", ExitCode.BadArguments);
+            : throw Outcome.Refusal(
+                $"invalid name \"{name}\": use up to {NameLengthMax} letters, digits and -_.@, and not ca, ca-next or ca-old",
+                ExitCode.BadArguments
+            );
 
     /// <summary>Null if there is none.</summary>
-    public X509Certificate2? Find(string name) => folder.Read(name + ".crt") is { } pem ? Certificates.Parse(pem, folder.ShownOf(name + ".crt"))[0] : null;
+    public X509Certificate2? Find(string name) =>
+        folder.Read(name + ".crt") is { } pem ? Certificates.Parse(pem, folder.ShownOf(name + ".crt"))[0] : null;
 
     public void CreateIfMissing()
     {
@@ -67,7 +77,11 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     public void EnsureClient(string name) => Ensure(name, CertificateHolder.Client(name), hosts: []);
 
     public void EnsureMember(MemberAddress member) =>
-        Ensure(member.Name, CertificateHolder.Member(member.Name, member.Hosts), [.. member.Hosts, CertificateHolder.MemberMark]);
+        Ensure(
+            member.Name,
+            CertificateHolder.Member(member.Name, member.Hosts),
+            [.. member.Hosts, CertificateHolder.MemberMark]
+        );
 
     /// <param name="name">The member or client.</param>
     /// <param name="within">Renew only a certificate that ends within this time. Null: any.</param>
@@ -92,10 +106,18 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     {
         if (folder.Read(OldKey) is not null)
             return;
-        var key = folder.Read(NextKey) ?? throw Outcome.Refusal("there is no new CA; first run \"kvctl cert new-ca trust\", and install the members' files");
+        var key = folder.Read(NextKey)
+            ?? throw Outcome.Refusal(
+                "there is no new CA; first run \"kvctl cert new-ca trust\", and install the members' files"
+            );
         var (next, holders) = (Signer(NextKey), OwnHolders);
         // openssl signs with the first certificate of the file.
-        folder.Set(Bundle, string.Concat(Trusted.Select(Certificates.Pem).Prepend(Certificates.Pem(next)).Distinct(StringComparer.Ordinal)));
+        folder.Set(
+            Bundle,
+            string.Concat(
+                Trusted.Select(Certificates.Pem).Prepend(Certificates.Pem(next)).Distinct(StringComparer.Ordinal)
+            )
+        );
         // The old key may be lost, which is a reason for a new CA.
         folder.Set(OldKey, folder.Read(Key) ?? "");
         folder.Set(Key, key);
@@ -107,7 +129,9 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     public void DropOld()
     {
         if (folder.Read(NextKey) is not null)
-            throw Outcome.Refusal("the certificates are still those of the old CA; first run \"kvctl cert new-ca switch\", and install the members' files");
+            throw Outcome.Refusal(
+                "the certificates are still those of the old CA; first run \"kvctl cert new-ca switch\", and install the members' files"
+            );
         if (folder.Read(OldKey) is null)
             return;
         var signer = Certificates.Pem(Signer(Key));
@@ -117,44 +141,63 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
         else if (others.Count <= 1)
             others.Clear();
         else
-            throw Outcome.Refusal($"the old CA's key is lost, and {folder.ShownOf(Bundle)} has several other CAs; remove the old one from it, delete {OldKey}, and run this again");
+            throw Outcome.Refusal(
+                $"the old CA's key is lost, and {folder.ShownOf(Bundle)} has several other CAs; remove the old one from it, delete {OldKey}, and run this again"
+            );
         folder.Set(Bundle, signer + string.Concat(others));
         folder.Set(OldKey, null);
     }
 
-    public string Required(string file) => folder.Read(file)
-        ?? throw Outcome.Refusal($"there is no {folder.ShownOf(file)}; name the cluster's folder with --dir, or put the file back");
+    public string Required(string file) =>
+        folder.Read(file)
+        ?? throw Outcome.Refusal(
+            $"there is no {folder.ShownOf(file)}; name the cluster's folder with --dir, or put the file back"
+        );
 
     private static bool IsOfAuthority(string name) => name.ToUpperInvariant() is "CA" or "CA-NEXT" or "CA-OLD";
 
-    private (string Certificate, string Key) NewAuthority() => Certificates.NewAuthority(_now, _life > AuthorityLifeMin ? _life : AuthorityLifeMin);
+    private (string Certificate, string Key) NewAuthority() =>
+        Certificates.NewAuthority(_now, _life > AuthorityLifeMin ? _life : AuthorityLifeMin);
 
     private List<X509Certificate2> AuthoritiesOf(string keyFile) =>
-        folder.Read(keyFile) is { } key ? [.. Trusted.Where(authority => Certificates.WithKey(authority, key) is not null)] : [];
+        folder.Read(keyFile) is { } key
+            ? [.. Trusted.Where(authority => Certificates.WithKey(authority, key) is not null)]
+            : [];
 
     /// <summary>If the CA's key is lost, any trusted CA may be this one.</summary>
     private bool IsOwn(X509Certificate2 certificate) =>
-        !certificate.Extensions.OfType<X509BasicConstraintsExtension>().Any(static limits => limits.CertificateAuthority)
-        && Certificates.IsIssuedBy(certificate, AuthoritiesOf(Key) is { Count: > 0 } own ? own.Concat(AuthoritiesOf(OldKey)) : Trusted);
+        !certificate
+            .Extensions.OfType<X509BasicConstraintsExtension>()
+            .Any(static limits => limits.CertificateAuthority)
+        && Certificates.IsIssuedBy(
+            certificate,
+            AuthoritiesOf(Key) is { Count: > 0 } own ? own.Concat(AuthoritiesOf(OldKey)) : Trusted
+        );
 
     private void RefuseForeign(string name, X509Certificate2 certificate)
     {
         if (!IsOwn(certificate))
-            throw Outcome.Refusal($"{folder.ShownOf(name + ".crt")} is a CA, or another CA issued it; to replace it, first move it and its key away");
+            throw Outcome.Refusal(
+                $"{folder.ShownOf(name + ".crt")} is a CA, or another CA issued it; to replace it, first move it and its key away"
+            );
     }
 
     private void Ensure(string name, CertificateHolder holder, string[] hosts)
     {
         var old = Find(name);
         if (old is not null && Certificates.Serves(old) != holder.IsMember)
-            throw Outcome.Refusal($"{folder.ShownOf(name + ".crt")} is the certificate of a {(holder.IsMember ? "client" : "member")}; choose another name");
+            throw Outcome.Refusal(
+                $"{folder.ShownOf(name + ".crt")} is the certificate of a {(holder.IsMember ? "client" : "member")}; choose another name"
+            );
         var key = folder.Read(name + ".key");
         var hasHosts = old is not null && hosts.All(host => CertificateNames.Refusal(old, [], [host]) is null);
         if (old is not null)
         {
             RefuseForeign(name, old);
             if (key is not null && Certificates.WithKey(old, key) is null)
-                throw Outcome.Refusal($"{folder.ShownOf(name + ".key")} is not the RSA or ECDSA key of {name}.crt; to replace both, first move it away");
+                throw Outcome.Refusal(
+                    $"{folder.ShownOf(name + ".key")} is not the RSA or ECDSA key of {name}.crt; to replace both, first move it away"
+                );
         }
 
         if (!hasHosts || key is null || Certificates.EndOf(old!) <= _now)
@@ -165,9 +208,13 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     {
         using var signer = Signer(Key);
         if (Certificates.EndOf(signer) <= _now)
-            throw Outcome.Refusal($"the CA in {folder.ShownOf(Bundle)} has expired; make a new one with \"kvctl cert new-ca\"");
+            throw Outcome.Refusal(
+                $"the CA in {folder.ShownOf(Bundle)} has expired; make a new one with \"kvctl cert new-ca\""
+            );
         if (Certificates.EndOf(signer) < _now + _life)
-            call.Errors.Write(GoText.Of($"warning: {name}.crt ends early, with its CA; make a new CA with \"kvctl cert new-ca\"\n"));
+            call.Errors.Write(
+                GoText.Of($"warning: {name}.crt ends early, with its CA; make a new CA with \"kvctl cert new-ca\"\n")
+            );
         var (certificate, key) = Certificates.Issue(signer, holder, _now, _life);
         folder.Set(name + ".crt", certificate);
         folder.Set(name + ".key", key);
@@ -176,7 +223,11 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     private X509Certificate2 Signer(string keyFile)
     {
         var key = Required(keyFile);
-        return Trusted.Select(authority => Certificates.WithKey(authority, key)).FirstOrDefault(static signer => signer is not null)
-            ?? throw Outcome.Refusal($"{folder.ShownOf(keyFile)} is not the RSA or ECDSA key of a certificate in {Bundle}; put the right file back");
+        return Trusted
+            .Select(authority => Certificates.WithKey(authority, key))
+            .FirstOrDefault(static signer => signer is not null)
+            ?? throw Outcome.Refusal(
+                $"{folder.ShownOf(keyFile)} is not the RSA or ECDSA key of a certificate in {Bundle}; put the right file back"
+            );
     }
 }

@@ -32,19 +32,31 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
             throw Invalid("root and client are the names of clients; choose another");
         var hosts = list.Split(',');
         var port = PortDefault;
-        if (hosts[0].LastIndexOf(':') is > 0 and var colon && (hosts[0][colon - 1] == ']' || hosts[0].IndexOf(':', StringComparison.Ordinal) == colon))
+        if (
+            hosts[0].LastIndexOf(':') is > 0 and var colon
+            && (hosts[0][colon - 1] == ']' || hosts[0].IndexOf(':', StringComparison.Ordinal) == colon)
+        )
         {
-            if (!int.TryParse(hosts[0].AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out port) || port is < 1 or > PortMax)
+            if (
+                !int.TryParse(hosts[0].AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out port)
+                || port is < 1 or > PortMax
+            )
                 throw Invalid($"the port must be from 1 to {PortMax}");
             hosts[0] = hosts[0][..colon];
         }
 
         return new MemberAddress(
             FolderAuthority.CheckName(name),
-            [.. hosts.Select(host => HostOf(host) ?? throw Invalid($"\"{host}\" is not the IP address or the DNS name of a machine"))],
-            port);
+            [
+                .. hosts.Select(host =>
+                    HostOf(host) ?? throw Invalid($"\"{host}\" is not the IP address or the DNS name of a machine")
+                ),
+            ],
+            port
+        );
 
-        CtlException Invalid(string reason) => Outcome.Refusal($"invalid member \"{text}\": {reason}", ExitCode.BadArguments);
+        CtlException Invalid(string reason) =>
+            Outcome.Refusal($"invalid member \"{text}\": {reason}", ExitCode.BadArguments);
     }
 
     public bool SharesPortWith(MemberAddress other) => Hosts[0] == other.Hosts[0] && Math.Abs(Port - other.Port) <= 2;
@@ -52,7 +64,10 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
     /// <summary>The settings of deploy/systemd/kvstore.env, for this member.</summary>
     public OrderedDictionary<string, string> Settings(string initialCluster, string token, bool joins)
     {
-        var (certificate, key) = ($"{MemberFile.CertificatesDirectory}/{Name}.crt", $"{MemberFile.CertificatesDirectory}/{Name}.key");
+        var (certificate, key) = (
+            $"{MemberFile.CertificatesDirectory}/{Name}.crt",
+            $"{MemberFile.CertificatesDirectory}/{Name}.key"
+        );
         var authorities = $"{MemberFile.CertificatesDirectory}/{FolderAuthority.Bundle}";
         return new(StringComparer.Ordinal)
         {
@@ -79,7 +94,9 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
     }
 
     private static string Url(string scheme, string host, int port) =>
-        FormattableString.Invariant($"{scheme}://{(host.Contains(':', StringComparison.Ordinal) ? $"[{host.Replace("%", "%25", StringComparison.Ordinal)}]" : host)}:{port}");
+        FormattableString.Invariant(
+            $"{scheme}://{(host.Contains(':', StringComparison.Ordinal) ? $"[{host.Replace("%", "%25", StringComparison.Ordinal)}]" : host)}:{port}"
+        );
 
     /// <summary>Null for anything that other machines cannot connect to. .NET also reads 10.0.1 and 010.0.0.1 as addresses, but they are typing errors.</summary>
     private static string? HostOf(string text)
@@ -87,19 +104,33 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
         // The zone names an interface of the members' machines, so it stays as it is written.
         if ((text is ['[', .. var inner, ']'] ? inner : text).Split('%') is [var local, var zone])
         {
-            var isInterface = zone.Length > 0 && zone.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.');
-            return isInterface && IPAddress.TryParse(local, out var onLink) && onLink.IsIPv6LinkLocal ? $"{onLink}%{zone}" : null;
+            var isInterface =
+                zone.Length > 0
+                && zone.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.');
+            return isInterface && IPAddress.TryParse(local, out var onLink) && onLink.IsIPv6LinkLocal
+                ? $"{onLink}%{zone}"
+                : null;
         }
 
         if (IPAddress.TryParse(text, out var address))
         {
-            var isClear = address.AddressFamily == AddressFamily.InterNetwork ? address.ToString() == text : !text.Contains('%', StringComparison.Ordinal);
-            return isClear && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any) ? address.ToString() : null;
+            var isClear =
+                address.AddressFamily == AddressFamily.InterNetwork
+                    ? address.ToString() == text
+                    : !text.Contains('%', StringComparison.Ordinal);
+            return isClear && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any)
+                ? address.ToString()
+                : null;
         }
 
         var labels = text.Split('.');
-        var isName = text.Length <= 253 && !labels[^1].All(char.IsAsciiDigit) && labels.All(static label =>
-            label is [not '-', ..] and [.., not '-'] and { Length: <= 63 } && label.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_'));
+        var isName =
+            text.Length <= 253
+            && !labels[^1].All(char.IsAsciiDigit)
+            && labels.All(static label =>
+                label is [not '-', ..] and [.., not '-'] and { Length: <= 63 }
+                && label.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_')
+            );
         return isName ? text.ToLowerInvariant() : null;
     }
 }

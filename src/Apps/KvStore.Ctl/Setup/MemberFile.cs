@@ -7,7 +7,13 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>All that a member's machine needs, in one file of JSON with a checksum. Without settings, it can only renew certificates.</summary>
-internal sealed record MemberFile(string Name, IReadOnlyDictionary<string, string> Settings, string Authorities, string Certificate, string Key)
+internal sealed record MemberFile(
+    string Name,
+    IReadOnlyDictionary<string, string> Settings,
+    string Authorities,
+    string Certificate,
+    string Key
+)
 {
     public const string Suffix = ".member";
 
@@ -19,35 +25,63 @@ internal sealed record MemberFile(string Name, IReadOnlyDictionary<string, strin
     /// <summary>Room for the largest CA file of a folder.</summary>
     private const int BytesMax = 2 << 20;
 
-    private string Sum => Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(
-        string.Join('\0', [Name, Authorities, Certificate, Key, .. Settings.Select(static setting => $"{setting.Key}={setting.Value}")]))));
+    private string Sum =>
+        Convert.ToHexStringLower(
+            SHA256.HashData(
+                Encoding.UTF8.GetBytes(
+                    string.Join(
+                        '\0',
+                        [
+                            Name,
+                            Authorities,
+                            Certificate,
+                            Key,
+                            .. Settings.Select(static setting => $"{setting.Key}={setting.Value}"),
+                        ]
+                    )
+                )
+            )
+        );
 
     public static MemberFile Read(string path)
     {
-        var damaged = $"{path} is damaged, or is not a member's file; copy NAME{Suffix} from the cluster's folder again";
+        var damaged =
+            $"{path} is damaged, or is not a member's file; copy NAME{Suffix} from the cluster's folder again";
         // Mail breaks long lines, and indents with other spaces. Values have both only as escapes, and the checksum covers them.
         var text = SmallFiles.ReadSavedText(path, BytesMax).ReplaceLineEndings("").Replace('\u00A0', ' ');
         return FolderJson.Read(text, damaged, root =>
         {
             if (FolderJson.Field(root, "format").GetValue<int>() != Format)
-                throw Outcome.Refusal($"{path} was made by a newer release; install that release on this machine first");
+                throw Outcome.Refusal(
+                    $"{path} was made by a newer release; install that release on this machine first"
+                );
             var file = new MemberFile(
-                FolderJson.Text(root, "name"), FolderJson.Settings(root), FolderJson.Text(root, "ca"), FolderJson.Text(root, "certificate"), FolderJson.Text(root, "key"));
+                FolderJson.Text(root, "name"),
+                FolderJson.Settings(root),
+                FolderJson.Text(root, "ca"),
+                FolderJson.Text(root, "certificate"),
+                FolderJson.Text(root, "key")
+            );
             FolderAuthority.CheckName(file.Name);
-            return file.Sum == FolderJson.Text(root, "sha256") && file.Settings.Keys.All(EnvironmentFile.IsName) ? file : throw Outcome.Refusal(damaged);
+            return file.Sum == FolderJson.Text(root, "sha256") && file.Settings.Keys.All(EnvironmentFile.IsName)
+                ? file
+                : throw Outcome.Refusal(damaged);
         });
     }
 
-    public string ToText() => FolderJson.Write(new JsonObject
-    {
-        ["format"] = Format,
-        ["name"] = Name,
-        ["settings"] = FolderJson.Of(Settings),
-        ["ca"] = Authorities,
-        ["certificate"] = Certificate,
-        ["key"] = Key,
-        ["sha256"] = Sum,
-    });
+    public string ToText() =>
+        FolderJson.Write(
+            new JsonObject
+            {
+                ["format"] = Format,
+                ["name"] = Name,
+                ["settings"] = FolderJson.Of(Settings),
+                ["ca"] = Authorities,
+                ["certificate"] = Certificate,
+                ["key"] = Key,
+                ["sha256"] = Sum,
+            }
+        );
 }
 
 /// <summary>Reads and writes the JSON of member files and of a cluster's record.</summary>
@@ -59,7 +93,8 @@ internal static class FolderJson
         {
             return read(JsonNode.Parse(text) ?? throw new JsonException());
         }
-        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException or FormatException or ArgumentException)
+        catch (Exception wrong)
+            when (wrong is JsonException or InvalidOperationException or FormatException or ArgumentException)
         {
             throw Outcome.Refusal(damaged);
         }
@@ -69,9 +104,15 @@ internal static class FolderJson
 
     public static string Text(JsonNode parent, string name) => Field(parent, name).GetValue<string>();
 
-    public static OrderedDictionary<string, string> Settings(JsonNode parent) => new(
-        Field(parent, "settings").AsObject().Select(static setting => KeyValuePair.Create(setting.Key, (setting.Value ?? throw new JsonException()).GetValue<string>())),
-        StringComparer.Ordinal);
+    public static OrderedDictionary<string, string> Settings(JsonNode parent) =>
+        new(
+            Field(parent, "settings")
+                .AsObject()
+                .Select(static setting =>
+                    KeyValuePair.Create(setting.Key, (setting.Value ?? throw new JsonException()).GetValue<string>())
+                ),
+            StringComparer.Ordinal
+        );
 
     public static JsonObject Of(IReadOnlyDictionary<string, string> settings) =>
         new(settings.Select(static setting => KeyValuePair.Create(setting.Key, (JsonNode?)setting.Value)));

@@ -31,13 +31,16 @@ internal sealed class MemberSettings(EnvironmentFile file)
     public bool HasLog => HasFiles(Directories.WalDirectory);
 
     /// <summary>Null for an empty value, too, as for the server.</summary>
-    public string? this[string variable] => file.Values.GetValueOrDefault(variable)?.Trim() is { Length: > 0 } value ? value : null;
+    public string? this[string variable] =>
+        file.Values.GetValueOrDefault(variable)?.Trim() is { Length: > 0 } value ? value : null;
 
     /// <summary>With a configuration file, the server ignores all variables.</summary>
     public void RefuseConfigFile(string path)
     {
         if (this["ETCD_CONFIG_FILE"] is { } other)
-            throw Outcome.Refusal($"{path} sets ETCD_CONFIG_FILE, so the member's settings are in {other}; this command works only with variables");
+            throw Outcome.Refusal(
+                $"{path} sets ETCD_CONFIG_FILE, so the member's settings are in {other}; this command works only with variables"
+            );
     }
 
     public void RefuseForcedStart(string path)
@@ -46,21 +49,28 @@ internal sealed class MemberSettings(EnvironmentFile file)
         {
             throw Outcome.Refusal(
                 $"{path} sets ETCD_FORCE_NEW_CLUSTER, so the member would start as a cluster of one; "
-                + "first run \"kvctl member configure --unset ETCD_FORCE_NEW_CLUSTER\"");
+                    + "first run \"kvctl member configure --unset ETCD_FORCE_NEW_CLUSTER\""
+            );
         }
     }
 
     /// <summary>Whether a variable keeps its value when a member's file is installed. The member may have data on a disk that is not mounted.</summary>
-    public bool Keeps(string variable, MemberFile installed) => this[variable] is { } value && variable switch
-    {
-        "ETCD_DATA_DIR" => Name == installed.Name || !Rooted(value).StartsWith(Home + "/", StringComparison.Ordinal),
-        "ETCD_WAL_DIR" => true,
-        "ETCD_INITIAL_CLUSTER_STATE" => value == "existing" && Name == installed.Name
-            && this["ETCD_INITIAL_CLUSTER_TOKEN"] == installed.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_TOKEN"),
-        _ => false,
-    };
+    public bool Keeps(string variable, MemberFile installed) =>
+        this[variable] is { } value
+        && variable switch
+        {
+            "ETCD_DATA_DIR" => Name == installed.Name
+                || !Rooted(value).StartsWith(Home + "/", StringComparison.Ordinal),
+            "ETCD_WAL_DIR" => true,
+            "ETCD_INITIAL_CLUSTER_STATE" => value == "existing"
+                && Name == installed.Name
+                && this["ETCD_INITIAL_CLUSTER_TOKEN"]
+                    == installed.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_TOKEN"),
+            _ => false,
+        };
 
     private static string Rooted(string path) => Path.TrimEndingDirectorySeparator(Path.GetFullPath(path, Home));
 
-    private static bool HasFiles(string directory) => new OsFileSystem().List(directory).Any(static name => name != "lost+found");
+    private static bool HasFiles(string directory) =>
+        new OsFileSystem().List(directory).Any(static name => name != "lost+found");
 }

@@ -11,7 +11,8 @@ namespace KvStore.Ctl;
 /// <param name="Text">The rest of the line, as ordinary text.</param>
 internal readonly record struct Outcome(bool IsChange, string Text)
 {
-    public static Option<bool> DryRun { get; } = Flag.Boolean("--dry-run", "Check everything and say whether something would change, but change nothing");
+    public static Option<bool> DryRun { get; } =
+        Flag.Boolean("--dry-run", "Check everything and say whether something would change, but change nothing");
 
     public static Outcome Changed(string text) => new(IsChange: true, text);
 
@@ -23,24 +24,35 @@ internal readonly record struct Outcome(bool IsChange, string Text)
     public static CtlException Refusal(string text, ExitCode code = ExitCode.Error) => new(code, GoText.Of(text));
 
     /// <summary>A command that needs no cluster.</summary>
-    public static CtlCommand Local(string name, string summary, string syntax, Func<Invocation, Outcome> run, params Option[] flags) => new(name, summary, syntax)
-    {
-        Flags = () => Sorted(flags),
-        HasTimeout = false,
-        NeedsCluster = false,
-        Run = call => ReportAsync(call, () => Task.FromResult(run(call))),
-    };
+    public static CtlCommand Local(
+        string name,
+        string summary,
+        string syntax,
+        Func<Invocation, Outcome> run,
+        params Option[] flags
+    ) =>
+        new(name, summary, syntax)
+        {
+            Flags = () => Sorted(flags),
+            HasTimeout = false,
+            NeedsCluster = false,
+            Run = call => ReportAsync(call, () => Task.FromResult(run(call))),
+        };
 
-    public static IEnumerable<Option> Sorted(params Option[] flags) => flags.Append(DryRun).OrderBy(static flag => flag.Name, StringComparer.Ordinal);
+    public static IEnumerable<Option> Sorted(params Option[] flags) =>
+        flags.Append(DryRun).OrderBy(static flag => flag.Name, StringComparer.Ordinal);
 
     public static async Task ReportAsync(Invocation call, Func<Task<Outcome>> run)
     {
         try
         {
             var (isChange, text) = await run();
-            call.Output.Write(GoText.Of($"{(!isChange ? "unchanged" : IsDryRun(call) ? "would change" : "changed")}: {text}\n"));
+            call.Output.Write(
+                GoText.Of($"{(!isChange ? "unchanged" : IsDryRun(call) ? "would change" : "changed")}: {text}\n")
+            );
         }
-        catch (Exception failed) when (failed is StorageException or IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception failed)
+            when (failed is StorageException or IOException or UnauthorizedAccessException or CryptographicException)
         {
             throw Refusal(failed.Message);
         }

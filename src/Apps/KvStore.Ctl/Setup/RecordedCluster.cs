@@ -25,24 +25,41 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     public async Task<(bool IsAdded, bool IsToStart)> AddAsync(MemberAddress member, string? replaced, bool isReplica)
     {
         var isToStart = false;
-        await InsistAsync(async (client, seen) =>
-        {
-            var present = record.HasAlready(member) ? Find(seen, member.Name) : seen.Members.FirstOrDefault(other => other.Member.PeerURLs.Contains(member.PeerUrl));
-            var old = replaced is null ? null : Find(seen, replaced);
-            if (replaced is not null && old is null && present is null)
-                throw Outcome.Refusal($"no member has the name {replaced}");
-            if (isReplica && present is { Member.IsLearner: false })
-                throw Outcome.Refusal($"{member.Name} is a voting member already; remove it first");
-            if (isReplica && present?.Member.IsReadReplica != true)
-                await ChangeAsync(() => MemberCommands.SetReplicaAsync(client, new() { PeerUrls = { member.PeerUrl }, IsReadReplica = true }, call.Stopping));
-            else if (present is null || (old is not null && present.Replaces != old.Member.ID))
-                await ChangeAsync(() => client.Cluster.JoinAsync(new JoinRequest { PeerUrls = { member.PeerUrl }, Replaces = old?.Member.ID ?? 0 }, call.Stopping));
-            isToStart = present is null or { Member: { Name.Length: 0, IsLearner: true } } || record.Members.Exists(known => known.IsAt([member.PeerUrl]) && known.IsNameless);
-            record.Members.RemoveAll(known => known.IsAt([member.PeerUrl]) && known.IsNameless);
-            if (!record.HasAlready(member))
-                record.Members.Add(RecordedMember.Of(member));
-            return true;
-        });
+        await InsistAsync(
+            async (client, seen) =>
+            {
+                var present = record.HasAlready(member)
+                    ? Find(seen, member.Name)
+                    : seen.Members.FirstOrDefault(other => other.Member.PeerURLs.Contains(member.PeerUrl));
+                var old = replaced is null ? null : Find(seen, replaced);
+                if (replaced is not null && old is null && present is null)
+                    throw Outcome.Refusal($"no member has the name {replaced}");
+                if (isReplica && present is { Member.IsLearner: false })
+                    throw Outcome.Refusal($"{member.Name} is a voting member already; remove it first");
+                if (isReplica && present?.Member.IsReadReplica != true)
+                    await ChangeAsync(() =>
+                        MemberCommands.SetReplicaAsync(
+                            client,
+                            new() { PeerUrls = { member.PeerUrl }, IsReadReplica = true },
+                            call.Stopping
+                        )
+                    );
+                else if (present is null || (old is not null && present.Replaces != old.Member.ID))
+                    await ChangeAsync(() =>
+                        client.Cluster.JoinAsync(
+                            new JoinRequest { PeerUrls = { member.PeerUrl }, Replaces = old?.Member.ID ?? 0 },
+                            call.Stopping
+                        )
+                    );
+                isToStart =
+                    present is null or { Member: { Name.Length: 0, IsLearner: true } }
+                    || record.Members.Exists(known => known.IsAt([member.PeerUrl]) && known.IsNameless);
+                record.Members.RemoveAll(known => known.IsAt([member.PeerUrl]) && known.IsNameless);
+                if (!record.HasAlready(member))
+                    record.Members.Add(RecordedMember.Of(member));
+                return true;
+            }
+        );
         return (_isChanged, isToStart);
     }
 
@@ -51,29 +68,42 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
     {
         var started = Stopwatch.GetTimestamp();
         var wasListed = record.Members.Exists(known => known.Name == name);
-        await InsistAsync(async (client, seen) =>
-        {
-            if (Find(seen, name) is not { Member.ID: var id })
+        await InsistAsync(
+            async (client, seen) =>
             {
-                return record.Members.Find(static known => known.IsNameless) is { } nameless && !_isChanged && !wasListed
-                    ? throw Outcome.Refusal(
-                        $"no member has the name {name}, but the one at {nameless.PeerUrls[0]} has no name yet; to remove that one, use the name {nameless.Name}")
-                    : true;
-            }
+                if (Find(seen, name) is not { Member.ID: var id })
+                {
+                    return
+                        record.Members.Find(static known => known.IsNameless) is { } nameless
+                        && !_isChanged
+                        && !wasListed
+                        ? throw Outcome.Refusal(
+                            $"no member has the name {name}, but the one at {nameless.PeerUrls[0]} has no name yet; to remove that one, use the name {nameless.Name}"
+                        )
+                        : true;
+                }
 
-            if (seen.Members.FirstOrDefault(other => other.Replaces == id) is { } successor)
-            {
-                if ((successor.Member.Name.Length > 0 || successor.CatchingUp.Length > 0) && Stopwatch.GetElapsedTime(started) < ExchangeMax)
-                    return false;
-                var next = record.Members.Find(known => known.IsAt(successor.Member.PeerURLs))!.Name;
-                if (Node.CatchUpLine.Parse(successor.CatchingUp) is { } behind)
-                    throw Outcome.Refusal($"{next} is to replace {name}, and {behind.Text}; run this again when it has caught up");
-                throw Outcome.Refusal($"{next} is to replace {name}, but has not caught up; start it and run this again, or give up with \"kvctl cluster remove {next}\"");
-            }
+                if (seen.Members.FirstOrDefault(other => other.Replaces == id) is { } successor)
+                {
+                    if (
+                        (successor.Member.Name.Length > 0 || successor.CatchingUp.Length > 0)
+                        && Stopwatch.GetElapsedTime(started) < ExchangeMax
+                    )
+                        return false;
+                    var next = record.Members.Find(known => known.IsAt(successor.Member.PeerURLs))!.Name;
+                    if (Node.CatchUpLine.Parse(successor.CatchingUp) is { } behind)
+                        throw Outcome.Refusal(
+                            $"{next} is to replace {name}, and {behind.Text}; run this again when it has caught up"
+                        );
+                    throw Outcome.Refusal(
+                        $"{next} is to replace {name}, but has not caught up; start it and run this again, or give up with \"kvctl cluster remove {next}\""
+                    );
+                }
 
-            await ChangeAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping));
-            return true;
-        });
+                await ChangeAsync(() => client.Cluster.RemoveAsync(new MemberRemoveRequest { ID = id }, call.Stopping));
+                return true;
+            }
+        );
         return _isChanged;
     }
 
@@ -105,24 +135,41 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
 
     private void Follow(List<Member> members)
     {
-        if (record.Members.Count > 0 && !record.Members.Exists(known => members.Exists(member => known.IsAt(member.PeerURLs))))
-            throw Outcome.Refusal($"the endpoints are those of another cluster than that of the folder ({record.InitialCluster}); check --dir and KVCTL_ENDPOINTS");
+        if (
+            record.Members.Count > 0
+            && !record.Members.Exists(known => members.Exists(member => known.IsAt(member.PeerURLs)))
+        )
+            throw Outcome.Refusal(
+                $"the endpoints are those of another cluster than that of the folder ({record.InitialCluster}); check --dir and KVCTL_ENDPOINTS"
+            );
         record.Members.RemoveAll(known => !members.Exists(member => known.IsAt(member.PeerURLs)));
         foreach (var member in members)
         {
-            var listed = new RecordedMember(member.Name.Length > 0 ? member.Name : RecordedMember.NameOf(member.ID), [.. member.PeerURLs], [.. member.ClientURLs], []);
+            var listed = new RecordedMember(
+                member.Name.Length > 0 ? member.Name : RecordedMember.NameOf(member.ID),
+                [.. member.PeerURLs],
+                [.. member.ClientURLs],
+                []
+            );
             var at = record.Members.FindIndex(known => known.IsAt(member.PeerURLs));
             if (at < 0)
                 record.Members.Add(listed);
             else if (member.ClientURLs.Count > 0)
-                record.Members[at] = record.Members[at].Name == member.Name ? listed with { Settings = record.Members[at].Settings } : listed;
+                record.Members[at] =
+                    record.Members[at].Name == member.Name
+                        ? listed with
+                        {
+                            Settings = record.Members[at].Settings,
+                        }
+                        : listed;
         }
     }
 
-    private MemberProgress? Find(ProgressResponse seen, string name) => record.Members.FindAll(known => known.Name == name) switch
-    {
-        [] => null,
-        [var known] => seen.Members.First(member => known.IsAt(member.Member.PeerURLs)),
-        _ => throw Outcome.Refusal($"several members have the name {name}; use \"kvctl member\" with an ID"),
-    };
+    private MemberProgress? Find(ProgressResponse seen, string name) =>
+        record.Members.FindAll(known => known.Name == name) switch
+        {
+            [] => null,
+            [var known] => seen.Members.First(member => known.IsAt(member.Member.PeerURLs)),
+            _ => throw Outcome.Refusal($"several members have the name {name}; use \"kvctl member\" with an ID"),
+        };
 }

@@ -12,15 +12,29 @@ internal sealed partial class ServerCheck(string program)
 
     /// <summary>Prefers the server beside this program, which is of the same release. Null if this machine has none.</summary>
     public static ServerCheck? Find(Invocation call) =>
-        call.Environment.Variables.GetValueOrDefault("PATH", "").Split(':').Select(GoText.ToShown).Where(Path.IsPathRooted).Prepend(AppContext.BaseDirectory)
-            .Select(static folder => Path.Combine(folder, "kvstore")).FirstOrDefault(File.Exists) is { } program ? new ServerCheck(program) : null;
+        call
+            .Environment.Variables.GetValueOrDefault("PATH", "")
+            .Split(':')
+            .Select(GoText.ToShown)
+            .Where(Path.IsPathRooted)
+            .Prepend(AppContext.BaseDirectory)
+            .Select(static folder => Path.Combine(folder, "kvstore"))
+            .FirstOrDefault(File.Exists)
+            is { } program
+            ? new ServerCheck(program)
+            : null;
 
     public (bool IsSound, string Output) Run(string settings, string? user)
     {
         string[] become = user is null ? [] : ["--user", user];
         try
         {
-            using var check = Process.Start(new ProcessStartInfo(program, ["check", "--env-file", settings, .. become]) { RedirectStandardOutput = true })!;
+            using var check = Process.Start(
+                new ProcessStartInfo(program, ["check", "--env-file", settings, .. become])
+                {
+                    RedirectStandardOutput = true,
+                }
+            )!;
             var output = check.StandardOutput.ReadToEnd();
             check.WaitForExit();
             return (check.ExitCode == 0, output);
@@ -32,11 +46,25 @@ internal sealed partial class ServerCheck(string program)
     }
 
     /// <summary>What is wrong with settings on any machine: unknown names and invalid values. Their files and addresses need not be here.</summary>
-    public IEnumerable<string> TypingErrors(string settings) => Run(settings, user: null).Output.Split('\n')
-        .Where(line => line.StartsWith(Unrecognized, StringComparison.Ordinal) || line.StartsWith($"warning: {settings}: ", StringComparison.Ordinal)
-            || (line.StartsWith("error: ", StringComparison.Ordinal) && !line.StartsWith("error: --", StringComparison.Ordinal) && !line.Contains('/', StringComparison.Ordinal)))
-        .Select(line => line.Split(": ", 2)[1].Replace($"{settings}: ", "", StringComparison.Ordinal))
-        .Concat(EnvironmentFile.Read(settings).Values.Keys.Where(static name => !KnownName().IsMatch(name)).Select(static name => $"{name} is no setting; their names begin with ETCD_"));
+    public IEnumerable<string> TypingErrors(string settings) =>
+        Run(settings, user: null)
+            .Output.Split('\n')
+            .Where(line =>
+                line.StartsWith(Unrecognized, StringComparison.Ordinal)
+                || line.StartsWith($"warning: {settings}: ", StringComparison.Ordinal)
+                || (
+                    line.StartsWith("error: ", StringComparison.Ordinal)
+                    && !line.StartsWith("error: --", StringComparison.Ordinal)
+                    && !line.Contains('/', StringComparison.Ordinal)
+                )
+            )
+            .Select(line => line.Split(": ", 2)[1].Replace($"{settings}: ", "", StringComparison.Ordinal))
+            .Concat(
+                EnvironmentFile
+                    .Read(settings)
+                    .Values.Keys.Where(static name => !KnownName().IsMatch(name))
+                    .Select(static name => $"{name} is no setting; their names begin with ETCD_")
+            );
 
     /// <summary>The server's own variables, and those of its runtime and libraries.</summary>
     [GeneratedRegex("^((ETCD|DOTNET|AWS|OTEL|SSL|MALLOC)_|TZ$|TMPDIR$)|_PROXY$", RegexOptions.IgnoreCase)]

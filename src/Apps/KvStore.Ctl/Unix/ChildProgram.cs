@@ -29,7 +29,12 @@ internal static class ChildProgram
     /// <param name="terminating">Sends SIGTERM to the program. The wait continues.</param>
     /// <returns>Null after success. Otherwise the exit code and the error text that etcdctl has for it.</returns>
     /// <exception cref="Win32Exception">The program could not be started. <see cref="Refusal"/> has the error text.</exception>
-    public static async Task<CtlException?> RunAsync(IReadOnlyList<string> words, bool hasInput, IEnumerable<(string Name, string Value)> variables, CancellationToken terminating)
+    public static async Task<CtlException?> RunAsync(
+        IReadOnlyList<string> words,
+        bool hasInput,
+        IEnumerable<(string Name, string Value)> variables,
+        CancellationToken terminating
+    )
     {
         if (OperatingSystem.IsWindows())
             return new CtlException(ExitCode.Error, "kvctl cannot start programs on Windows");
@@ -48,13 +53,21 @@ internal static class ChildProgram
         if (refused.NativeErrorCode == ErrorFormat)
             return $"fork/exec {program}: exec format error";
         if (refused.NativeErrorCode == ErrorAccess)
-            return isPath ? $"fork/exec {program}: permission denied" : $"exec: {GoText.Quote(program)}: permission denied";
-        return isPath ? $"fork/exec {program}: no such file or directory" : $"exec: {GoText.Quote(program)}: executable file not found in $PATH";
+            return isPath
+                ? $"fork/exec {program}: permission denied"
+                : $"exec: {GoText.Quote(program)}: permission denied";
+        return isPath
+            ? $"fork/exec {program}: no such file or directory"
+            : $"exec: {GoText.Quote(program)}: executable file not found in $PATH";
     }
 
     private static int Start(IReadOnlyList<string> words, IReadOnlyList<string> environment, bool hasInput)
     {
-        var (attributes, actions, signals) = (new byte[AttributesBytes], new byte[ActionsBytes], new byte[SignalsBytes]);
+        var (attributes, actions, signals) = (
+            new byte[AttributesBytes],
+            new byte[ActionsBytes],
+            new byte[SignalsBytes]
+        );
         _ = AttributesInit(attributes);
         _ = ActionsInit(actions);
         try
@@ -108,7 +121,10 @@ internal static class ChildProgram
         var (signal, code) = (status & 0x7f, (status >> 8) & 0xff);
         if (signal == 0)
             return code == 0 ? null : new CtlException((ExitCode)code, $"exit status {code}");
-        return new CtlException(ExitCode.ProgramKilled, $"signal: {Marshal.PtrToStringUTF8(SignalName(signal))?.ToLowerInvariant()}");
+        return new CtlException(
+            ExitCode.ProgramKilled,
+            $"signal: {Marshal.PtrToStringUTF8(SignalName(signal))?.ToLowerInvariant()}"
+        );
     }
 
     [DllImport("libc", EntryPoint = "kill")]
@@ -118,7 +134,14 @@ internal static class ChildProgram
     private static extern nint SignalName(int signal);
 
     [DllImport("libc", EntryPoint = "posix_spawnp")]
-    private static extern int Spawn(out int child, nint program, byte[] actions, byte[] attributes, nint[] arguments, nint[] environment);
+    private static extern int Spawn(
+        out int child,
+        nint program,
+        byte[] actions,
+        byte[] attributes,
+        nint[] arguments,
+        nint[] environment
+    );
 
     [DllImport("libc", EntryPoint = "waitpid", SetLastError = true)]
     private static extern int Wait(int child, out int status, int options);

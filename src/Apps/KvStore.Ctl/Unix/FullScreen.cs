@@ -52,17 +52,28 @@ internal sealed class FullScreen : IDisposable
 
     /// <summary>80 by 24 if the terminal does not tell.</summary>
     public static (int Width, int Height) Size =>
-        (OperatingSystem.IsLinux() ? SystemCalls.TerminalSize(OutputDescriptor.Output) : (Console.WindowWidth, Console.WindowHeight)) is ( > 0, > 0) size ? size : (80, 24);
+        (
+            OperatingSystem.IsLinux()
+                ? SystemCalls.TerminalSize(OutputDescriptor.Output)
+                : (Console.WindowWidth, Console.WindowHeight)
+        )
+            is (> 0, > 0) size
+            ? size
+            : (80, 24);
 
-    public static bool IsPossible(CtlEnvironment environment) => environment.PrintsToTerminal && Environment.GetEnvironmentVariable("TERM") != "dumb";
+    public static bool IsPossible(CtlEnvironment environment) =>
+        environment.PrintsToTerminal && Environment.GetEnvironmentVariable("TERM") != "dumb";
 
     /// <summary>A change of the size arrives as Ctrl+L, the usual key to draw again.</summary>
-    public Task<char> NextKeyAsync(CancellationToken cancellationToken) => _keys.Reader.ReadAsync(cancellationToken).AsTask();
+    public Task<char> NextKeyAsync(CancellationToken cancellationToken) =>
+        _keys.Reader.ReadAsync(cancellationToken).AsTask();
 
     public void Draw(IReadOnlyList<string> lines)
     {
         // Erasing after a line that fills the width would remove its last character.
-        var text = GoText.Of($"\e[H{string.Concat(lines.SkipLast(1).Select(static line => $"\e[K{line}\r\n"))}\e[J{lines[^1]}");
+        var text = GoText.Of(
+            $"\e[H{string.Concat(lines.SkipLast(1).Select(static line => $"\e[K{line}\r\n"))}\e[J{lines[^1]}"
+        );
         lock (_lock)
         {
             if (_isRestored)
@@ -86,7 +97,10 @@ internal sealed class FullScreen : IDisposable
         if (SystemCalls.GetTerminal(descriptor: 0, ref old[0]) != 0)
             return null;
         var settings = old.ToArray();
-        BitConverter.TryWriteBytes(settings.AsSpan(LocalFlagsAt), BitConverter.ToUInt32(old, LocalFlagsAt) & ~LinesAndEcho);
+        BitConverter.TryWriteBytes(
+            settings.AsSpan(LocalFlagsAt),
+            BitConverter.ToUInt32(old, LocalFlagsAt) & ~LinesAndEcho
+        );
         settings[ReadBytesMinAt] = 1;
         // Ctrl+Z is off, because it would leave the shell on this screen.
         settings[SuspendKeyAt] = 0;
@@ -100,7 +114,11 @@ internal sealed class FullScreen : IDisposable
         {
             // Function keys and the keypad send "\e[" or "\eO", perhaps numbers, and a letter. That letter is no key: F2 ends with Q.
             var (previous, isInSequence) = (0, false);
-            while ((OperatingSystem.IsLinux() ? input.Read() : Console.ReadKey(intercept: true).KeyChar) is >= 0 and var key)
+            while (
+                (OperatingSystem.IsLinux() ? input.Read() : Console.ReadKey(intercept: true).KeyChar)
+                    is >= 0
+                        and var key
+            )
             {
                 if (isInSequence)
                     isInSequence = key is >= ' ' and < '@';

@@ -16,9 +16,8 @@ internal static class GivenBytes
     public static string? Program => CommandLine.FirstOrDefault();
 
     /// <param name="decoded">The arguments from .NET. Their number shows how many words before them belong to the program's name or to .NET.</param>
-    public static List<string> Arguments(string[] decoded) => CommandLine.Count > decoded.Length
-        ? CommandLine[^decoded.Length..]
-        : [.. decoded.Select(GoText.Of)];
+    public static List<string> Arguments(string[] decoded) =>
+        CommandLine.Count > decoded.Length ? CommandLine[^decoded.Length..] : [.. decoded.Select(GoText.Of)];
 
     public static Dictionary<string, string> Variables()
     {

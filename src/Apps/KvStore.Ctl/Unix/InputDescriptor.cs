@@ -21,9 +21,14 @@ internal sealed class InputDescriptor(CancellationToken stopping) : Stream
 
     public override long Length => throw new NotSupportedException();
 
-    public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
 
-    public static Stream Open(CancellationToken stopping) => SystemCalls.IsGiven(Input) ? new InputDescriptor(stopping) : Null;
+    public static Stream Open(CancellationToken stopping) =>
+        SystemCalls.IsGiven(Input) ? new InputDescriptor(stopping) : Null;
 
     /// <exception cref="OperationCanceledException">A signal ended the read.</exception>
     public override int Read(byte[] buffer, int offset, int count)
@@ -35,9 +40,7 @@ internal sealed class InputDescriptor(CancellationToken stopping) : Stream
         return length;
     }
 
-    public override void Flush()
-    {
-    }
+    public override void Flush() { }
 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 

@@ -15,7 +15,8 @@ internal sealed class OutputDescriptor : Stream
     private readonly Action _onReaderGone;
     private bool _isReaderGone;
 
-    private OutputDescriptor(int descriptor, Action onReaderGone) => (_descriptor, _onReaderGone) = (descriptor, onReaderGone);
+    private OutputDescriptor(int descriptor, Action onReaderGone) =>
+        (_descriptor, _onReaderGone) = (descriptor, onReaderGone);
 
     public override bool CanRead => false;
 
@@ -25,7 +26,11 @@ internal sealed class OutputDescriptor : Stream
 
     public override long Length => throw new NotSupportedException();
 
-    public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
 
     /// <summary>If the caller closed the descriptor, output is dropped, as in Go's programs.</summary>
     public static Stream Open(int descriptor, Action onReaderGone) =>
@@ -40,7 +45,11 @@ internal sealed class OutputDescriptor : Stream
         {
             SystemCalls.WaitUntilReaderGone(Output);
             onReaderGone();
-        }) { Name = "reader of the output", IsBackground = true };
+        })
+        {
+            Name = "reader of the output",
+            IsBackground = true,
+        };
         attending.Start();
     }
 
@@ -65,9 +74,7 @@ internal sealed class OutputDescriptor : Stream
         }
     }
 
-    public override void Flush()
-    {
-    }
+    public override void Flush() { }
 
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 

@@ -52,7 +52,8 @@ internal static class SystemCalls
     /// Whether the caller gave this descriptor to the program. If not, the runtime may use its number for a file of its own, which must not be written to. The
     /// runtime's files have the close-on-exec flag; a descriptor from the caller cannot have it.
     /// </summary>
-    public static bool IsGiven(int descriptor) => Control(descriptor, GetDescriptorFlags) is >= 0 and var flags && (flags & CloseOnExec) == 0;
+    public static bool IsGiven(int descriptor) =>
+        Control(descriptor, GetDescriptorFlags) is >= 0 and var flags && (flags & CloseOnExec) == 0;
 
     /// <summary>Waits until a descriptor is ready. Another process that shares it may have made it non-blocking.</summary>
     public static void WaitUntilReady(int descriptor, bool forReading)

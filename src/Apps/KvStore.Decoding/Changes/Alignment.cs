@@ -17,7 +17,8 @@ internal sealed class Alignment
         while (endBefore > start && endAfter > start && before[endBefore - 1] == after[endAfter - 1])
             (endBefore, endAfter) = (endBefore - 1, endAfter - 1);
         var (b, a) = (start, start);
-        var common = Common(before[start..endBefore], after[start..endAfter]).Select(pair => (start + pair.Before, start + pair.After));
+        var common = Common(before[start..endBefore], after[start..endAfter])
+            .Select(pair => (start + pair.Before, start + pair.After));
         foreach (var (nextBefore, nextAfter) in common.Append((endBefore, endAfter)))
         {
             while (b < nextBefore || a < nextAfter)
@@ -45,10 +46,11 @@ internal sealed class Alignment
         for (var b = one.Length - 1; b >= 0; b--)
         {
             for (var a = other.Length - 1; a >= 0; a--)
-                lengths[b, a] = one[b] == other[a] ? lengths[b + 1, a + 1] + 1 : Math.Max(lengths[b + 1, a], lengths[b, a + 1]);
+                lengths[b, a] =
+                    one[b] == other[a] ? lengths[b + 1, a + 1] + 1 : Math.Max(lengths[b + 1, a], lengths[b, a + 1]);
         }
 
-        for (int b = 0, a = 0; b < one.Length && a < other.Length;)
+        for (int b = 0, a = 0; b < one.Length && a < other.Length; )
         {
             if (one[b] == other[a])
                 yield return (b++, a++);

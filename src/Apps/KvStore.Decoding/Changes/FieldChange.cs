@@ -15,5 +15,12 @@ public enum ChangeKind
 public sealed record FieldChange(ChangeKind Kind, string Path, string? Before, string? After)
 {
     internal static FieldChange Of(string path, string? before, string? after) =>
-        new(before is null ? ChangeKind.Added : after is null ? ChangeKind.Removed : ChangeKind.Changed, path, before, after);
+        new(
+            before is null ? ChangeKind.Added
+                : after is null ? ChangeKind.Removed
+                : ChangeKind.Changed,
+            path,
+            before,
+            after
+        );
 }

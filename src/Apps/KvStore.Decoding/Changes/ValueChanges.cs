@@ -22,38 +22,62 @@ public static class ValueChanges
     {
         if (before.Stored.SequenceEqual(after.Stored))
             return [];
-        var changes = Details(before, after).Take(ChangesMax + 1).Select(change => after.ShowsManagedFields ? change : Folded(change)).ToList();
-        if (!after.ShowsManagedFields && before.Fields is not null && after.Fields is not null
-            && !Tree.AreEqual(before.ManagedFields() ?? TreeLiteral.Null, after.ManagedFields() ?? TreeLiteral.Null))
+        var changes = Details(before, after)
+            .Take(ChangesMax + 1)
+            .Select(change => after.ShowsManagedFields ? change : Folded(change))
+            .ToList();
+        if (
+            !after.ShowsManagedFields
+            && before.Fields is not null
+            && after.Fields is not null
+            && !Tree.AreEqual(before.ManagedFields() ?? TreeLiteral.Null, after.ManagedFields() ?? TreeLiteral.Null)
+        )
         {
             changes.Add(new FieldChange(ChangeKind.Changed, "metadata.managedFields", null, null));
         }
 
-        return changes.Count is 0 or > ChangesMax ? [FieldChange.Of("value", before.Summary, after.Summary + Hint(before, after, changes.Count))] : changes;
+        return changes.Count is 0 or > ChangesMax
+            ? [FieldChange.Of("value", before.Summary, after.Summary + Hint(before, after, changes.Count))]
+            : changes;
     }
 
     /// <summary>One line, such as <c>spec.replicas, metadata.generation and 3 more</c>. Metadata comes last, because it changes with all else.</summary>
     public static string Summarize(IReadOnlyList<FieldChange> changes, int pathsMax)
     {
-        var paths = changes.Select(static change => change.Path).Distinct()
-            .OrderBy(static path => path.StartsWith("metadata.", StringComparison.Ordinal)).ToList();
-        return paths.Count == 0 ? "no change" : string.Join(", ", paths.Take(pathsMax)) + (paths.Count > pathsMax ? $" and {paths.Count - pathsMax} more" : "");
+        var paths = changes
+            .Select(static change => change.Path)
+            .Distinct()
+            .OrderBy(static path => path.StartsWith("metadata.", StringComparison.Ordinal))
+            .ToList();
+        return paths.Count == 0
+            ? "no change"
+            : string.Join(", ", paths.Take(pathsMax))
+                + (paths.Count > pathsMax ? $" and {paths.Count - pathsMax} more" : "");
     }
 
     private static FieldChange Folded(FieldChange change)
     {
         static string? Fold(string? json) => json is ['"', ..] ? "<folded>" : json;
-        return change.Path == LastApplied ? change with { Before = Fold(change.Before), After = Fold(change.After) } : change;
+        return change.Path == LastApplied
+            ? change with
+            {
+                Before = Fold(change.Before),
+                After = Fold(change.After),
+            }
+            : change;
     }
 
     /// <summary>For a change of the whole value, whose two summaries may be equal.</summary>
-    private static string Hint(DecodedValue before, DecodedValue after, int changes) => (before.Kind, after.Kind) switch
-    {
-        _ when changes > 0 || before.SecretsHidden || after.SecretsHidden => "",
-        (ValueKind.Json, ValueKind.Json) => " (only the formatting differs)",
-        (ValueKind.Bytes, ValueKind.Bytes) => FormattableString.Invariant($" (first difference at offset {before.Stored.CommonPrefixLength(after.Stored)})"),
-        _ => "",
-    };
+    private static string Hint(DecodedValue before, DecodedValue after, int changes) =>
+        (before.Kind, after.Kind) switch
+        {
+            _ when changes > 0 || before.SecretsHidden || after.SecretsHidden => "",
+            (ValueKind.Json, ValueKind.Json) => " (only the formatting differs)",
+            (ValueKind.Bytes, ValueKind.Bytes) => FormattableString.Invariant(
+                $" (first difference at offset {before.Stored.CommonPrefixLength(after.Stored)})"
+            ),
+            _ => "",
+        };
 
     private static IEnumerable<FieldChange> Details(DecodedValue before, DecodedValue after)
     {
@@ -76,43 +100,77 @@ public static class ValueChanges
             path = path[..(char.IsHighSurrogate(path[PathLengthMax - 1]) ? PathLengthMax - 1 : PathLengthMax)] + "…";
         return (before, after) switch
         {
-            (TreeMap old, TreeMap now) => old.Fields.Keys.Union(now.Fields.Keys).Order(StringComparer.Ordinal)
+            (TreeMap old, TreeMap now) => old
+                .Fields.Keys.Union(now.Fields.Keys)
+                .Order(StringComparer.Ordinal)
                 .SelectMany(name => Compare(alignment, PathOf(path, name), old[name], now[name])),
             (TreeList old, TreeList now) => Items(alignment, path, old.Items, now.Items),
-            (TreeText old, TreeText now) when HasLines(old.Text) || HasLines(now.Text) => Lines(alignment, path + " ", old.Text, now.Text),
+            (TreeText old, TreeText now) when HasLines(old.Text) || HasLines(now.Text) => Lines(
+                alignment,
+                path + " ",
+                old.Text,
+                now.Text
+            ),
             _ => [FieldChange.Of(path.Length > 0 ? path : "value", Show(before), Show(after))],
         };
 
-        static bool HasLines(string text) => text.AsSpan().TrimEnd('\n').Contains('\n') && text.AsSpan().Count('\n') <= DecodingLimits.PartsMax;
+        static bool HasLines(string text) =>
+            text.AsSpan().TrimEnd('\n').Contains('\n') && text.AsSpan().Count('\n') <= DecodingLimits.PartsMax;
 
-        static string? Show(Tree? tree) => tree is TreeHidden hidden ? hidden.Label : tree is null ? null : JsonText.Compact(tree);
+        static string? Show(Tree? tree) =>
+            tree is TreeHidden hidden ? hidden.Label
+            : tree is null ? null
+            : JsonText.Compact(tree);
     }
 
     private static string PathOf(string parent, string name) =>
         name.Length == 0 || !name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '_' or '-')
             ? $"{parent}[{JsonText.Compact(new TreeText(name))}]"
-            : parent.Length == 0 ? name : $"{parent}.{name}";
+        : parent.Length == 0 ? name
+        : $"{parent}.{name}";
 
     private static IEnumerable<FieldChange> Items(Alignment alignment, string path, List<Tree> before, List<Tree> after)
     {
         foreach (var field in ItemNames)
         {
-            if (Named(before, field) is { } old && Named(after, field) is { } now && old.Keys.Where(now.ContainsKey).SequenceEqual(now.Keys.Where(old.ContainsKey)))
+            if (
+                Named(before, field) is { } old
+                && Named(after, field) is { } now
+                && old.Keys.Where(now.ContainsKey).SequenceEqual(now.Keys.Where(old.ContainsKey))
+            )
             {
-                return old.Keys.Union(now.Keys)
-                    .SelectMany(name => Compare(alignment, $"{path}[{field}={TerminalText.Line(name)}]", old.GetValueOrDefault(name), now.GetValueOrDefault(name)));
+                return old
+                    .Keys.Union(now.Keys)
+                    .SelectMany(name =>
+                        Compare(
+                            alignment,
+                            $"{path}[{field}={TerminalText.Line(name)}]",
+                            old.GetValueOrDefault(name),
+                            now.GetValueOrDefault(name)
+                        )
+                    );
             }
         }
 
-        return alignment.Differences([.. before.Select(Identity)], [.. after.Select(Identity)]).SelectMany(pair =>
-            Compare(alignment, $"{path}[{pair.After ?? pair.Before}]", pair.Before is { } b ? before[b] : null, pair.After is { } a ? after[a] : null));
+        return alignment
+            .Differences([.. before.Select(Identity)], [.. after.Select(Identity)])
+            .SelectMany(pair =>
+                Compare(
+                    alignment,
+                    $"{path}[{pair.After ?? pair.Before}]",
+                    pair.Before is { } b ? before[b] : null,
+                    pair.After is { } a ? after[a] : null
+                )
+            );
     }
 
     /// <summary>Null unless each item has the field, with a text of its own.</summary>
     private static OrderedDictionary<string, Tree>? Named(List<Tree> items, string field)
     {
         var named = new OrderedDictionary<string, Tree>(StringComparer.Ordinal);
-        return items.TrueForAll(item => (item as TreeMap)?.TextOf(field) is { } name && named.TryAdd(name, item)) ? named : null;
+        return items.TrueForAll(item => (item as TreeMap)?.TextOf(field) is { } name && named.TryAdd(name, item))
+            ? named
+            : null;
     }
 
     /// <summary>A text that only equal trees share. It has the hidden data, so it is never shown.</summary>
@@ -120,26 +178,52 @@ public static class ValueChanges
     {
         return JsonText.Compact(Revealed(tree));
 
-        static Tree Revealed(Tree tree) => tree switch
-        {
-            TreeHidden hidden => Revealed(hidden.Content),
-            TreeMap map => new TreeMap(map.Fields.ToDictionary(static field => field.Key, static field => Revealed(field.Value), StringComparer.Ordinal)),
-            TreeList list => new TreeList(list.Items.ConvertAll(Revealed)),
-            _ => tree,
-        };
+        static Tree Revealed(Tree tree) =>
+            tree switch
+            {
+                TreeHidden hidden => Revealed(hidden.Content),
+                TreeMap map => new TreeMap(
+                    map.Fields.ToDictionary(
+                        static field => field.Key,
+                        static field => Revealed(field.Value),
+                        StringComparer.Ordinal
+                    )
+                ),
+                TreeList list => new TreeList(list.Items.ConvertAll(Revealed)),
+                _ => tree,
+            };
     }
 
     private static IEnumerable<FieldChange> Lines(Alignment alignment, string path, string before, string after)
     {
         var (breaksBefore, breaksAfter) = (before.AsSpan().Count('\n'), after.AsSpan().Count('\n'));
         if (Math.Max(breaksBefore, breaksAfter) > DecodingLimits.PartsMax)
-            return [FieldChange.Of(path.Length > 0 ? path.TrimEnd() : "value", $"{breaksBefore + 1} lines", $"{breaksAfter + 1} lines")];
+            return
+            [
+                FieldChange.Of(
+                    path.Length > 0 ? path.TrimEnd() : "value",
+                    $"{breaksBefore + 1} lines",
+                    $"{breaksAfter + 1} lines"
+                ),
+            ];
         if (before + "\n" == after || before == after + "\n")
-            return [FieldChange.Of($"{path}final line break", breaksBefore < breaksAfter ? null : "\\n", breaksBefore < breaksAfter ? "\\n" : null)];
+            return
+            [
+                FieldChange.Of(
+                    $"{path}final line break",
+                    breaksBefore < breaksAfter ? null : "\\n",
+                    breaksBefore < breaksAfter ? "\\n" : null
+                ),
+            ];
         var (old, now) = (before.Split('\n'), after.Split('\n'));
-        return alignment.Differences(old, now).Select(pair => FieldChange.Of(
-            $"{path}line {(pair.After ?? pair.Before) + 1}",
-            pair.Before is { } b ? TerminalText.Line(old[b]) : null,
-            pair.After is { } a ? TerminalText.Line(now[a]) : null));
+        return alignment
+            .Differences(old, now)
+            .Select(pair =>
+                FieldChange.Of(
+                    $"{path}line {(pair.After ?? pair.Before) + 1}",
+                    pair.Before is { } b ? TerminalText.Line(old[b]) : null,
+                    pair.After is { } a ? TerminalText.Line(now[a]) : null
+                )
+            );
     }
 }

@@ -58,21 +58,29 @@ internal static class CborTree
         }
     }
 
-    private static Tree Scalar(CborReader reader) => reader.PeekState() switch
-    {
-        CborReaderState.Boolean => TreeLiteral.Of(reader.ReadBoolean()),
-        CborReaderState.UnsignedInteger => TreeLiteral.Of(reader.ReadUInt64()),
-        CborReaderState.NegativeInteger => TreeLiteral.Of(-1 - (Int128)reader.ReadCborNegativeIntegerRepresentation()),
-        CborReaderState.HalfPrecisionFloat or CborReaderState.SinglePrecisionFloat or CborReaderState.DoublePrecisionFloat =>
-            reader.ReadDouble() is var number && double.IsFinite(number) ? new TreeLiteral(GoForms.JsonNumber(number)) : throw Damaged(),
-        CborReaderState.Tag =>
-            reader.ReadTag() == CborTag.Base64StringLaterEncoding ? new TreeText(Convert.ToBase64String(reader.ReadByteString())) : throw Damaged(),
-        _ => new TreeText(Text(reader)),
-    };
+    private static Tree Scalar(CborReader reader) =>
+        reader.PeekState() switch
+        {
+            CborReaderState.Boolean => TreeLiteral.Of(reader.ReadBoolean()),
+            CborReaderState.UnsignedInteger => TreeLiteral.Of(reader.ReadUInt64()),
+            CborReaderState.NegativeInteger => TreeLiteral.Of(
+                -1 - (Int128)reader.ReadCborNegativeIntegerRepresentation()
+            ),
+            CborReaderState.HalfPrecisionFloat
+            or CborReaderState.SinglePrecisionFloat
+            or CborReaderState.DoublePrecisionFloat => reader.ReadDouble() is var number && double.IsFinite(number)
+                ? new TreeLiteral(GoForms.JsonNumber(number))
+                : throw Damaged(),
+            CborReaderState.Tag => reader.ReadTag() == CborTag.Base64StringLaterEncoding
+                ? new TreeText(Convert.ToBase64String(reader.ReadByteString()))
+                : throw Damaged(),
+            _ => new TreeText(Text(reader)),
+        };
 
-    private static string Text(CborReader reader) => reader.PeekState() is CborReaderState.ByteString or CborReaderState.StartIndefiniteLengthByteString
-        ? Encoding.UTF8.GetString(reader.ReadByteString())
-        : reader.ReadTextString();
+    private static string Text(CborReader reader) =>
+        reader.PeekState() is CborReaderState.ByteString or CborReaderState.StartIndefiniteLengthByteString
+            ? Encoding.UTF8.GetString(reader.ReadByteString())
+            : reader.ReadTextString();
 
     private static UndecodableException Damaged() => new("damaged CBOR");
 }

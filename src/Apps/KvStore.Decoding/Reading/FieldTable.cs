@@ -13,9 +13,15 @@ internal static class FieldTable
     /// <summary>Null if the table has no such message. The name is that of <see cref="MessageField.Type"/>, such as <c>apps/v1.Deployment</c>.</summary>
     public static MessageField[]? Find(string message) => Messages.GetValueOrDefault(message)?.Value;
 
-    private static Dictionary<string, Lazy<MessageField[]>> Load() => Lines("kubernetes-fields.txt").Concat(Lines("kubernetes-retired-fields.txt"))
-        .GroupBy(line => $"{line.Section}.{line.Message}", StringComparer.Ordinal)
-        .ToDictionary(lines => lines.Key, lines => new Lazy<MessageField[]>(() => [.. lines.SelectMany(Parse)]), StringComparer.Ordinal);
+    private static Dictionary<string, Lazy<MessageField[]>> Load() =>
+        Lines("kubernetes-fields.txt")
+            .Concat(Lines("kubernetes-retired-fields.txt"))
+            .GroupBy(line => $"{line.Section}.{line.Message}", StringComparer.Ordinal)
+            .ToDictionary(
+                lines => lines.Key,
+                lines => new Lazy<MessageField[]>(() => [.. lines.SelectMany(Parse)]),
+                StringComparer.Ordinal
+            );
 
     private static IEnumerable<Line> Lines(string resource)
     {
@@ -46,9 +52,16 @@ internal static class FieldTable
             int.Parse(parts[0], CultureInfo.InvariantCulture),
             parts[1],
             char.IsUpper(type[0]) ? $"{section}.{type}" : type,
-            parts[2][0] switch { '*' => FieldShape.Pointer, '[' => FieldShape.List, '{' => FieldShape.Map, _ => FieldShape.Plain },
+            parts[2][0] switch
+            {
+                '*' => FieldShape.Pointer,
+                '[' => FieldShape.List,
+                '{' => FieldShape.Map,
+                _ => FieldShape.Plain,
+            },
             IsOmittedIfEmpty: word[^1] is '?' or '!',
-            IsOmittedIfZero: word[^1] == '!');
+            IsOmittedIfZero: word[^1] == '!'
+        );
     }
 
     private sealed record Line(string Section, string Message, string Fields);
@@ -63,4 +76,11 @@ internal enum FieldShape
 }
 
 /// <summary>A field without a name is inline: JSON has its fields in the message that contains it.</summary>
-internal sealed record MessageField(int Number, string Name, string Type, FieldShape Shape, bool IsOmittedIfEmpty, bool IsOmittedIfZero);
+internal sealed record MessageField(
+    int Number,
+    string Name,
+    string Type,
+    FieldShape Shape,
+    bool IsOmittedIfEmpty,
+    bool IsOmittedIfZero
+);

@@ -32,7 +32,13 @@ internal sealed class ProtobufObject(DecodingLimits limits)
     }
 
     /// <summary>The prefix tells unknown fields of an inline message from those of the message around it.</summary>
-    private void AddFields(TreeMap map, MessageField[] known, ReadOnlyMemory<byte> message, string unknownPrefix, int depth)
+    private void AddFields(
+        TreeMap map,
+        MessageField[] known,
+        ReadOnlyMemory<byte> message,
+        string unknownPrefix,
+        int depth
+    )
     {
         var fields = WireFields.Of(message, limits, depth);
         foreach (var field in known)
@@ -52,7 +58,10 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         {
             map.Add(
                 unknownPrefix + number.ToString(CultureInfo.InvariantCulture),
-                values is [var only] ? Unknown(only, depth) : new TreeList([.. values.Select(value => Unknown(value, depth + 1))]));
+                values is [var only]
+                    ? Unknown(only, depth)
+                    : new TreeList([.. values.Select(value => Unknown(value, depth + 1))])
+            );
         }
     }
 
@@ -63,7 +72,9 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         if (field.Shape is FieldShape.List or FieldShape.Map)
         {
             var values = fields.TakeAll(field.Number);
-            return values.Count == 0 ? absent : field.Shape == FieldShape.List ? List(field.Type, values, depth + 1) : Map(field.Type, values, depth + 1);
+            return values.Count == 0 ? absent
+                : field.Shape == FieldShape.List ? List(field.Type, values, depth + 1)
+                : Map(field.Type, values, depth + 1);
         }
 
         // Go writes even the zero of a plain field. So if that is missing, the release that wrote the object did not have the field.
@@ -71,13 +82,25 @@ internal sealed class ProtobufObject(DecodingLimits limits)
             return field.Shape == FieldShape.Pointer || field.Type == "bytes" ? absent : null;
         var value = Value(field.Type, stored, depth);
         var isScalar = field.Type is "string" or "bytes" or "bool" or "int" or "double";
-        var isZero = value is TreeText { Text: "" } or TreeLiteral { Json: "0" or "false" or "null" } or TreeMap { Fields.Count: 0 };
-        return field.Shape == FieldShape.Plain && isZero && (field.IsOmittedIfZero || (field.IsOmittedIfEmpty && isScalar)) ? null : value;
+        var isZero =
+            value
+            is TreeText { Text: "" }
+                or TreeLiteral { Json: "0" or "false" or "null" }
+                or TreeMap { Fields.Count: 0 };
+        return
+            field.Shape == FieldShape.Plain && isZero && (field.IsOmittedIfZero || (field.IsOmittedIfEmpty && isScalar))
+            ? null
+            : value;
     }
 
     private TreeList List(string type, List<WireValue> values, int depth) =>
-        new([.. values.SelectMany(value => type is "int" or "bool" && value.HasBytes ? Unpacked(value.Bytes.Span, depth) : [value])
-            .Select(value => Value(type, value, depth))]);
+        new([
+            .. values
+                .SelectMany(value =>
+                    type is "int" or "bool" && value.HasBytes ? Unpacked(value.Bytes.Span, depth) : [value]
+                )
+                .Select(value => Value(type, value, depth)),
+        ]);
 
     private List<WireValue> Unpacked(ReadOnlySpan<byte> packed, int depth)
     {
@@ -85,7 +108,11 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         while (!packed.IsEmpty)
         {
             limits.Count(depth);
-            values.Add(Wire.TryReadVarint(ref packed, out var number) ? new WireValue(Wire.WireType.Varint, number, default) : throw WireFields.Damaged());
+            values.Add(
+                Wire.TryReadVarint(ref packed, out var number)
+                    ? new WireValue(Wire.WireType.Varint, number, default)
+                    : throw WireFields.Damaged()
+            );
         }
 
         return values;
@@ -97,7 +124,10 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         foreach (var entry in entries)
         {
             var fields = WireFields.Of(entry.Bytes, limits, depth);
-            map.Add(fields.TakeText(1), Value(type, fields.Take(2) ?? new WireValue(Wire.WireType.LengthDelimited, 0, default), depth));
+            map.Add(
+                fields.TakeText(1),
+                Value(type, fields.Take(2) ?? new WireValue(Wire.WireType.LengthDelimited, 0, default), depth)
+            );
             fields.CheckAllTaken();
         }
 
@@ -135,35 +165,42 @@ internal sealed class ProtobufObject(DecodingLimits limits)
     }
 
     /// <summary>Messages that JSON has as one value. Null if the fields do not fit that form.</summary>
-    private Tree? OwnForm(string type, WireFields fields, int depth) => type switch
-    {
-        "time" or "microtime" when fields.Remaining.Count == 0 => TreeLiteral.Null,
-        "time" or "microtime" => GoForms.Time(fields.TakeInteger(1), fields.TakeInteger(2), withMicroseconds: type == "microtime") is { } time
-            ? new TreeText(time)
-            : null,
-        "duration" => new TreeText(GoForms.Duration(fields.TakeInteger(1))),
-        "quantity" => new TreeText(fields.Take(1)?.Text ?? "0"),
-        "intorstring" => (fields.TakeInteger(1), fields.TakeInteger(2), fields.TakeText(3)) switch
+    private Tree? OwnForm(string type, WireFields fields, int depth) =>
+        type switch
         {
-            (0, var number, "") => TreeLiteral.Of(number),
-            (1, 0, var text) => new TreeText(text),
-            _ => null,
-        },
-        "strings" => List("string", fields.TakeAll(1), depth + 1),
-        "json" => fields.Take(1) is not { Bytes: { IsEmpty: false } raw } ? TreeLiteral.Null
+            "time" or "microtime" when fields.Remaining.Count == 0 => TreeLiteral.Null,
+            "time" or "microtime" => GoForms.Time(
+                fields.TakeInteger(1),
+                fields.TakeInteger(2),
+                withMicroseconds: type == "microtime"
+            )
+                is { } time
+                ? new TreeText(time)
+                : null,
+            "duration" => new TreeText(GoForms.Duration(fields.TakeInteger(1))),
+            "quantity" => new TreeText(fields.Take(1)?.Text ?? "0"),
+            "intorstring" => (fields.TakeInteger(1), fields.TakeInteger(2), fields.TakeText(3)) switch
+            {
+                (0, var number, "") => TreeLiteral.Of(number),
+                (1, 0, var text) => new TreeText(text),
+                _ => null,
+            },
+            "strings" => List("string", fields.TakeAll(1), depth + 1),
+            "json" => fields.Take(1) is not { Bytes: { IsEmpty: false } raw } ? TreeLiteral.Null
             : raw.Span.StartsWith(CborTree.Magic) ? CborTree.Read(raw, limits, depth)
             : JsonTree.Read(raw.Span, limits, depth),
-        _ => null,
-    };
+            _ => null,
+        };
 
     /// <summary>In the schema of a custom resource, JSON has one field of these messages in place of the message.</summary>
-    private static Tree Alternative(string type, TreeMap map) => type.AsSpan(type.LastIndexOf('.') + 1) switch
-    {
-        "JSONSchemaPropsOrBool" => map["Schema"] ?? map["Allows"] ?? TreeLiteral.False,
-        "JSONSchemaPropsOrArray" => map["JSONSchemas"] ?? map["Schema"] ?? TreeLiteral.Null,
-        "JSONSchemaPropsOrStringArray" => map["Property"] ?? map["Schema"] ?? TreeLiteral.Null,
-        _ => map,
-    };
+    private static Tree Alternative(string type, TreeMap map) =>
+        type.AsSpan(type.LastIndexOf('.') + 1) switch
+        {
+            "JSONSchemaPropsOrBool" => map["Schema"] ?? map["Allows"] ?? TreeLiteral.False,
+            "JSONSchemaPropsOrArray" => map["JSONSchemas"] ?? map["Schema"] ?? TreeLiteral.Null,
+            "JSONSchemaPropsOrStringArray" => map["Property"] ?? map["Schema"] ?? TreeLiteral.Null,
+            _ => map,
+        };
 
     /// <summary>Protobuf does not say whether bytes are text or a message, so this is a guess.</summary>
     private Tree Unknown(WireValue value, int depth)
@@ -171,7 +208,10 @@ internal sealed class ProtobufObject(DecodingLimits limits)
         if (!value.HasBytes)
             return TreeLiteral.Of(value.Bits);
         var bytes = value.Bytes.Span;
-        var isText = Utf8.IsValid(bytes) && !bytes.ContainsAnyInRange((byte)0, (byte)8) && !bytes.ContainsAnyInRange((byte)0x0E, (byte)0x1F);
+        var isText =
+            Utf8.IsValid(bytes)
+            && !bytes.ContainsAnyInRange((byte)0, (byte)8)
+            && !bytes.ContainsAnyInRange((byte)0x0E, (byte)0x1F);
         // The tag of field 1, which begins most messages, is a line break.
         if ((isText && bytes is not [(byte)'\n', ..]) || !WireFields.IsMessage(bytes))
             return new TreeText(isText ? value.Text : "base64:" + Convert.ToBase64String(bytes));

@@ -8,9 +8,7 @@ internal sealed class WireFields
 {
     private readonly Dictionary<int, List<WireValue>> _fields = [];
 
-    private WireFields()
-    {
-    }
+    private WireFields() { }
 
     public IReadOnlyDictionary<int, List<WireValue>> Remaining => _fields;
 
@@ -29,14 +27,16 @@ internal sealed class WireFields
     public static WireFields Of(ReadOnlyMemory<byte> message, DecodingLimits limits, int depth)
     {
         var fields = new WireFields();
-        for (var rest = message.Span; !rest.IsEmpty;)
+        for (var rest = message.Span; !rest.IsEmpty; )
         {
             if (!Wire.TryReadField(ref rest, out var field, out var type, out var number, out var bytes))
                 throw Damaged();
             limits.Count(depth);
             if (!fields._fields.TryGetValue(field, out var values))
                 fields._fields[field] = values = [];
-            values.Add(new WireValue(type, number, message.Slice(message.Length - rest.Length - bytes.Length, bytes.Length)));
+            values.Add(
+                new WireValue(type, number, message.Slice(message.Length - rest.Length - bytes.Length, bytes.Length))
+            );
         }
 
         return fields;
@@ -47,12 +47,13 @@ internal sealed class WireFields
     public List<WireValue> TakeAll(int field) => _fields.Remove(field, out var values) ? values : [];
 
     /// <summary>Protobuf lets a later value replace an earlier one. Kubernetes never writes two, so here they mean damage.</summary>
-    public WireValue? Take(int field) => TakeAll(field) switch
-    {
-        [] => null,
-        [var only] => only,
-        _ => throw Damaged(),
-    };
+    public WireValue? Take(int field) =>
+        TakeAll(field) switch
+        {
+            [] => null,
+            [var only] => only,
+            _ => throw Damaged(),
+        };
 
     public string TakeText(int field) => Take(field)?.Text ?? "";
 
@@ -75,9 +76,10 @@ internal readonly struct WireValue(Wire.WireType type, ulong number, ReadOnlyMem
 
     public long Integer => type == Wire.WireType.Varint ? Bits : throw WireFields.Damaged();
 
-    public double Real => type == Wire.WireType.Fixed64 && BitConverter.Int64BitsToDouble(Bits) is var real && double.IsFinite(real)
-        ? real
-        : throw WireFields.Damaged();
+    public double Real =>
+        type == Wire.WireType.Fixed64 && BitConverter.Int64BitsToDouble(Bits) is var real && double.IsFinite(real)
+            ? real
+            : throw WireFields.Damaged();
 
     public ReadOnlyMemory<byte> Bytes => HasBytes ? bytes : throw WireFields.Damaged();
 

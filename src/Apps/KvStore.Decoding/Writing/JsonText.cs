@@ -15,7 +15,9 @@ internal static class JsonText
     public static int CompareNames(string one, string other)
     {
         var same = one.AsSpan().CommonPrefixLength(other);
-        return same == one.Length || same == other.Length ? one.Length - other.Length : Rank(one[same]) - Rank(other[same]);
+        return same == one.Length || same == other.Length
+            ? one.Length - other.Length
+            : Rank(one[same]) - Rank(other[same]);
 
         static int Rank(char character) => char.IsSurrogate(character) ? character + 0x10000 : character;
     }
@@ -37,7 +39,11 @@ internal static class JsonText
             case TreeMap { Fields.Count: > 0 } map:
                 foreach (var (index, name) in map.Fields.Keys.Order(Comparer<string>.Create(CompareNames)).Index())
                 {
-                    AppendText(NewLine(json.Append(index == 0 ? '{' : ','), depth + 1), name, escapesHtml: depth is not null);
+                    AppendText(
+                        NewLine(json.Append(index == 0 ? '{' : ','), depth + 1),
+                        name,
+                        escapesHtml: depth is not null
+                    );
                     Append(json.Append(depth is null ? ":" : ": "), map.Fields[name], depth + 1);
                 }
 
@@ -57,14 +63,19 @@ internal static class JsonText
         }
     }
 
-    private static StringBuilder NewLine(StringBuilder json, int? depth) => depth is { } levels ? json.Append('\n').Append(' ', 4 * levels) : json;
+    private static StringBuilder NewLine(StringBuilder json, int? depth) =>
+        depth is { } levels ? json.Append('\n').Append(' ', 4 * levels) : json;
 
     private static StringBuilder AppendText(StringBuilder json, string text, bool escapesHtml)
     {
         json.Append('"');
         foreach (var character in text)
         {
-            if (character is '"' or '\\' || TerminalText.IsUnsafe(character) || (escapesHtml && character is '<' or '>' or '&'))
+            if (
+                character is '"' or '\\'
+                || TerminalText.IsUnsafe(character)
+                || (escapesHtml && character is '<' or '>' or '&')
+            )
                 AppendEscape(json, character);
             else
                 json.Append(character);

@@ -15,7 +15,15 @@ public static class TerminalText
 
     /// <summary>Control characters, bidirectional marks, Unicode's separators of lines and paragraphs, and the byte order mark.</summary>
     internal static bool IsUnsafe(int character) =>
-        character is < 0x20 or (>= 0x7F and <= 0x9F) or 0x61C or 0x200E or 0x200F or (>= 0x2028 and <= 0x202E) or (>= 0x2066 and <= 0x2069) or 0xFEFF;
+        character
+            is < 0x20
+                or (>= 0x7F and <= 0x9F)
+                or 0x61C
+                or 0x200E
+                or 0x200F
+                or (>= 0x2028 and <= 0x202E)
+                or (>= 0x2066 and <= 0x2069)
+                or 0xFEFF;
 
     /// <summary>Lines with an offset, 16 bytes in hexadecimal, and those of them that are printable ASCII.</summary>
     internal static void Dump(ReadOnlySpan<byte> bytes, TextWriter output)
@@ -25,7 +33,12 @@ public static class TerminalText
             var row = bytes.Slice(offset, Math.Min(DumpWidth, bytes.Length - offset)).ToArray();
             var hex = BitConverter.ToString(row).Replace('-', ' ').ToLowerInvariant();
             var letters = new string(Array.ConvertAll(row, static b => b is >= 0x20 and < 0x7F ? (char)b : '.'));
-            output.Write(string.Create(CultureInfo.InvariantCulture, $"{offset:x8}  {hex,-((3 * DumpWidth) - 1)}  |{letters}|\n"));
+            output.Write(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{offset:x8}  {hex, -((3 * DumpWidth) - 1)}  |{letters}|\n"
+                )
+            );
         }
     }
 

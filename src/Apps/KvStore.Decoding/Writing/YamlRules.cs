@@ -19,8 +19,12 @@ internal static partial class YamlRules
         if (text.Any(NeedsEscape))
             return YamlStyle.DoubleQuoted;
         if (text.Contains('\n', StringComparison.Ordinal))
-            return text[^1] == ' ' || text.Contains(" \n", StringComparison.Ordinal) ? YamlStyle.DoubleQuoted : YamlStyle.Block;
-        return HasOtherType(text) ? YamlStyle.DoubleQuoted : Syntax().IsMatch(text) ? YamlStyle.SingleQuoted : YamlStyle.Plain;
+            return text[^1] == ' ' || text.Contains(" \n", StringComparison.Ordinal)
+                ? YamlStyle.DoubleQuoted
+                : YamlStyle.Block;
+        return HasOtherType(text) ? YamlStyle.DoubleQuoted
+            : Syntax().IsMatch(text) ? YamlStyle.SingleQuoted
+            : YamlStyle.Plain;
     }
 
     /// <summary>kubectl escapes all characters above U+FFFF. It prints bidirectional marks as they are; this writer does not.</summary>
@@ -34,7 +38,7 @@ internal static partial class YamlRules
             return keys;
         var (left, right) = (InOrder(keys[..(keys.Count / 2)]), InOrder(keys[(keys.Count / 2)..]));
         var merged = new List<string>(keys.Count);
-        for (int l = 0, r = 0; merged.Count < keys.Count;)
+        for (int l = 0, r = 0; merged.Count < keys.Count; )
             merged.Add(l == left.Count || (r < right.Count && Compare(right[r], left[l]) < 0) ? right[r++] : left[l++]);
         return merged;
     }
@@ -68,18 +72,30 @@ internal static partial class YamlRules
         if (text is not [(>= '0' and <= '9') or '+' or '-' or '.', ..])
             return Word().IsMatch(text);
         var digits = text.Replace("_", "", StringComparison.Ordinal);
-        return Word().IsMatch(text) || Sexagesimal().IsMatch(text) || Integer().IsMatch(digits) || IsTime(text)
+        return Word().IsMatch(text)
+            || Sexagesimal().IsMatch(text)
+            || Integer().IsMatch(digits)
+            || IsTime(text)
             || (Real().IsMatch(digits) && double.IsFinite(double.Parse(digits, CultureInfo.InvariantCulture)));
     }
 
     private static bool IsTime(string text) =>
-        Time().Match(text) is { Success: true } time && DateOnly.TryParseExact(time.Groups[1].ValueSpan, "yyyy-M-d", CultureInfo.InvariantCulture, DateTimeStyles.None, out _);
+        Time().Match(text) is { Success: true } time
+        && DateOnly.TryParseExact(
+            time.Groups[1].ValueSpan,
+            "yyyy-M-d",
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.None,
+            out _
+        );
 
     [GeneratedRegex(@"\A(?:[ #,\[\]{}&*!|>'""%@`]|[-?](?: |\z)|---|\.\.\.)|:(?: |\z)| #| \z")]
     private static partial Regex Syntax();
 
-    [GeneratedRegex(@"\A(?:|~|null|Null|NULL|[yYnN]|yes|Yes|YES|no|No|NO|true|True|TRUE|false|False|FALSE|on|On|ON|off|Off|OFF"
-        + @"|\.(?:nan|NaN|NAN)|[-+]?\.(?:inf|Inf|INF))\z")]
+    [GeneratedRegex(
+        @"\A(?:|~|null|Null|NULL|[yYnN]|yes|Yes|YES|no|No|NO|true|True|TRUE|false|False|FALSE|on|On|ON|off|Off|OFF"
+            + @"|\.(?:nan|NaN|NAN)|[-+]?\.(?:inf|Inf|INF))\z"
+    )]
     private static partial Regex Word();
 
     [GeneratedRegex(@"\A[-+]?0(?:[xX]0*[0-9a-fA-F]{1,16}|[oO]0*[0-7]{1,21}|[bB]0*[01]{1,64})\z")]
@@ -91,7 +107,9 @@ internal static partial class YamlRules
     [GeneratedRegex(@"\A[-+]?[0-9][0-9_]*(?>(?::[0-5]?[0-9])+)(?:\.[0-9_]*)?\z")]
     private static partial Regex Sexagesimal();
 
-    [GeneratedRegex(@"\A([0-9]{4}-[0-9]{1,2}-[0-9]{1,2})"
-        + @"(?:[Tt](?:[01]?[0-9]|2[0-3])(?::[0-5]?[0-9]){2}(?:[.,][0-9]+)?(?:Z|[-+][0-9]{2}:[0-9]{2})| +(?:[01]?[0-9]|2[0-3])(?::[0-5]?[0-9]){2}(?:[.,][0-9]+)?)?\z")]
+    [GeneratedRegex(
+        @"\A([0-9]{4}-[0-9]{1,2}-[0-9]{1,2})"
+            + @"(?:[Tt](?:[01]?[0-9]|2[0-3])(?::[0-5]?[0-9]){2}(?:[.,][0-9]+)?(?:Z|[-+][0-9]{2}:[0-9]{2})| +(?:[01]?[0-9]|2[0-3])(?::[0-5]?[0-9]){2}(?:[.,][0-9]+)?)?\z"
+    )]
     private static partial Regex Time();
 }

@@ -57,7 +57,11 @@ internal sealed class YamlText
                 WriteText(hidden.Label, indent, folds: false);
                 break;
             default:
-                _yaml.Append(tree is TreeLiteral literal ? GoForms.YamlNumber(literal.Json) : tree is TreeMap ? "{}" : "[]");
+                _yaml.Append(
+                    tree is TreeLiteral literal ? GoForms.YamlNumber(literal.Json)
+                    : tree is TreeMap ? "{}"
+                    : "[]"
+                );
                 break;
         }
     }
@@ -100,18 +104,33 @@ internal sealed class YamlText
             return;
         }
 
-        var quote = style switch { YamlStyle.DoubleQuoted => "\"", YamlStyle.SingleQuoted => "'", _ => "" };
+        var quote = style switch
+        {
+            YamlStyle.DoubleQuoted => "\"",
+            YamlStyle.SingleQuoted => "'",
+            _ => "",
+        };
         _yaml.Append(quote);
         for (var i = 0; i < text.Length; i++)
         {
             var character = text[i];
-            if (character == ' ' && folds && Column > Width && i > 0 && i < text.Length - 1 && text[i - 1] != ' '
-                && (text[i + 1] != ' ' || style == YamlStyle.DoubleQuoted))
+            if (
+                character == ' '
+                && folds
+                && Column > Width
+                && i > 0
+                && i < text.Length - 1
+                && text[i - 1] != ' '
+                && (text[i + 1] != ' ' || style == YamlStyle.DoubleQuoted)
+            )
             {
                 NewLine(indent);
                 _yaml.Append(text[i + 1] == ' ' ? "\\" : "");
             }
-            else if (style == YamlStyle.DoubleQuoted && (character is '"' or '\\' or '\n' || YamlRules.NeedsEscape(character)))
+            else if (
+                style == YamlStyle.DoubleQuoted
+                && (character is '"' or '\\' or '\n' || YamlRules.NeedsEscape(character))
+            )
             {
                 WriteEscape(char.IsSurrogatePair(text, i) ? char.ConvertToUtf32(character, text[++i]) : character);
             }
@@ -126,19 +145,38 @@ internal sealed class YamlText
 
     private void WriteEscape(int character)
     {
-        var known = character > char.MaxValue ? -1 : "\0\a\b\t\n\v\f\r\e\"\\\u0085\u2028\u2029".IndexOf((char)character, StringComparison.Ordinal);
-        _yaml.Append('\\').Append(known >= 0 ? "0abtnvfre\"\\NLP"[known..(known + 1)] : character switch
-        {
-            <= 0xFF => "x" + character.ToString("X2", CultureInfo.InvariantCulture),
-            <= 0xFFFF => "u" + character.ToString("X4", CultureInfo.InvariantCulture),
-            _ => "U" + character.ToString("X8", CultureInfo.InvariantCulture),
-        });
+        var known =
+            character > char.MaxValue
+                ? -1
+                : "\0\a\b\t\n\v\f\r\e\"\\\u0085\u2028\u2029".IndexOf((char)character, StringComparison.Ordinal);
+        _yaml
+            .Append('\\')
+            .Append(
+                known >= 0
+                    ? "0abtnvfre\"\\NLP"[known..(known + 1)]
+                    : character switch
+                    {
+                        <= 0xFF => "x" + character.ToString("X2", CultureInfo.InvariantCulture),
+                        <= 0xFFFF => "u" + character.ToString("X4", CultureInfo.InvariantCulture),
+                        _ => "U" + character.ToString("X8", CultureInfo.InvariantCulture),
+                    }
+            );
     }
 
     /// <summary>The head says how far the text is indented if its first line cannot, and how many line breaks end it: none, one or more.</summary>
     private void WriteBlock(string text, int indent)
     {
-        _yaml.Append('|').Append(text[0] is ' ' or '\n' ? "2" : "").Append(text switch { "\n" or [.., '\n', '\n'] => "+", [.., '\n'] => "", _ => "-" });
+        _yaml
+            .Append('|')
+            .Append(text[0] is ' ' or '\n' ? "2" : "")
+            .Append(
+                text switch
+                {
+                    "\n" or [.., '\n', '\n'] => "+",
+                    [.., '\n'] => "",
+                    _ => "-",
+                }
+            );
         var lines = text.AsSpan(0, text[^1] == '\n' ? text.Length - 1 : text.Length);
         foreach (var line in lines.Split('\n'))
         {

@@ -32,11 +32,20 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
     /// <param name="warmUp">Calls that are due earlier are not measured.</param>
     /// <param name="onMeasuring">Called before the first measured call.</param>
     /// <param name="cancellationToken">Ends the schedule, and all calls but the writes that were sent.</param>
-    public async Task RunAsync(IEnumerable<DueCall> calls, TimeSpan warmUp, Action onMeasuring, CancellationToken cancellationToken)
+    public async Task RunAsync(
+        IEnumerable<DueCall> calls,
+        TimeSpan warmUp,
+        Action onMeasuring,
+        CancellationToken cancellationToken
+    )
     {
         // A thread of its own sleeps more exactly than a timer, and does not wait behind the answers in the pool's queue.
         var schedule = Task.Factory.StartNew(
-            () => Follow(calls, warmUp, onMeasuring, cancellationToken), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            () => Follow(calls, warmUp, onMeasuring, cancellationToken),
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
         await schedule.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Finish();
         await _ended.Task;
@@ -50,7 +59,12 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
             places.Dispose();
     }
 
-    private void Follow(IEnumerable<DueCall> calls, TimeSpan warmUp, Action onMeasuring, CancellationToken cancellationToken)
+    private void Follow(
+        IEnumerable<DueCall> calls,
+        TimeSpan warmUp,
+        Action onMeasuring,
+        CancellationToken cancellationToken
+    )
     {
         var start = Stopwatch.GetTimestamp();
         long TimestampOf(TimeSpan at) => start + (long)(at.TotalSeconds * Stopwatch.Frequency);
@@ -58,7 +72,10 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
         var isMeasuring = false;
         foreach (var call in calls)
         {
-            while (call.At - Stopwatch.GetElapsedTime(start) is { Ticks: > 0 } wait && !cancellationToken.IsCancellationRequested)
+            while (
+                call.At - Stopwatch.GetElapsedTime(start) is { Ticks: > 0 } wait
+                && !cancellationToken.IsCancellationRequested
+            )
                 cancellationToken.WaitHandle.WaitOne(wait > PauseMin ? wait : PauseMin);
             if (cancellationToken.IsCancellationRequested)
                 return;
@@ -84,7 +101,8 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
                 await Join(key, done!.Task);
             await SendAsync(call, due, cancellationToken);
         }
-        catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
         {
             // The run has no result.
         }
@@ -121,12 +139,13 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
     }
 
     /// <summary>Calls of one line run one after the other. Lists have negative lines, which no object has.</summary>
-    private static (KubernetesResource, long)? LineOf(DueCall call) => call.Kind switch
-    {
-        DueKind.Put or DueKind.Delete => (call.Resource, call.Number),
-        DueKind.List => (call.Resource, -1 - call.Server),
-        _ => null,
-    };
+    private static (KubernetesResource, long)? LineOf(DueCall call) =>
+        call.Kind switch
+        {
+            DueKind.Put or DueKind.Delete => (call.Resource, call.Number),
+            DueKind.List => (call.Resource, -1 - call.Server),
+            _ => null,
+        };
 
     /// <summary>Returns the call before this one.</summary>
     private Task Join((KubernetesResource, long) line, Task done)

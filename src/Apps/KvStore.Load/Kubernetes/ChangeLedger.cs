@@ -44,7 +44,12 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
             if (!_open.TryGetValue(change, out var open))
             {
                 var isRepeat = isLate && change.Stamp != ObjectValues.Damaged;
-                Found(isRepeat ? FaultKind.DoubledEvent : FaultKind.WrongEvent, change, place, isRepeat ? "came again" : "matches no write");
+                Found(
+                    isRepeat ? FaultKind.DoubledEvent : FaultKind.WrongEvent,
+                    change,
+                    place,
+                    isRepeat ? "came again" : "matches no write"
+                );
             }
             else if ((open.Reporters & (1 << watch)) != 0)
             {
@@ -89,28 +94,42 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
                 for (var watch = 0; watch < Watches; watch++)
                 {
                     if ((open.Reporters & (1 << watch)) == 0 && HasPassed(watch, open.Place.Revision))
-                        Found(FaultKind.MissingEvent, change, open.Place, Invariant($"never came to API server {watch + 1}"));
+                        Found(
+                            FaultKind.MissingEvent,
+                            change,
+                            open.Place,
+                            Invariant($"never came to API server {watch + 1}")
+                        );
                 }
             }
         }
     }
 
     private bool HasPassed(int watch, long revision) =>
-        revision <= _reached[watch] && !_compacted.Exists(gap => gap.Watch == watch && revision > gap.After && revision < gap.Before);
+        revision <= _reached[watch]
+        && !_compacted.Exists(gap => gap.Watch == watch && revision > gap.After && revision < gap.Before);
 
     private void Report(ChangeId change, OpenChange open, int reporter, ChangePlace place)
     {
         if (open.Reporters == 0)
             open = open with { Place = place };
         else if (place != open.Place)
-            Found(FaultKind.WrongEvent, change, place, Invariant($"follows revision {place.Previous}, but was also reported at {open.Place.Revision} after {open.Place.Previous}"));
+            Found(
+                FaultKind.WrongEvent,
+                change,
+                place,
+                Invariant(
+                    $"follows revision {place.Previous}, but was also reported at {open.Place.Revision} after {open.Place.Previous}"
+                )
+            );
         if ((open.Reporters | reporter) == Everyone)
             _open.Remove(change);
         else
             _open[change] = open with { Reporters = open.Reporters | reporter };
     }
 
-    private void Advance(int watch, long revision) => Volatile.Write(ref _reached[watch], Math.Max(_reached[watch], revision));
+    private void Advance(int watch, long revision) =>
+        Volatile.Write(ref _reached[watch], Math.Max(_reached[watch], revision));
 
     private void Found(FaultKind fault, ChangeId change, ChangePlace place, string what) =>
         tally.Found(fault, Invariant($"the event of {nameOf(change.Number)} at revision {place.Revision} {what}"));

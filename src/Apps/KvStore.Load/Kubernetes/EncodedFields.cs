@@ -18,7 +18,7 @@ internal ref struct EncodedFields(ReadOnlySpan<byte> message)
     /// <summary>A number of a message; 0 if it is absent.</summary>
     public static long NumberOf(ReadOnlySpan<byte> message, int field)
     {
-        for (var fields = new EncodedFields(message); fields.MoveNext();)
+        for (var fields = new EncodedFields(message); fields.MoveNext(); )
         {
             if (fields.Field == field)
                 return fields.Number;
@@ -30,7 +30,7 @@ internal ref struct EncodedFields(ReadOnlySpan<byte> message)
     /// <summary>The bytes of a field; empty if it is absent.</summary>
     public static ReadOnlySpan<byte> BytesOf(ReadOnlySpan<byte> message, int field)
     {
-        for (var fields = new EncodedFields(message); fields.MoveNext();)
+        for (var fields = new EncodedFields(message); fields.MoveNext(); )
         {
             if (fields.Field == field)
                 return fields.Bytes;

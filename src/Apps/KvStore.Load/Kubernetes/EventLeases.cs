@@ -27,8 +27,16 @@ internal sealed class EventLeases(ServerLink link)
     {
         lock (_lock)
         {
-            if (_current is null or { IsFaulted: true } || _currentKeys == SharedKeys || Stopwatch.GetElapsedTime(_currentSince).TotalSeconds >= SharedSeconds)
-                (_current, _currentSince, _currentKeys) = (Task.Run(() => GrantAsync(KubernetesModel.EventSeconds + SharedSeconds)), Stopwatch.GetTimestamp(), 0);
+            if (
+                _current is null or { IsFaulted: true }
+                || _currentKeys == SharedKeys
+                || Stopwatch.GetElapsedTime(_currentSince).TotalSeconds >= SharedSeconds
+            )
+                (_current, _currentSince, _currentKeys) = (
+                    Task.Run(() => GrantAsync(KubernetesModel.EventSeconds + SharedSeconds)),
+                    Stopwatch.GetTimestamp(),
+                    0
+                );
             _currentKeys++;
             return _current;
         }
@@ -37,10 +45,18 @@ internal sealed class EventLeases(ServerLink link)
     public async Task<EventLease> GrantAsync(long seconds)
     {
         // The ID is chosen here, so that the clean-up also finds a lease whose answer was lost.
-        var lease = new EventLease(Random.Shared.NextInt64(1, long.MaxValue), Stopwatch.GetTimestamp() + ((seconds - ClockMarginSeconds) * Stopwatch.Frequency));
+        var lease = new EventLease(
+            Random.Shared.NextInt64(1, long.MaxValue),
+            Stopwatch.GetTimestamp() + ((seconds - ClockMarginSeconds) * Stopwatch.Frequency)
+        );
         _granted.Enqueue(lease.Id);
         var request = new LeaseGrantRequest { ID = lease.Id, TTL = seconds };
-        await link.CallAsync("/etcdserverpb.Lease/LeaseGrant", request, LeaseGrantResponse.Parser, CancellationToken.None);
+        await link.CallAsync(
+            "/etcdserverpb.Lease/LeaseGrant",
+            request,
+            LeaseGrantResponse.Parser,
+            CancellationToken.None
+        );
         return lease;
     }
 
@@ -51,7 +67,12 @@ internal sealed class EventLeases(ServerLink link)
         {
             try
             {
-                await link.CallAsync("/etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = id }, LeaseRevokeResponse.Parser, CancellationToken.None);
+                await link.CallAsync(
+                    "/etcdserverpb.Lease/LeaseRevoke",
+                    new LeaseRevokeRequest { ID = id },
+                    LeaseRevokeResponse.Parser,
+                    CancellationToken.None
+                );
             }
             catch (GrpcException refused) when (refused.Code == StatusCode.NotFound)
             {

@@ -73,8 +73,12 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
     {
         if (FaultOf(known, found) is not { } fault)
             return;
-        var acknowledged = known.IsDeleted ? "its delete" : known.Version.Revision == 0 ? "no write" : Invariant($"revision {known.Version.Revision}");
-        var seen = found.Revision == 0 ? "is missing"
+        var acknowledged =
+            known.IsDeleted ? "its delete"
+            : known.Version.Revision == 0 ? "no write"
+            : Invariant($"revision {known.Version.Revision}");
+        var seen =
+            found.Revision == 0 ? "is missing"
             : found.Revision == known.Version.Revision ? "has another value"
             : Invariant($"has revision {found.Revision}");
         tally.Found(fault, $"{nameOf(number)} {seen}, but {acknowledged} was acknowledged");
@@ -90,7 +94,10 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
 
         if (known.IsDeleted || found.Revision < known.Version.Revision)
             return FaultKind.MissingWrite;
-        var isPossible = found.Revision == known.Version.Revision ? found.Stamp == known.Version.Stamp : known.MayBeNewer && found.Stamp != ObjectValues.Damaged;
+        var isPossible =
+            found.Revision == known.Version.Revision
+                ? found.Stamp == known.Version.Stamp
+                : known.MayBeNewer && found.Stamp != ObjectValues.Damaged;
         return isPossible ? null : FaultKind.WrongValue;
     }
 }
@@ -99,4 +106,10 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
 internal readonly record struct ObjectVersion(long Revision, long Stamp);
 
 /// <summary>What the answers to a key's writes have said.</summary>
-internal readonly record struct KnownKey(ObjectVersion Version, long Expires, bool MayBeNewer, bool MayBeDeleted, bool IsDeleted);
+internal readonly record struct KnownKey(
+    ObjectVersion Version,
+    long Expires,
+    bool MayBeNewer,
+    bool MayBeDeleted,
+    bool IsDeleted
+);

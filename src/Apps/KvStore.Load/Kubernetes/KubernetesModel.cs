@@ -30,9 +30,7 @@ public sealed record KubernetesModel
     private const int TenfoldNodes = 50_000;
     private const int EventsPerPod = 5;
 
-    private KubernetesModel()
-    {
-    }
+    private KubernetesModel() { }
 
     public int Nodes { get; private init; }
 
@@ -40,12 +38,19 @@ public sealed record KubernetesModel
 
     /// <summary>The size of the values, without history.</summary>
     public long StoredBytes =>
-        ((long)Nodes * (LeaseBytes + NodeBytes)) + (Pods * PodBytes) + (Events * EventBytes) + (OtherResources * ObjectsPerOtherResource * OtherBytes);
+        ((long)Nodes * (LeaseBytes + NodeBytes))
+        + (Pods * PodBytes)
+        + (Events * EventBytes)
+        + (OtherResources * ObjectsPerOtherResource * OtherBytes);
 
-    public double WritesPerSecond => LeasesPerSecond + StatusesPerSecond + (WritesPerPod * PodsPerSecond) + EventsPerSecond + OthersPerSecond;
+    public double WritesPerSecond =>
+        LeasesPerSecond + StatusesPerSecond + (WritesPerPod * PodsPerSecond) + EventsPerSecond + OthersPerSecond;
 
     public double WrittenBytesPerSecond =>
-        (LeasesPerSecond * LeaseBytes) + (StatusesPerSecond * NodeBytes) + ((WritesPerPod - 1) * PodsPerSecond * PodBytes) + (EventsPerSecond * EventBytes)
+        (LeasesPerSecond * LeaseBytes)
+        + (StatusesPerSecond * NodeBytes)
+        + ((WritesPerPod - 1) * PodsPerSecond * PodBytes)
+        + (EventsPerSecond * EventBytes)
         + (OthersPerSecond * OtherBytes);
 
     internal long Pods { get; init; }
@@ -71,9 +76,15 @@ public sealed record KubernetesModel
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(nodes);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, NodesMax);
-        double Scaled(double atLargestSupported, double atTenfold) => nodes <= LargestSupportedNodes
-            ? atLargestSupported * nodes / LargestSupportedNodes
-            : atLargestSupported + ((atTenfold - atLargestSupported) * (nodes - LargestSupportedNodes) / (TenfoldNodes - LargestSupportedNodes));
+        double Scaled(double atLargestSupported, double atTenfold) =>
+            nodes <= LargestSupportedNodes
+                ? atLargestSupported * nodes / LargestSupportedNodes
+                : atLargestSupported
+                    + (
+                        (atTenfold - atLargestSupported)
+                        * (nodes - LargestSupportedNodes)
+                        / (TenfoldNodes - LargestSupportedNodes)
+                    );
         var podsPerSecond = Scaled(50, 200);
         return new KubernetesModel
         {

@@ -20,7 +20,14 @@ internal sealed class KubernetesResource
     /// <param name="added">The most objects that the run adds.</param>
     /// <param name="isEvents">True for Kubernetes' events, which have leases and which nobody watches.</param>
     /// <param name="tally">Gets the faults.</param>
-    public KubernetesResource(string prefix, int valueBytes, long stored, long added, bool isEvents, KubernetesTally tally)
+    public KubernetesResource(
+        string prefix,
+        int valueBytes,
+        long stored,
+        long added,
+        bool isEvents,
+        KubernetesTally tally
+    )
     {
         (Prefix, End) = (ByteString.CopyFromUtf8(prefix), KeySpace.EndOf(prefix));
         (ValueBytes, Stored) = (valueBytes, stored);
@@ -55,11 +62,15 @@ internal sealed class KubernetesResource
     public bool TryNumberOf(ReadOnlySpan<byte> key, out long number)
     {
         number = 0;
-        return key.Length == Prefix.Length + NameBytes && Utf8Parser.TryParse(key[^NumberDigits..], out number, out _)
-            && number >= 0 && number < Keys.Capacity && key.SequenceEqual(KeyOf(number).Span);
+        return key.Length == Prefix.Length + NameBytes
+            && Utf8Parser.TryParse(key[^NumberDigits..], out number, out _)
+            && number >= 0
+            && number < Keys.Capacity
+            && key.SequenceEqual(KeyOf(number).Span);
     }
 
-    public ObjectVersion VersionOf(long modRevision, ReadOnlySpan<byte> value) => new(modRevision, ObjectValues.StampOf(value, ValueBytes));
+    public ObjectVersion VersionOf(long modRevision, ReadOnlySpan<byte> value) =>
+        new(modRevision, ObjectValues.StampOf(value, ValueBytes));
 
     private string NameOf(long number) => Encoding.UTF8.GetString(KeyOf(number).Span);
 

@@ -9,13 +9,31 @@ internal sealed class KubernetesResources
     /// <param name="tally">Gets the faults.</param>
     public KubernetesResources(KubernetesModel model, string prefix, TimeSpan length, KubernetesTally tally)
     {
-        KubernetesResource Of(string name, int valueBytes, long stored, double addedPerSecond = 0, bool isEvents = false) =>
-            new($"{prefix}{name}/", valueBytes, stored, (long)Math.Ceiling(addedPerSecond * length.TotalSeconds) + 1, isEvents, tally);
+        KubernetesResource Of(
+            string name,
+            int valueBytes,
+            long stored,
+            double addedPerSecond = 0,
+            bool isEvents = false
+        ) =>
+            new(
+                $"{prefix}{name}/",
+                valueBytes,
+                stored,
+                (long)Math.Ceiling(addedPerSecond * length.TotalSeconds) + 1,
+                isEvents,
+                tally
+            );
         Leases = Of("leases", KubernetesModel.LeaseBytes, model.Nodes);
         Nodes = Of("minions", KubernetesModel.NodeBytes, model.Nodes);
         Pods = Of("pods", KubernetesModel.PodBytes, model.Pods, model.PodsPerSecond);
         Events = Of("events", KubernetesModel.EventBytes, model.Events, model.EventsPerSecond, isEvents: true);
-        Others = [.. Enumerable.Range(1, KubernetesModel.OtherResources).Select(number => Of($"kind{number}", KubernetesModel.OtherBytes, model.ObjectsPerOtherResource))];
+        Others =
+        [
+            .. Enumerable
+                .Range(1, KubernetesModel.OtherResources)
+                .Select(number => Of($"kind{number}", KubernetesModel.OtherBytes, model.ObjectsPerOtherResource)),
+        ];
         Watched = [Leases, Nodes, Pods, .. Others];
         All = [.. Watched, Events];
     }

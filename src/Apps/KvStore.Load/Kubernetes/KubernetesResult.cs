@@ -16,7 +16,12 @@ public sealed record KubernetesResult
     public bool Passed => Reasons.Count == 0;
 
     /// <summary>Why the size does not pass.</summary>
-    public IReadOnlyList<string> Reasons => [.. FaultReasons(), .. Failures.Select(static each => Invariant($"{each.Value:n0} failed: {each.Key}")), .. TimeReasons()];
+    public IReadOnlyList<string> Reasons =>
+        [
+            .. FaultReasons(),
+            .. Failures.Select(static each => Invariant($"{each.Value:n0} failed: {each.Key}")),
+            .. TimeReasons(),
+        ];
 
     /// <summary>The measured time.</summary>
     public required double Seconds { get; init; }
@@ -59,10 +64,16 @@ public sealed record KubernetesResult
     {
         (string Name, long Count)[] faults =
         [
-            ("acknowledged writes that are missing", Faults.MissingWrites), ("values that were not written", Faults.WrongValues), ("missing events", Faults.MissingEvents),
-            ("doubled events", Faults.DoubledEvents), ("events out of order", Faults.ReorderedEvents), ("events that do not match their write", Faults.WrongEvents),
+            ("acknowledged writes that are missing", Faults.MissingWrites),
+            ("values that were not written", Faults.WrongValues),
+            ("missing events", Faults.MissingEvents),
+            ("doubled events", Faults.DoubledEvents),
+            ("events out of order", Faults.ReorderedEvents),
+            ("events that do not match their write", Faults.WrongEvents),
         ];
-        return faults.Where(static fault => fault.Count > 0).Select(static fault => Invariant($"{fault.Name}: {fault.Count:n0}"));
+        return faults
+            .Where(static fault => fault.Count > 0)
+            .Select(static fault => Invariant($"{fault.Name}: {fault.Count:n0}"));
     }
 
     private IEnumerable<string> TimeReasons()
@@ -70,12 +81,23 @@ public sealed record KubernetesResult
         foreach (var (name, times) in new[] { ("writes", Writes), ("events", Events) })
         {
             if (times.Micros(99) / 1000 is >= WriteMillisMax and var millis)
-                yield return Invariant($"99 % of the {name} took up to {millis:n0} ms; the limit is {WriteMillisMax:n0} ms");
+                yield return Invariant(
+                    $"99 % of the {name} took up to {millis:n0} ms; the limit is {WriteMillisMax:n0} ms"
+                );
         }
 
         if (Progress.Micros(100) / 1000 is > ProgressMillisMax and var slowest)
             yield return Invariant($"progress took up to {slowest:n0} ms; the limit is {ProgressMillisMax:n0} ms");
-        foreach (var (name, times) in new[] { ("write", Writes), ("event", Events), ("progress", Progress), ("list", Lists), ("compaction", Compactions) })
+        foreach (
+            var (name, times) in new[]
+            {
+                ("write", Writes),
+                ("event", Events),
+                ("progress", Progress),
+                ("list", Lists),
+                ("compaction", Compactions),
+            }
+        )
         {
             if (times.Count == 0)
                 yield return $"no {name} was measured";

@@ -23,17 +23,27 @@ public sealed class KubernetesRun
     {
         _plan = plan;
         _resources = new KubernetesResources(plan.Model, plan.Prefix, plan.WarmUp + plan.Duration, _tally);
-        _servers = [.. Enumerable.Range(0, KubernetesModel.ApiServers).Select(number => new PlayedServer(number, plan, _resources, _tally))];
+        _servers =
+        [
+            .. Enumerable
+                .Range(0, KubernetesModel.ApiServers)
+                .Select(number => new PlayedServer(number, plan, _resources, _tally)),
+        ];
         _objects = new StoredObjects(plan, _resources, _servers, _tally);
     }
 
     /// <summary>How far the run is: in keys while it fills and checks, and in seconds under load. May be read at any time.</summary>
-    public (KubernetesStage Stage, long Done, long Total) Progress => _stage switch
-    {
-        KubernetesStage.Filling => (KubernetesStage.Filling, _objects.Written, _plan.Model.StoredKeys),
-        KubernetesStage.Loading => (KubernetesStage.Loading, (long)Stopwatch.GetElapsedTime(_loadBegan).TotalSeconds, (long)(_plan.WarmUp + _plan.Duration).TotalSeconds),
-        var later => (later, _objects.Checked, _plan.Model.StoredKeys),
-    };
+    public (KubernetesStage Stage, long Done, long Total) Progress =>
+        _stage switch
+        {
+            KubernetesStage.Filling => (KubernetesStage.Filling, _objects.Written, _plan.Model.StoredKeys),
+            KubernetesStage.Loading => (
+                KubernetesStage.Loading,
+                (long)Stopwatch.GetElapsedTime(_loadBegan).TotalSeconds,
+                (long)(_plan.WarmUp + _plan.Duration).TotalSeconds
+            ),
+            var later => (later, _objects.Checked, _plan.Model.StoredKeys),
+        };
 
     /// <summary>The number of failed calls and faults so far.</summary>
     public long Troubles => _tally.Troubles;
@@ -45,9 +55,19 @@ public sealed class KubernetesRun
     {
         var request = new RangeRequest { Key = ByteString.CopyFromUtf8(_plan.Prefix), Serializable = true };
         var options = _plan.Options with { Timeout = TimeSpan.FromSeconds(5) };
-        var answers = _plan.Channels.Select(channel => channel.UnaryAsync(RangeWorkload.Path, request, RangeResponse.Parser, options, cancellationToken)).ToList();
+        var answers = _plan
+            .Channels.Select(channel =>
+                channel.UnaryAsync(RangeWorkload.Path, request, RangeResponse.Parser, options, cancellationToken)
+            )
+            .ToList();
         await ((Task)Task.WhenAll(answers)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return [.. answers.Where(static answer => answer.IsCompletedSuccessfully).Select(static answer => answer.Result.Header.ClusterId).Distinct()];
+        return
+        [
+            .. answers
+                .Where(static answer => answer.IsCompletedSuccessfully)
+                .Select(static answer => answer.Result.Header.ClusterId)
+                .Distinct(),
+        ];
     }
 
     /// <summary>Whether keys with the run's prefix exist. The run would overwrite and delete them.</summary>
@@ -55,7 +75,8 @@ public sealed class KubernetesRun
         HasKeysAsync(ByteString.CopyFromUtf8(_plan.Prefix), KeySpace.EndOf(_plan.Prefix), cancellationToken);
 
     /// <summary>Whether any key exists. The run would compact its history.</summary>
-    public Task<bool> ClusterHasKeysAsync(CancellationToken cancellationToken) => HasKeysAsync(ByteString.CopyFrom(0), ByteString.CopyFrom(0), cancellationToken);
+    public Task<bool> ClusterHasKeysAsync(CancellationToken cancellationToken) =>
+        HasKeysAsync(ByteString.CopyFrom(0), ByteString.CopyFrom(0), cancellationToken);
 
     /// <summary>A cancelled run has no result. In any case, it leaves its keys for <see cref="CleanUpAsync"/>.</summary>
     /// <exception cref="GrpcException">The store could not be filled, or a watch could not be created.</exception>
@@ -67,8 +88,14 @@ public sealed class KubernetesRun
         using var watching = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         foreach (var watch in Watches)
             watch.BeginAfter(filled);
-        var watches = Task.WhenAll(_servers.Select((server, number) =>
-            number == 0 && _plan.RestartAfter is { } time ? server.WatchWithRestartAsync(time, watching.Token) : server.WatchAsync(watching.Token)));
+        var watches = Task.WhenAll(
+            _servers.Select(
+                (server, number) =>
+                    number == 0 && _plan.RestartAfter is { } time
+                        ? server.WatchWithRestartAsync(time, watching.Token)
+                        : server.WatchAsync(watching.Token)
+            )
+        );
         try
         {
             await UntilWatchingAsync(cancellationToken);
@@ -97,13 +124,25 @@ public sealed class KubernetesRun
     }
 
     private async Task<bool> HasKeysAsync(ByteString key, ByteString end, CancellationToken cancellationToken) =>
-        (await _servers[0].Link.RangeAsync(new RangeRequest { Key = key, RangeEnd = end, CountOnly = true }, cancellationToken)).Count > 0;
+        (
+            await _servers[0]
+                .Link.RangeAsync(
+                    new RangeRequest
+                    {
+                        Key = key,
+                        RangeEnd = end,
+                        CountOnly = true,
+                    },
+                    cancellationToken
+                )
+        ).Count > 0;
 
     private async Task UntilWatchingAsync(CancellationToken cancellationToken)
     {
         try
         {
-            await Task.WhenAll(Watches.Select(static watch => watch.Created)).WaitAsync(ServerLink.CallLimit, cancellationToken);
+            await Task.WhenAll(Watches.Select(static watch => watch.Created))
+                .WaitAsync(ServerLink.CallLimit, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -121,38 +160,42 @@ public sealed class KubernetesRun
         _plan.OnMeasuring?.Invoke(false);
     }
 
-    private Task UntilLastEventsAsync(CancellationToken cancellationToken) => Task.WhenAll(_servers.Select(async server =>
-    {
-        try
-        {
-            var revision = await server.Link.RevisionAsync(_resources.Leases, cancellationToken);
-            await Task.WhenAll(server.Watches.Select(watch => watch.ReachAsync(revision, cancellationToken)));
-        }
-        catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
-        {
-            _tally.Failed("wait for the last events", failed);
-        }
-    }));
+    private Task UntilLastEventsAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(
+            _servers.Select(async server =>
+            {
+                try
+                {
+                    var revision = await server.Link.RevisionAsync(_resources.Leases, cancellationToken);
+                    await Task.WhenAll(server.Watches.Select(watch => watch.ReachAsync(revision, cancellationToken)));
+                }
+                catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
+                {
+                    _tally.Failed("wait for the last events", failed);
+                }
+            })
+        );
 
-    private KubernetesResult Result() => new()
-    {
-        Nodes = _plan.Model.Nodes,
-        Seconds = _plan.Duration.TotalSeconds,
-        PeriodSeconds = _plan.Period.TotalSeconds,
-        StoredKeys = _plan.Model.StoredKeys,
-        StoredBytes = _plan.Model.StoredBytes,
-        UsedRangeStream = !_servers.Any(static server => server.Lister.UsesPages),
-        Writes = _tally.Summarize(Timed.Write),
-        Events = _tally.Summarize(Timed.Event),
-        Progress = _tally.Summarize(Timed.Progress),
-        Reads = _tally.Summarize(Timed.Read),
-        Counts = _tally.Summarize(Timed.Count),
-        Lists = _tally.Summarize(Timed.List),
-        Compactions = _tally.Summarize(Timed.Compaction),
-        OwnDelay = _tally.Summarize(Timed.OwnDelay),
-        Failures = _tally.Failures,
-        Faults = _tally.Faults,
-    };
+    private KubernetesResult Result() =>
+        new()
+        {
+            Nodes = _plan.Model.Nodes,
+            Seconds = _plan.Duration.TotalSeconds,
+            PeriodSeconds = _plan.Period.TotalSeconds,
+            StoredKeys = _plan.Model.StoredKeys,
+            StoredBytes = _plan.Model.StoredBytes,
+            UsedRangeStream = !_servers.Any(static server => server.Lister.UsesPages),
+            Writes = _tally.Summarize(Timed.Write),
+            Events = _tally.Summarize(Timed.Event),
+            Progress = _tally.Summarize(Timed.Progress),
+            Reads = _tally.Summarize(Timed.Read),
+            Counts = _tally.Summarize(Timed.Count),
+            Lists = _tally.Summarize(Timed.List),
+            Compactions = _tally.Summarize(Timed.Compaction),
+            OwnDelay = _tally.Summarize(Timed.OwnDelay),
+            Failures = _tally.Failures,
+            Faults = _tally.Faults,
+        };
 }
 
 /// <summary>What a <see cref="KubernetesRun"/> is doing.</summary>

@@ -19,7 +19,9 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
     public IEnumerable<DueCall> Calls()
     {
         var next = new PriorityQueue<IEnumerator<DueCall>, TimeSpan>();
-        foreach (var series in Series().Select(static calls => calls.GetEnumerator()).Where(static calls => calls.MoveNext()))
+        foreach (
+            var series in Series().Select(static calls => calls.GetEnumerator()).Where(static calls => calls.MoveNext())
+        )
             next.Enqueue(series, series.Current.At);
         while (next.TryDequeue(out var series, out var at) && at < plan.WarmUp + plan.Duration)
         {
@@ -30,18 +32,26 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
     }
 
     private IEnumerable<IEnumerable<DueCall>> Series() =>
-    [
-        AtRate(_model.LeasesPerSecond, (turn, _) => Put(resources.Leases, turn % _model.Nodes)),
-        AtRate(_model.StatusesPerSecond, (turn, _) => Put(resources.Nodes, turn % _model.Nodes)),
-        AtRate(_model.PodsPerSecond * KubernetesModel.WritesPerPod, (turn, _) => PodWrite(turn)),
-        AtRate(_model.EventsPerSecond, (turn, _) => Put(resources.Events, _model.Events + turn)),
-        AtRate(_model.OthersPerSecond, (_, _) => Put(AnyOf(resources.Others), Below(_model.ObjectsPerOtherResource))),
-        AtRate(_model.ReadsPerSecond, (_, at) => Read(at)),
-        AtRate(Servers * ProgressPerServerAndSecond, (_, _) => new DueCall(DueKind.Progress, AnyOf(resources.Watched))),
-        AtRate(Servers * CountsPerPeriod / plan.Period.TotalSeconds, (_, _) => new DueCall(DueKind.Count, resources.Events)),
-        Compactions(),
-        .. from server in Enumerable.Range(0, Servers) from resource in resources.Watched select Lists(server, resource),
-    ];
+        [
+            AtRate(_model.LeasesPerSecond, (turn, _) => Put(resources.Leases, turn % _model.Nodes)),
+            AtRate(_model.StatusesPerSecond, (turn, _) => Put(resources.Nodes, turn % _model.Nodes)),
+            AtRate(_model.PodsPerSecond * KubernetesModel.WritesPerPod, (turn, _) => PodWrite(turn)),
+            AtRate(_model.EventsPerSecond, (turn, _) => Put(resources.Events, _model.Events + turn)),
+            AtRate(_model.OthersPerSecond, (_, _) =>
+                Put(AnyOf(resources.Others), Below(_model.ObjectsPerOtherResource))
+            ),
+            AtRate(_model.ReadsPerSecond, (_, at) => Read(at)),
+            AtRate(Servers * ProgressPerServerAndSecond, (_, _) =>
+                new DueCall(DueKind.Progress, AnyOf(resources.Watched))
+            ),
+            AtRate(Servers * CountsPerPeriod / plan.Period.TotalSeconds, (_, _) =>
+                new DueCall(DueKind.Count, resources.Events)
+            ),
+            Compactions(),
+            .. from server in Enumerable.Range(0, Servers)
+            from resource in resources.Watched
+            select Lists(server, resource),
+        ];
 
     /// <summary>Evenly spaced calls, which the API servers make in turn.</summary>
     private static IEnumerable<DueCall> AtRate(double perSecond, Func<long, TimeSpan, DueCall> callOf)
@@ -49,7 +59,11 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
         for (long turn = 0; ; turn++)
         {
             var at = TimeSpan.FromSeconds(turn / perSecond);
-            yield return callOf(turn, at) with { At = at, Server = (int)(turn % Servers) };
+            yield return callOf(turn, at) with
+            {
+                At = at,
+                Server = (int)(turn % Servers),
+            };
         }
     }
 
@@ -59,18 +73,23 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
         var (round, step) = Math.DivRem(turn, KubernetesModel.WritesPerPod);
         return step < KubernetesModel.WritesPerPod - 1
             ? Put(resources.Pods, _model.Pods + round - (step * (long)Math.Ceiling(_model.PodsPerSecond)))
-            : Put(resources.Pods, round) with { Kind = DueKind.Delete };
+            : Put(resources.Pods, round) with
+            {
+                Kind = DueKind.Delete,
+            };
     }
 
-    private DueCall Put(KubernetesResource resource, long number) => new(DueKind.Put, resource, number) { Conflicts = _random.Chance(ConflictsInHundred, 100) };
+    private DueCall Put(KubernetesResource resource, long number) =>
+        new(DueKind.Put, resource, number) { Conflicts = _random.Chance(ConflictsInHundred, 100) };
 
-    private DueCall Read(TimeSpan at) => _random.Below(4) switch
-    {
-        0 => new(DueKind.Read, resources.Leases, Below(_model.Nodes)),
-        1 => new(DueKind.Read, resources.Nodes, Below(_model.Nodes)),
-        2 => new(DueKind.Read, resources.Pods, (long)(at.TotalSeconds * _model.PodsPerSecond) + Below(_model.Pods)),
-        _ => new(DueKind.Read, AnyOf(resources.Others), Below(_model.ObjectsPerOtherResource)),
-    };
+    private DueCall Read(TimeSpan at) =>
+        _random.Below(4) switch
+        {
+            0 => new(DueKind.Read, resources.Leases, Below(_model.Nodes)),
+            1 => new(DueKind.Read, resources.Nodes, Below(_model.Nodes)),
+            2 => new(DueKind.Read, resources.Pods, (long)(at.TotalSeconds * _model.PodsPerSecond) + Below(_model.Pods)),
+            _ => new(DueKind.Read, AnyOf(resources.Others), Below(_model.ObjectsPerOtherResource)),
+        };
 
     /// <summary>The first one has no earlier revision to compact to, and only notes the revision for the second.</summary>
     private IEnumerable<DueCall> Compactions()

@@ -10,7 +10,10 @@ internal sealed class KubernetesTally
     /// <summary>Enough to begin a search, and few enough to read.</summary>
     private const int ExamplesMax = 10;
 
-    private readonly LatencyRecorder[] _latencies = Array.ConvertAll(Enum.GetValues<Timed>(), static _ => new LatencyRecorder());
+    private readonly LatencyRecorder[] _latencies = Array.ConvertAll(
+        Enum.GetValues<Timed>(),
+        static _ => new LatencyRecorder()
+    );
     private readonly long[] _faults = new long[Enum.GetValues<FaultKind>().Length];
     private readonly ConcurrentDictionary<string, long> _failures = new(StringComparer.Ordinal);
     private readonly ConcurrentQueue<string> _examples = new();
@@ -20,18 +23,20 @@ internal sealed class KubernetesTally
     /// <summary>Failed calls and faults so far.</summary>
     public long Troubles => _failures.Values.Sum() + Interlocked.Read(ref _faultCount);
 
-    public IReadOnlyDictionary<string, long> Failures => new SortedDictionary<string, long>(_failures, StringComparer.Ordinal);
+    public IReadOnlyDictionary<string, long> Failures =>
+        new SortedDictionary<string, long>(_failures, StringComparer.Ordinal);
 
-    public KubernetesFaults Faults => new()
-    {
-        MissingWrites = CountOf(FaultKind.MissingWrite),
-        WrongValues = CountOf(FaultKind.WrongValue),
-        MissingEvents = CountOf(FaultKind.MissingEvent),
-        DoubledEvents = CountOf(FaultKind.DoubledEvent),
-        ReorderedEvents = CountOf(FaultKind.ReorderedEvent),
-        WrongEvents = CountOf(FaultKind.WrongEvent),
-        Examples = [.. _examples],
-    };
+    public KubernetesFaults Faults =>
+        new()
+        {
+            MissingWrites = CountOf(FaultKind.MissingWrite),
+            WrongValues = CountOf(FaultKind.WrongValue),
+            MissingEvents = CountOf(FaultKind.MissingEvent),
+            DoubledEvents = CountOf(FaultKind.DoubledEvent),
+            ReorderedEvents = CountOf(FaultKind.ReorderedEvent),
+            WrongEvents = CountOf(FaultKind.WrongEvent),
+            Examples = [.. _examples],
+        };
 
     /// <summary>Calls that are due before this time are not measured.</summary>
     public void MeasureFrom(long timestamp) => Volatile.Write(ref _measuredFrom, timestamp);
@@ -47,7 +52,8 @@ internal sealed class KubernetesTally
 
     public void Failed(string call, GrpcException failure) => Failed(call, $"{failure.Code}: {failure.Status.Message}");
 
-    public void Failed(string call, string reason) => _failures.AddOrUpdate($"{call}: {reason}", 1, static (_, count) => count + 1);
+    public void Failed(string call, string reason) =>
+        _failures.AddOrUpdate($"{call}: {reason}", 1, static (_, count) => count + 1);
 
     public void Found(FaultKind fault, string example)
     {

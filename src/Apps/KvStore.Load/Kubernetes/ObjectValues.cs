@@ -15,7 +15,8 @@ internal static class ObjectValues
     // Each line of a value has this many random bytes, and then the same text as all lines.
     private const int RandomBytes = 14;
 
-    private static ReadOnlySpan<byte> Line => "..............\"f:status\":{\"f:conditions\":{\"k:type\":{\"f:ready\":{}"u8;
+    private static ReadOnlySpan<byte> Line =>
+        "..............\"f:status\":{\"f:conditions\":{\"k:type\":{\"f:ready\":{}"u8;
 
     /// <param name="value">At least eight bytes.</param>
     /// <param name="stamp">Positive.</param>

@@ -55,7 +55,15 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
     public static RequestOp PutOf(ByteString key, Memory<byte> value, long stamp, EventLease lease)
     {
         ObjectValues.Write(value.Span, stamp);
-        return new RequestOp { RequestPut = new PutRequest { Key = key, Value = UnsafeByteOperations.UnsafeWrap(value), Lease = lease.Id } };
+        return new RequestOp
+        {
+            RequestPut = new PutRequest
+            {
+                Key = key,
+                Value = UnsafeByteOperations.UnsafeWrap(value),
+                Lease = lease.Id,
+            },
+        };
     }
 
     /// <summary>Null if the key of a delete does not exist, as after a failed create.</summary>
@@ -65,21 +73,33 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
         var known = resource.Keys[call.Number].Version.Revision;
         var compare = new Compare
         {
-            Key = key, Target = Compare.Types.CompareTarget.Mod, Result = Compare.Types.CompareResult.Equal,
+            Key = key,
+            Target = Compare.Types.CompareTarget.Mod,
+            Result = Compare.Types.CompareResult.Equal,
             ModRevision = call.Conflicts || (isDelete && known == 0) ? WrongRevision : known,
         };
-        var request = new TxnRequest { Compare = { compare }, Success = { write }, Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } } };
+        var request = new TxnRequest
+        {
+            Compare = { compare },
+            Success = { write },
+            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
+        };
         for (var attempt = 0; attempt < AttemptsMax; attempt++)
         {
             var answer = await link.TxnAsync(request);
             if (answer.Succeeded)
             {
                 if (compare.ModRevision == WrongRevision)
-                    tally.Found(FaultKind.WrongValue, $"a write of {key.ToStringUtf8()} succeeded, but it compared a wrong revision");
+                    tally.Found(
+                        FaultKind.WrongValue,
+                        $"a write of {key.ToStringUtf8()} succeeded, but it compared a wrong revision"
+                    );
                 return new ChangePlace(answer.Header.Revision, compare.ModRevision);
             }
 
-            var found = answer.Responses is [{ ResponseRange.Kvs: [var pair] }] ? resource.VersionOf(pair.ModRevision, pair.Value.Span) : default;
+            var found = answer.Responses is [{ ResponseRange.Kvs: [var pair] }]
+                ? resource.VersionOf(pair.ModRevision, pair.Value.Span)
+                : default;
             resource.Keys.CheckAndAdopt(call.Number, found);
             if (isDelete && found.Revision == 0)
                 return null;

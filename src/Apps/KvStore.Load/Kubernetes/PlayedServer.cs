@@ -18,7 +18,10 @@ internal sealed class PlayedServer
         Leases = new EventLeases(Link);
         Lister = new ResourceLister(Link, plan);
         _writer = new ObjectWriter(Link, Leases, tally);
-        _watches = resources.Watched.ToDictionary(static resource => resource, resource => new ResourceWatch(number, resource, Link, plan, tally));
+        _watches = resources.Watched.ToDictionary(
+            static resource => resource,
+            resource => new ResourceWatch(number, resource, Link, plan, tally)
+        );
     }
 
     public ServerLink Link { get; }
@@ -37,7 +40,18 @@ internal sealed class PlayedServer
             DueKind.Put or DueKind.Delete => (Timed.Write, _writer.WriteAsync(call, due)),
             DueKind.Read => (Timed.Read, ReadAsync(resource, call.Number, cancellationToken)),
             DueKind.Progress => (Timed.Progress, ProgressAsync(resource, cancellationToken)),
-            DueKind.Count => (Timed.Count, Link.RangeAsync(new RangeRequest { Key = resource.Prefix, RangeEnd = resource.End, CountOnly = true }, cancellationToken)),
+            DueKind.Count => (
+                Timed.Count,
+                Link.RangeAsync(
+                    new RangeRequest
+                    {
+                        Key = resource.Prefix,
+                        RangeEnd = resource.End,
+                        CountOnly = true,
+                    },
+                    cancellationToken
+                )
+            ),
             DueKind.List => (Timed.List, Lister.ListAsync(resource, static _ => { }, cancellationToken)),
             _ => ((Timed?)null, CompactAsync(resource, due, cancellationToken)),
         };
@@ -47,7 +61,8 @@ internal sealed class PlayedServer
     }
 
     /// <summary>Runs all watches until it is cancelled.</summary>
-    public Task WatchAsync(CancellationToken cancellationToken) => Task.WhenAll(Watches.Select(watch => watch.RunAsync(cancellationToken)));
+    public Task WatchAsync(CancellationToken cancellationToken) =>
+        Task.WhenAll(Watches.Select(watch => watch.RunAsync(cancellationToken)));
 
     /// <summary>Ends all watches after a time. Then it lists all resources at once, as a starting API server does, and resumes the watches.</summary>
     public async Task WatchWithRestartAsync(TimeSpan restartAfter, CancellationToken cancellationToken)
@@ -57,9 +72,12 @@ internal sealed class PlayedServer
         await WatchAsync(firstLife.Token);
         try
         {
-            await Task.WhenAll(_watches.Keys.Select(resource => Lister.ListAsync(resource, static _ => { }, cancellationToken)));
+            await Task.WhenAll(
+                _watches.Keys.Select(resource => Lister.ListAsync(resource, static _ => { }, cancellationToken))
+            );
         }
-        catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
         {
             return;
         }
@@ -75,7 +93,11 @@ internal sealed class PlayedServer
     {
         var before = resource.Keys[number];
         var answer = await Link.RangeAsync(new RangeRequest { Key = resource.KeyOf(number) }, cancellationToken);
-        resource.Keys.CheckRead(number, before, answer.Kvs is [var pair] ? resource.VersionOf(pair.ModRevision, pair.Value.Span) : default);
+        resource.Keys.CheckRead(
+            number,
+            before,
+            answer.Kvs is [var pair] ? resource.VersionOf(pair.ModRevision, pair.Value.Span) : default
+        );
     }
 
     private async Task ProgressAsync(KubernetesResource resource, CancellationToken cancellationToken)

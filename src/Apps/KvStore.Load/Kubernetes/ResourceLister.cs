@@ -12,7 +12,11 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     private const int PageKeys = 10_000;
 
     /// <summary>For a stream or a page. After five minutes, Kubernetes may have compacted the list's revision.</summary>
-    private readonly CallOptions _options = plan.Options with { Timeout = TimeSpan.FromMinutes(5), Repeat = RepeatRule.Never };
+    private readonly CallOptions _options = plan.Options with
+    {
+        Timeout = TimeSpan.FromMinutes(5),
+        Repeat = RepeatRule.Never,
+    };
 
     private volatile bool _usesPages;
 
@@ -28,7 +32,8 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         var repeated = _options with { Timeout = ServerLink.CallLimit, Repeat = RepeatRule.IfUnavailable };
         try
         {
-            await plan.ListChannels[link.Member].UnaryAsync(RangeStreamWorkload.Path, noKey, repeated, cancellationToken);
+            await plan.ListChannels[link.Member]
+                .UnaryAsync(RangeStreamWorkload.Path, noKey, repeated, cancellationToken);
         }
         catch (GrpcException failed) when (!cancellationToken.IsCancellationRequested)
         {
@@ -37,7 +42,11 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         }
     }
 
-    public async Task ListAsync(KubernetesResource resource, Action<EncodedPair> onPair, CancellationToken cancellationToken)
+    public async Task ListAsync(
+        KubernetesResource resource,
+        Action<EncodedPair> onPair,
+        CancellationToken cancellationToken
+    )
     {
         var member = link.Member;
         var request = new RangeRequest { Key = resource.Prefix, RangeEnd = resource.End };
@@ -53,11 +62,18 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         }
     }
 
-    private async Task<bool> TryStreamAsync(GrpcChannel channel, RangeRequest request, Action<EncodedPair> onPair, CancellationToken cancellationToken)
+    private async Task<bool> TryStreamAsync(
+        GrpcChannel channel,
+        RangeRequest request,
+        Action<EncodedPair> onPair,
+        CancellationToken cancellationToken
+    )
     {
         using var stream = channel.OpenStream(RangeStreamWorkload.Path, _options, cancellationToken);
         // If the request cannot be sent, the read gives the server's reason.
-        await stream.WriteAsync(request.ToByteArray(), cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await stream
+            .WriteAsync(request.ToByteArray(), cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await stream.CompleteAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
@@ -72,13 +88,23 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
         }
     }
 
-    private async Task PagesAsync(GrpcChannel channel, RangeRequest request, Action<EncodedPair> onPair, CancellationToken cancellationToken)
+    private async Task PagesAsync(
+        GrpcChannel channel,
+        RangeRequest request,
+        Action<EncodedPair> onPair,
+        CancellationToken cancellationToken
+    )
     {
         request.Limit = PageKeys;
         while (true)
         {
-            var (revision, next) = await channel
-                .UnaryAsync(RangeWorkload.Path, request.ToByteArray(), page => Read(page.Span, onPair), _options, cancellationToken);
+            var (revision, next) = await channel.UnaryAsync(
+                RangeWorkload.Path,
+                request.ToByteArray(),
+                page => Read(page.Span, onPair),
+                _options,
+                cancellationToken
+            );
             if (next is null)
                 return;
             request.Key = next;
@@ -93,7 +119,7 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     {
         var (revision, hasMore) = (0L, false);
         EncodedPair last = default;
-        for (var fields = new EncodedFields(answer); fields.MoveNext();)
+        for (var fields = new EncodedFields(answer); fields.MoveNext(); )
         {
             if (fields.Field == RangeResponse.KvsFieldNumber)
                 onPair(last = new EncodedPair(fields.Bytes));
@@ -103,6 +129,9 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
                 hasMore = fields.Number != 0;
         }
 
-        return (revision, hasMore && !last.Key.IsEmpty ? UnsafeByteOperations.UnsafeWrap((byte[])[.. last.Key, 0]) : null);
+        return (
+            revision,
+            hasMore && !last.Key.IsEmpty ? UnsafeByteOperations.UnsafeWrap((byte[])[.. last.Key, 0]) : null
+        );
     }
 }

@@ -9,14 +9,24 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Load;
 
 /// <summary>One API server's watch of one resource, on a stream of its own. If the stream ends, that counts as a failed call and the watch resumes. Thread-safe.</summary>
-internal sealed class ResourceWatch(int server, KubernetesResource resource, ServerLink link, KubernetesPlan plan, KubernetesTally tally)
+internal sealed class ResourceWatch(
+    int server,
+    KubernetesResource resource,
+    ServerLink link,
+    KubernetesPlan plan,
+    KubernetesTally tally
+)
 {
     /// <summary>How often an API server requests progress while a reader waits. Also the pause before a watch resumes.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
-    private static readonly byte[] ProgressRequest = new WatchRequest { ProgressRequest = new WatchProgressRequest() }.ToByteArray();
+    private static readonly byte[] ProgressRequest = new WatchRequest
+    {
+        ProgressRequest = new WatchProgressRequest(),
+    }.ToByteArray();
 
-    private readonly ChangeLedger _changes = resource.Changes ?? throw new ArgumentException("the resource is not watched", nameof(resource));
+    private readonly ChangeLedger _changes = resource.Changes
+        ?? throw new ArgumentException("the resource is not watched", nameof(resource));
     private readonly TaskCompletionSource _created = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Lock _lock = new();
     private readonly List<(long Revision, TaskCompletionSource Reached)> _waiters = [];
@@ -40,7 +50,8 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
             {
                 await FollowAsync(plan.Channels[member], cancellationToken);
             }
-            catch (Exception ended) when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
+            catch (Exception ended)
+                when (ended is GrpcException or OperationCanceledException && cancellationToken.IsCancellationRequested)
             {
                 return;
             }
@@ -58,18 +69,26 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
     /// <summary>Requests progress until the watch has reached a revision.</summary>
     public async Task ReachAsync(long revision, CancellationToken cancellationToken)
     {
-        var waiter = (Revision: revision, Reached: new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+        var waiter = (
+            Revision: revision,
+            Reached: new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+        );
         lock (_lock)
             _waiters.Add(waiter);
         try
         {
-            for (var began = Stopwatch.GetTimestamp(); _changes.Reached(server) < revision;)
+            for (var began = Stopwatch.GetTimestamp(); _changes.Reached(server) < revision; )
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 if (Stopwatch.GetElapsedTime(began) > ServerLink.CallLimit)
-                    throw new GrpcException(StatusCode.DeadlineExceeded, "the watch did not reach the store's revision");
+                    throw new GrpcException(
+                        StatusCode.DeadlineExceeded,
+                        "the watch did not reach the store's revision"
+                    );
                 RequestProgress();
-                await waiter.Reached.Task.WaitAsync(Interval, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await waiter
+                    .Reached.Task.WaitAsync(Interval, cancellationToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
         finally
@@ -84,7 +103,11 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
     {
         lock (_lock)
         {
-            if (_stream is not { } stream || !_requesting.IsCompleted || Stopwatch.GetElapsedTime(_requested) < Interval / 2)
+            if (
+                _stream is not { } stream
+                || !_requesting.IsCompleted
+                || Stopwatch.GetElapsedTime(_requested) < Interval / 2
+            )
                 return;
             _requested = Stopwatch.GetTimestamp();
             _requesting = SendAsync(stream, ProgressRequest);
@@ -92,13 +115,18 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
     }
 
     /// <summary>If the request cannot be sent, the reader of the stream gets the server's reason.</summary>
-    private static async Task SendAsync(StreamCall stream, byte[] request) => await stream.WriteAsync(request).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    private static async Task SendAsync(StreamCall stream, byte[] request) =>
+        await stream.WriteAsync(request).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     private async Task FollowAsync(GrpcChannel channel, CancellationToken cancellationToken)
     {
         var create = new WatchCreateRequest
         {
-            Key = resource.Prefix, RangeEnd = resource.End, StartRevision = _changes.Reached(server) + 1, PrevKv = true, ProgressNotify = true,
+            Key = resource.Prefix,
+            RangeEnd = resource.End,
+            StartRevision = _changes.Reached(server) + 1,
+            PrevKv = true,
+            ProgressNotify = true,
         };
         using var stream = channel.OpenStream(WatchRun.Path, plan.Options, cancellationToken);
         await SendAsync(stream, new WatchRequest { CreateRequest = create }.ToByteArray());
@@ -124,7 +152,7 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
     private bool TryReadEvents(ReadOnlySpan<byte> answer)
     {
         var hasEvents = false;
-        for (var fields = new EncodedFields(answer); fields.MoveNext();)
+        for (var fields = new EncodedFields(answer); fields.MoveNext(); )
         {
             if (fields.Field != WatchResponse.EventsFieldNumber)
                 continue;
@@ -140,12 +168,17 @@ internal sealed class ResourceWatch(int server, KubernetesResource resource, Ser
         var pair = new EncodedPair(EncodedFields.BytesOf(encoded, Event.KvFieldNumber));
         if (!resource.TryNumberOf(pair.Key, out var number))
         {
-            tally.Found(FaultKind.WrongEvent, $"an event of {Encoding.UTF8.GetString(pair.Key)} came, but the run did not write this key");
+            tally.Found(
+                FaultKind.WrongEvent,
+                $"an event of {Encoding.UTF8.GetString(pair.Key)} came, but the run did not write this key"
+            );
             return;
         }
 
         var isDelete = EncodedFields.NumberOf(encoded, Event.TypeFieldNumber) == (long)Event.Types.EventType.Delete;
-        var change = isDelete ? ChangeId.OfDelete(number) : new ChangeId(number, ObjectValues.StampOf(pair.Value, resource.ValueBytes));
+        var change = isDelete
+            ? ChangeId.OfDelete(number)
+            : new ChangeId(number, ObjectValues.StampOf(pair.Value, resource.ValueBytes));
         var previous = new EncodedPair(EncodedFields.BytesOf(encoded, Event.PrevKvFieldNumber));
         _changes.OnEvent(server, change, new ChangePlace(pair.ModRevision, previous.ModRevision));
     }

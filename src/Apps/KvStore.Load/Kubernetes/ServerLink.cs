@@ -27,21 +27,33 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
         (await RangeAsync(new RangeRequest { Key = resource.Prefix }, cancellationToken)).Header.Revision;
 
     /// <summary>It cannot be cancelled, because a write that was given up could take effect after the clean-up.</summary>
-    public Task<TxnResponse> TxnAsync(TxnRequest request) => CallAsync(TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
+    public Task<TxnResponse> TxnAsync(TxnRequest request) =>
+        CallAsync(TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
 
     public async Task CompactAsync(long revision, CancellationToken cancellationToken)
     {
         try
         {
-            await CallAsync("/etcdserverpb.KV/Compact", new CompactionRequest { Revision = revision }, CompactionResponse.Parser, cancellationToken);
+            await CallAsync(
+                "/etcdserverpb.KV/Compact",
+                new CompactionRequest { Revision = revision },
+                CompactionResponse.Parser,
+                cancellationToken
+            );
         }
-        catch (GrpcException refused) when (refused.Status.Message.EndsWith("required revision has been compacted", StringComparison.Ordinal))
+        catch (GrpcException refused)
+            when (refused.Status.Message.EndsWith("required revision has been compacted", StringComparison.Ordinal))
         {
             // The cluster compacts by itself, too, or nothing was written since the last compaction.
         }
     }
 
-    public async Task<TResponse> CallAsync<TRequest, TResponse>(string path, TRequest request, MessageParser<TResponse> parser, CancellationToken cancellationToken)
+    public async Task<TResponse> CallAsync<TRequest, TResponse>(
+        string path,
+        TRequest request,
+        MessageParser<TResponse> parser,
+        CancellationToken cancellationToken
+    )
         where TRequest : IMessage<TRequest>
         where TResponse : IMessage<TResponse>
     {

@@ -8,7 +8,12 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>The work on all keys of a run, which is not measured: writing them before it, and checking and deleting them after it.</summary>
-internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources resources, IReadOnlyList<PlayedServer> servers, KubernetesTally tally)
+internal sealed class StoredObjects(
+    KubernetesPlan plan,
+    KubernetesResources resources,
+    IReadOnlyList<PlayedServer> servers,
+    KubernetesTally tally
+)
 {
     // A transaction of the fill stays well below etcd's default limits of 128 operations and 1.5 MiB.
     private const int BatchKeysMax = 100;
@@ -30,8 +35,14 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
     /// <summary>Returns when no write is on its way, also after a failure or a cancellation.</summary>
     public Task FillAsync(CancellationToken cancellationToken)
     {
-        var options = new ParallelOptions { MaxDegreeOfParallelism = BatchesAtOnce, CancellationToken = cancellationToken };
-        return Parallel.ForEachAsync(Portions().Index(), options, (each, stopping) => FillAsync(servers[each.Index % servers.Count], each.Item, stopping));
+        var options = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = BatchesAtOnce,
+            CancellationToken = cancellationToken,
+        };
+        return Parallel.ForEachAsync(Portions().Index(), options, (each, stopping) =>
+            FillAsync(servers[each.Index % servers.Count], each.Item, stopping)
+        );
     }
 
     /// <summary>Reads every key and compares it with its last acknowledged write. Call it when no write runs.</summary>
@@ -65,7 +76,10 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
 
         await DeleteAsync(link, ByteString.CopyFromUtf8(plan.Prefix), KeySpace.EndOf(plan.Prefix));
         if (compacts)
-            await link.CompactAsync(await link.RevisionAsync(resources.Leases, CancellationToken.None), CancellationToken.None);
+            await link.CompactAsync(
+                await link.RevisionAsync(resources.Leases, CancellationToken.None),
+                CancellationToken.None
+            );
     }
 
     /// <summary>The events come last. They look as if they had been written during the last hour, so their leases end one after the other.</summary>
@@ -74,13 +88,27 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
         foreach (var resource in resources.Watched)
         {
             for (long first = 0; first < resource.Stored; first += EventLeases.SharedKeys)
-                yield return new Portion(resource, first, Math.Min(first + EventLeases.SharedKeys, resource.Stored), LeaseSeconds: 0);
+                yield return new Portion(
+                    resource,
+                    first,
+                    Math.Min(first + EventLeases.SharedKeys, resource.Stored),
+                    LeaseSeconds: 0
+                );
         }
 
         var events = resources.Events;
-        var shared = Math.Clamp(events.Stored * EventLeases.SharedSeconds / KubernetesModel.EventSeconds, 1, EventLeases.SharedKeys);
+        var shared = Math.Clamp(
+            events.Stored * EventLeases.SharedSeconds / KubernetesModel.EventSeconds,
+            1,
+            EventLeases.SharedKeys
+        );
         for (long first = 0; first < events.Stored; first += shared)
-            yield return new Portion(events, first, Math.Min(first + shared, events.Stored), EventLeases.SharedSeconds + (first * KubernetesModel.EventSeconds / events.Stored));
+            yield return new Portion(
+                events,
+                first,
+                Math.Min(first + shared, events.Stored),
+                EventLeases.SharedSeconds + (first * KubernetesModel.EventSeconds / events.Stored)
+            );
     }
 
     private async ValueTask FillAsync(PlayedServer server, Portion portion, CancellationToken cancellationToken)
@@ -98,7 +126,14 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
             for (var i = 0; i < count; i++)
             {
                 stamps[i] = resource.NextStamp();
-                request.Success.Add(ObjectWriter.PutOf(resource.KeyOf(first + i), values.Memory.Slice(i * resource.ValueBytes, resource.ValueBytes), stamps[i], lease));
+                request.Success.Add(
+                    ObjectWriter.PutOf(
+                        resource.KeyOf(first + i),
+                        values.Memory.Slice(i * resource.ValueBytes, resource.ValueBytes),
+                        stamps[i],
+                        lease
+                    )
+                );
             }
 
             var answer = await server.Link.TxnAsync(request);
@@ -116,7 +151,10 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
             Interlocked.Increment(ref _checked);
             if (!resource.TryNumberOf(pair.Key, out var number))
             {
-                tally.Found(FaultKind.WrongValue, $"{Encoding.UTF8.GetString(pair.Key)} exists, but the run did not write this key");
+                tally.Found(
+                    FaultKind.WrongValue,
+                    $"{Encoding.UTF8.GetString(pair.Key)} exists, but the run did not write this key"
+                );
                 return;
             }
 
@@ -132,8 +170,15 @@ internal sealed class StoredObjects(KubernetesPlan plan, KubernetesResources res
         }
     }
 
-    private static Task DeleteAsync(ServerLink link, ByteString key, ByteString end) => AtAnyMemberAsync(
-        link, () => link.CallAsync("/etcdserverpb.KV/DeleteRange", new DeleteRangeRequest { Key = key, RangeEnd = end }, DeleteRangeResponse.Parser, CancellationToken.None));
+    private static Task DeleteAsync(ServerLink link, ByteString key, ByteString end) =>
+        AtAnyMemberAsync(link, () =>
+            link.CallAsync(
+                "/etcdserverpb.KV/DeleteRange",
+                new DeleteRangeRequest { Key = key, RangeEnd = end },
+                DeleteRangeResponse.Parser,
+                CancellationToken.None
+            )
+        );
 
     /// <summary>Repeats the work as long as the link moves to a member that it has not tried.</summary>
     private static async Task AtAnyMemberAsync(ServerLink link, Func<Task> work)

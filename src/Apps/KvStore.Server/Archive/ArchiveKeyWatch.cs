@@ -17,8 +17,11 @@ internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
     public ArchiveKeys Read()
     {
         var last = Volatile.Read(ref _lastRead);
-        if (settings.KeyFile is { } path && Stopwatch.GetElapsedTime(last) >= Interval
-            && Interlocked.CompareExchange(ref _lastRead, Stopwatch.GetTimestamp(), last) == last)
+        if (
+            settings.KeyFile is { } path
+            && Stopwatch.GetElapsedTime(last) >= Interval
+            && Interlocked.CompareExchange(ref _lastRead, Stopwatch.GetTimestamp(), last) == last
+        )
         {
             Reload(path);
         }
@@ -33,8 +36,11 @@ internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
             var keys = ArchiveKeys.Parse(ArchiveKeyFile.Read(path));
             if (!keys.Has(_keys.CurrentId))
             {
-                logger.Warn("the archive's key file has lost the key in use; put it back as a further line, or earlier moments cannot be restored",
-                    ("path", path), ("key-id", $"{_keys.CurrentId:x16}"));
+                logger.Warn(
+                    "the archive's key file has lost the key in use; put it back as a further line, or earlier moments cannot be restored",
+                    ("path", path),
+                    ("key-id", $"{_keys.CurrentId:x16}")
+                );
             }
 
             if (keys.CurrentId != _keys.CurrentId)
@@ -44,7 +50,11 @@ internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
         catch (FormatException invalid)
         {
             if (invalid.Message != _lastProblem)
-                logger.Warn("cannot load the archive's key file; still using the old keys", ("path", path), ("error", invalid.Message));
+                logger.Warn(
+                    "cannot load the archive's key file; still using the old keys",
+                    ("path", path),
+                    ("error", invalid.Message)
+                );
             _lastProblem = invalid.Message;
         }
     }

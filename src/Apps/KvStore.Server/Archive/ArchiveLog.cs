@@ -21,7 +21,9 @@ internal sealed class ArchiveLog(ILogger logger)
             case ArchiveEvent.BeganWriting:
                 logger.Info("this member writes the archive", ("reason", detail));
                 break;
-            case ArchiveEvent.Failed when Volatile.Read(ref _lastFailure) is var last && (last == 0 || Stopwatch.GetElapsedTime(last) >= FailureInterval):
+            case ArchiveEvent.Failed
+                when Volatile.Read(ref _lastFailure) is var last
+                    && (last == 0 || Stopwatch.GetElapsedTime(last) >= FailureInterval):
                 Volatile.Write(ref _lastFailure, Stopwatch.GetTimestamp());
                 _isFailureLogged = true;
                 logger.Warn("cannot write the archive", ("error", detail));
@@ -31,10 +33,16 @@ internal sealed class ArchiveLog(ILogger logger)
                 logger.Info("the archive works again");
                 break;
             case ArchiveEvent.Gap:
-                logger.Warn("the archive has a gap, whose moments cannot be restored; writing a new base", ("gap", detail));
+                logger.Warn(
+                    "the archive has a gap, whose moments cannot be restored; writing a new base",
+                    ("gap", detail)
+                );
                 break;
             case ArchiveEvent.Branched:
-                logger.Warn("a copy of this cluster has written to its archive; going on as a new history", ("histories", detail));
+                logger.Warn(
+                    "a copy of this cluster has written to its archive; going on as a new history",
+                    ("histories", detail)
+                );
                 break;
             case ArchiveEvent.BaseWritten:
                 logger.Info("wrote a base to the archive", ("at", detail));
@@ -46,7 +54,10 @@ internal sealed class ArchiveLog(ILogger logger)
                 logger.Info("removed an old base from the archive", ("at", detail));
                 break;
             case ArchiveEvent.DeletionRefused when !Interlocked.Exchange(ref _isRefusalLogged, true):
-                logger.Warn("the archive's store refuses to delete old objects, so it grows; trying again in each round", ("error", detail));
+                logger.Warn(
+                    "the archive's store refuses to delete old objects, so it grows; trying again in each round",
+                    ("error", detail)
+                );
                 break;
             case ArchiveEvent.FoundDamage:
                 logger.Warn("cannot read an object of the archive; run `kvctl archive verify`", ("error", detail));

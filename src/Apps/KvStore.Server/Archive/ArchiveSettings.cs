@@ -32,23 +32,51 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
     /// <summary>Null: the member has no archive.</summary>
     public static ArchiveSettings? Read(Settings settings)
     {
-        var (url, keyFile, time) = (settings.Get(ArchiveUrlFlag), settings.Get(ArchiveKeyFileFlag), settings.WordOrDefault(ArchiveRetentionFlag));
+        var (url, keyFile, time) = (
+            settings.Get(ArchiveUrlFlag),
+            settings.Get(ArchiveKeyFileFlag),
+            settings.WordOrDefault(ArchiveRetentionFlag)
+        );
         if (url.Length == 0)
         {
             // An operator who sets one of these believes that there is an archive.
-            ServerFlag[] others = [ArchiveKeyFileFlag, ArchiveRetentionFlag, ArchiveIntervalFlag, ArchiveQueueBytesFlag];
-            var flag = Array.Find(others, other => settings.HasValue(other) && !settings.TextOf(other).Equals(other.Default, StringComparison.OrdinalIgnoreCase));
-            return flag is null ? null : throw new ConfigurationException($"--{flag.Name} has no effect without --archive-url; set both or neither") { Setting = flag.Name };
+            ServerFlag[] others =
+            [
+                ArchiveKeyFileFlag,
+                ArchiveRetentionFlag,
+                ArchiveIntervalFlag,
+                ArchiveQueueBytesFlag,
+            ];
+            var flag = Array.Find(others, other =>
+                settings.HasValue(other)
+                && !settings.TextOf(other).Equals(other.Default, StringComparison.OrdinalIgnoreCase)
+            );
+            return flag is null
+                ? null
+                : throw new ConfigurationException(
+                    $"--{flag.Name} has no effect without --archive-url; set both or neither"
+                )
+                {
+                    Setting = flag.Name,
+                };
         }
 
         if (!GoDuration.TryParse(time, out var retention) || retention < TimeSpan.Zero)
-            throw settings.Invalid(ArchiveRetentionFlag, "expected a positive time such as 720h, or 0 to keep everything");
+            throw settings.Invalid(
+                ArchiveRetentionFlag,
+                "expected a positive time such as 720h, or 0 to keep everything"
+            );
         var (interval, queueBytes) = (settings.Get(ArchiveIntervalFlag), settings.Get(ArchiveQueueBytesFlag));
         if (interval < IntervalMin || interval > IntervalMax)
             throw settings.Invalid(ArchiveIntervalFlag, "expected a time from 100ms to 20s");
         if (queueBytes < QueueBytesMin)
             throw settings.Invalid(ArchiveQueueBytesFlag, "expected a size of at least 16MiB");
-        return new ArchiveSettings(ReadUrl(url), keyFile.Length == 0 ? null : keyFile, keyFile.Length == 0 ? ArchiveKeys.None : ReadKeys(settings, keyFile), retention)
+        return new ArchiveSettings(
+            ReadUrl(url),
+            keyFile.Length == 0 ? null : keyFile,
+            keyFile.Length == 0 ? ArchiveKeys.None : ReadKeys(settings, keyFile),
+            retention
+        )
         {
             Interval = interval,
             QueueBytes = queueBytes,
@@ -59,11 +87,18 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
     {
         var options = new ArchiveOptions
         {
-            QueueBytes = memory.ArchiveQueueBytes(), QueueFileBytesMax = QueueBytes, Retention = Retention, SegmentInterval = Interval, UrlHash = UrlHash,
+            QueueBytes = memory.ArchiveQueueBytes(),
+            QueueFileBytesMax = QueueBytes,
+            Retention = Retention,
+            SegmentInterval = Interval,
+            UrlHash = UrlHash,
             IsInDirectory = Url.LocalPath is not null,
         };
         // A follower stands in if the archive has not advanced between two of its checks.
-        return options with { CheckInterval = options.CheckInterval > 2 * Interval ? options.CheckInterval : 2 * Interval };
+        return options with
+        {
+            CheckInterval = options.CheckInterval > 2 * Interval ? options.CheckInterval : 2 * Interval,
+        };
     }
 
     private static ArchiveUrl ReadUrl(string text)
@@ -75,7 +110,10 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         catch (FormatException invalid)
         {
             // Without the value, which may have a secret.
-            throw new ConfigurationException($"invalid --{ArchiveUrlFlag.Name}: {invalid.Message}") { Setting = ArchiveUrlFlag.Name };
+            throw new ConfigurationException($"invalid --{ArchiveUrlFlag.Name}: {invalid.Message}")
+            {
+                Setting = ArchiveUrlFlag.Name,
+            };
         }
     }
 

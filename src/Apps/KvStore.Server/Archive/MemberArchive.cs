@@ -10,7 +10,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>The archive of a member, with its three threads. Create it before the node, and dispose it between the lanes and the node.</summary>
-internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memory, QueueDirectory queue, ILogger logger) : IDisposable
+internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memory, QueueDirectory queue, ILogger logger)
+    : IDisposable
 {
     /// <summary>How long a stopping member tries to archive its last changes. The whole stop may take 9 s.</summary>
     private static readonly TimeSpan StopTime = TimeSpan.FromSeconds(2);
@@ -29,19 +30,28 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     /// <summary>Null if the member has no archive.</summary>
     public static MemberArchive? Of(ServerOptions options, ILogger logger)
     {
-        var queue = QueueDirectory.Of(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), NodeSetup.AsGiven(options));
+        var queue = QueueDirectory.Of(
+            new OsFileSystem(waitsForDisk: !options.UnsafeNoSync),
+            NodeSetup.AsGiven(options)
+        );
         return options.Archive is { } archive ? new MemberArchive(archive, options.Memory, queue, logger) : null;
     }
 
     /// <summary>Call this for a member without an archive, when it has its locks. No later change would follow those that it has kept.</summary>
-    public static void RemoveQueue(ServerOptions options) => new OsFileSystem().DeleteDirectory(QueueDirectory.Of(new OsFileSystem(), NodeSetup.AsGiven(options)).Path);
+    public static void RemoveQueue(ServerOptions options) =>
+        new OsFileSystem().DeleteDirectory(QueueDirectory.Of(new OsFileSystem(), NodeSetup.AsGiven(options)).Path);
 
     /// <summary>Without an archive, the metrics have no samples: a lag of 0 would say that all is well.</summary>
     public static void WriteMetrics(PrometheusText text, MemberArchive? archive)
     {
         var health = archive?._archiver?.Health;
         Write("kvstore_archive_lag_seconds", health?.Lag.TotalSeconds);
-        Write("kvstore_archive_is_writer", health is null ? null : health.IsWriter ? 1 : 0);
+        Write(
+            "kvstore_archive_is_writer",
+            health is null ? null
+                : health.IsWriter ? 1
+                : 0
+        );
         Write("kvstore_archive_failures_total", health?.Failures);
         Write("kvstore_archive_gaps_total", health?.Gaps);
         Write("kvstore_archive_queue_bytes", health?.WaitingBytes);
@@ -53,7 +63,9 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     public void Start(IKvNode node, string dataDirectory)
     {
         if (settings.Url.IsInside(dataDirectory))
-            logger.Warn("the archive is inside the data directory, and would be lost with it; choose another --archive-url");
+            logger.Warn(
+                "the archive is inside the data directory, and would be lost with it; choose another --archive-url"
+            );
         var archiver = _archiver = new Archiver(
             new ArchivePlatform
             {
@@ -63,9 +75,16 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
                 Random = Entropy.NextSeed,
                 OnEvent = new ArchiveLog(logger).OnEvent,
             },
-            Feed);
-        logger.Info("archiving all changes", ("url", settings.Url.Text), ("encrypted", settings.KeyFile is not null),
-            ("retention", GoDuration.Format(settings.Retention)), ("queue-bytes", memory.ArchiveQueueBytes()), ("queue-disk-bytes", settings.QueueBytes));
+            Feed
+        );
+        logger.Info(
+            "archiving all changes",
+            ("url", settings.Url.Text),
+            ("encrypted", settings.KeyFile is not null),
+            ("retention", GoDuration.Format(settings.Retention)),
+            ("queue-bytes", memory.ArchiveQueueBytes()),
+            ("queue-disk-bytes", settings.QueueBytes)
+        );
         Feed.WakeQueue = _queueWork.Set;
         var queuing = Run("archive-queue", _queueWork, StepQueue, static _ => { }, archiver.FinishQueue);
         _threads =
@@ -109,7 +128,9 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         var started = Stopwatch.GetTimestamp();
         _stopping.Set();
         _queueWork.Set();
-        var haveEnded = Array.TrueForAll(_threads, thread => thread.Join(TimeSpan.FromTicks(Math.Max((StopTime - Stopwatch.GetElapsedTime(started)).Ticks, 0))));
+        var haveEnded = Array.TrueForAll(_threads, thread =>
+            thread.Join(TimeSpan.FromTicks(Math.Max((StopTime - Stopwatch.GetElapsedTime(started)).Ticks, 0)))
+        );
         if (_archiver?.HasUnarchivedChanges == true && Feed.History != 0)
             logger.Warn("stopped before the archive was known to have this member's last changes");
         // A thread that hangs in the store still uses these.
@@ -121,7 +142,13 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         _queueWork.Dispose();
     }
 
-    private Thread Run(string name, ManualResetEventSlim endsPause, Func<TimeSpan> step, Action<string> onFailed, Action finish)
+    private Thread Run(
+        string name,
+        ManualResetEventSlim endsPause,
+        Func<TimeSpan> step,
+        Action<string> onFailed,
+        Action finish
+    )
     {
         var thread = new Thread(() =>
         {
@@ -131,7 +158,14 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
                     break;
             }
 
-            Guard(() => { finish(); return TimeSpan.Zero; }, onFailed);
+            Guard(
+                () =>
+                {
+                    finish();
+                    return TimeSpan.Zero;
+                },
+                onFailed
+            );
         })
         {
             Name = name,

@@ -35,8 +35,13 @@ internal sealed class AuditFile : IAuditFile
         }
         catch (Exception failure) when (IsOfFile(failure))
         {
-            var cause = failure is DirectoryNotFoundException ? "its directory does not exist" : Directory.Exists(_path) ? "it is a directory" : failure.Message.TrimEnd('.');
-            throw new StartException($"--audit-log: cannot write {_path}: {cause}; name a regular file in a writable directory (with systemd: in /var/log/kvstore)");
+            var cause =
+                failure is DirectoryNotFoundException ? "its directory does not exist"
+                : Directory.Exists(_path) ? "it is a directory"
+                : failure.Message.TrimEnd('.');
+            throw new StartException(
+                $"--audit-log: cannot write {_path}: {cause}; name a regular file in a writable directory (with systemd: in /var/log/kvstore)"
+            );
         }
 
         _old = new OldLogFiles(_path, rotation, time);
@@ -49,7 +54,10 @@ internal sealed class AuditFile : IAuditFile
     {
         try
         {
-            if (new FileInfo(_path) is { Exists: true, Length: > 0 and var bytes } && bytes + lines.Length > _rotation.FileBytesMax)
+            if (
+                new FileInfo(_path) is { Exists: true, Length: > 0 and var bytes }
+                && bytes + lines.Length > _rotation.FileBytesMax
+            )
                 Rotate();
             using var file = Open();
             // An empty file may be new: after a rotation, or because an operator has moved the old one.
@@ -116,7 +124,11 @@ internal sealed class AuditFile : IAuditFile
         {
             // A file that is too large is better than lost lines.
             if (!_rotationFails)
-                _logger.Warn("cannot rotate the audit log; it keeps growing", ("path", _path), ("error", failure.Message));
+                _logger.Warn(
+                    "cannot rotate the audit log; it keeps growing",
+                    ("path", _path),
+                    ("error", failure.Message)
+                );
             _rotationFails = true;
         }
     }
@@ -124,7 +136,12 @@ internal sealed class AuditFile : IAuditFile
     private IOException Failed(ref bool fails, Exception failure)
     {
         if (!fails)
-            _logger.Fail(null, "cannot write the audit log; check its disk and directory", ("path", _path), ("error", failure.Message));
+            _logger.Fail(
+                null,
+                "cannot write the audit log; check its disk and directory",
+                ("path", _path),
+                ("error", failure.Message)
+            );
         fails = true;
         return new IOException(failure.Message, failure);
     }
@@ -137,5 +154,6 @@ internal sealed class AuditFile : IAuditFile
     }
 
     // .NET reports EFBIG as an argument out of range, and a pipe as not supported.
-    private static bool IsOfFile(Exception failure) => failure is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException or NotSupportedException;
+    private static bool IsOfFile(Exception failure) =>
+        failure is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException or NotSupportedException;
 }

@@ -11,10 +11,20 @@ internal sealed class AuditLog : IDisposable
 
     public AuditLog(AuditSettings settings, string member, MemoryBudget memory, ILogger logger)
     {
-        var options = new AuditOptions { Member = member, Policy = settings.Policy, RefusesCalls = settings.RefusesCalls, Time = TimeProvider.System };
+        var options = new AuditOptions
+        {
+            Member = member,
+            Policy = settings.Policy,
+            RefusesCalls = settings.RefusesCalls,
+            Time = TimeProvider.System,
+        };
         options = options with { QueueBytesMax = memory.BufferBytes(options.QueueBytesMax, share: 8) };
         _queue = new AuditQueue(
-            options, settings.IsStandardOutput ? AuditOutput.Open(logger) : new AuditFile(settings.File, settings.Rotation, options.Time, logger));
+            options,
+            settings.IsStandardOutput
+                ? AuditOutput.Open(logger)
+                : new AuditFile(settings.File, settings.Rotation, options.Time, logger)
+        );
         _logger = logger;
         Trail = new AuditTrail(options, _queue);
     }
@@ -27,6 +37,11 @@ internal sealed class AuditLog : IDisposable
     {
         _queue.Dispose();
         if (Counts is { QueuedBytes: > 0 } counts)
-            _logger.Fail(null, "could not write the last lines of the audit log; they are lost", ("lost-bytes", counts.QueuedBytes), ("dropped-lines", counts.Dropped));
+            _logger.Fail(
+                null,
+                "could not write the last lines of the audit log; they are lost",
+                ("lost-bytes", counts.QueuedBytes),
+                ("dropped-lines", counts.Dropped)
+            );
     }
 }

@@ -19,9 +19,10 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
     private bool _fails;
 
     /// <exception cref="StartException">The process has no standard output.</exception>
-    public static AuditOutput Open(ILogger logger) => StandardOutput.IsGiven
-        ? new AuditOutput(StandardOutput.Write, logger)
-        : throw new StartException("--audit-log: standard output is closed; redirect it, or name a file");
+    public static AuditOutput Open(ILogger logger) =>
+        StandardOutput.IsGiven
+            ? new AuditOutput(StandardOutput.Write, logger)
+            : throw new StartException("--audit-log: standard output is closed; redirect it, or name a file");
 
     public void Append(ReadOnlySpan<byte> lines)
     {
@@ -38,7 +39,11 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
         catch (IOException failure)
         {
             if (!_fails)
-                logger.Fail(null, "cannot write the audit log; check the reader of standard output", ("error", failure.Message));
+                logger.Fail(
+                    null,
+                    "cannot write the audit log; check the reader of standard output",
+                    ("error", failure.Message)
+                );
             _fails = true;
             throw;
         }
@@ -48,7 +53,5 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
         (_written, _fails) = (0, false);
     }
 
-    public void Sync()
-    {
-    }
+    public void Sync() { }
 }

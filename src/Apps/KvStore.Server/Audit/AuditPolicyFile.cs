@@ -25,7 +25,10 @@ internal sealed class AuditPolicyFile(string path)
                 throw Refusal(key.Line, $"unknown key {key.Text}; the only key is reads");
             prefixes.AddRange((value.Items ?? throw Refusal(key.Line, Expected)).Select(Prefix));
             if (prefixes.Count > PrefixesMax)
-                throw Refusal(key.Line, FormattableString.Invariant($"more than {PrefixesMax} prefixes; use fewer and shorter ones"));
+                throw Refusal(
+                    key.Line,
+                    FormattableString.Invariant($"more than {PrefixesMax} prefixes; use fewer and shorter ones")
+                );
         }
 
         return new AuditPolicy(prefixes);
@@ -36,7 +39,10 @@ internal sealed class AuditPolicyFile(string path)
         var text = ReadText();
         // The parser would stop at a zero byte without an error.
         if (text.IndexOf('\0', StringComparison.Ordinal) is >= 0 and var zero)
-            throw Refusal(text.AsSpan(0, zero).Count('\n') + 1, "a zero byte: the file is damaged or is not a text file");
+            throw Refusal(
+                text.AsSpan(0, zero).Count('\n') + 1,
+                "a zero byte: the file is damaged or is not a text file"
+            );
         try
         {
             return ConfigNodeReader.Read(text);
@@ -69,9 +75,13 @@ internal sealed class AuditPolicyFile(string path)
             throw Refusal(item.Line, odd);
         // YAML joins a wrongly indented item to the one before it, with a space.
         if (item.IsPlain && text.AsSpan().IndexOfAny("*,; ") is >= 0 and var at)
-            throw Refusal(item.Line, $"{text} contains '{text[at]}'; write one prefix per item without wildcards, or use quotation marks if the keys contain it");
+            throw Refusal(
+                item.Line,
+                $"{text} contains '{text[at]}'; write one prefix per item without wildcards, or use quotation marks if the keys contain it"
+            );
         return Encoding.UTF8.GetBytes(text);
     }
 
-    private ConfigurationException Refusal(long line, string reason) => new(FormattableString.Invariant($"--audit-policy-file: {path}: line {line}: {reason}"));
+    private ConfigurationException Refusal(long line, string reason) =>
+        new(FormattableString.Invariant($"--audit-policy-file: {path}: line {line}: {reason}"));
 }

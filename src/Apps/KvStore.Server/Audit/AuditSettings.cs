@@ -31,23 +31,49 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
         if (file.Length == 0)
         {
             // An operator who sets one of these believes that calls are recorded.
-            var flag = policy.Length > 0 ? AuditPolicyFileFlag : refusesCalls ? AuditLogOnFailureFlag : null;
-            return flag is null ? null : throw new ConfigurationException($"--{flag.Name} has no effect without --audit-log; set both or neither") { Setting = flag.Name };
+            var flag =
+                policy.Length > 0 ? AuditPolicyFileFlag
+                : refusesCalls ? AuditLogOnFailureFlag
+                : null;
+            return flag is null
+                ? null
+                : throw new ConfigurationException(
+                    $"--{flag.Name} has no effect without --audit-log; set both or neither"
+                )
+                {
+                    Setting = flag.Name,
+                };
         }
 
         if (NamesStandardOutput(file) && logOutputs.Any(static output => output != "-" && NamesStandardOutput(output)))
-            throw settings.Invalid(AuditLogFlag, "--log-outputs names standard output too, and the lines would mix; log to stderr");
+            throw settings.Invalid(
+                AuditLogFlag,
+                "--log-outputs names standard output too, and the lines would mix; log to stderr"
+            );
         if (!(NamesStandardOutput(file) || LogOutput.IsFile(file)) || file.Contains('\0', StringComparison.Ordinal))
             throw settings.Invalid(AuditLogFlag, "expected the path of a file, or stdout");
-        if (logOutputs.Append(policy).Any(other => other.Length > 0 && Path.GetFullPath(other) == Path.GetFullPath(file)))
-            throw settings.Invalid(AuditLogFlag, "--log-outputs or --audit-policy-file names the same file; choose another");
-        return new AuditSettings(file, policy.Length == 0 ? AuditPolicy.NoReads : AuditPolicyFile.Read(policy), refusesCalls, rotation);
+        if (
+            logOutputs
+                .Append(policy)
+                .Any(other => other.Length > 0 && Path.GetFullPath(other) == Path.GetFullPath(file))
+        )
+            throw settings.Invalid(
+                AuditLogFlag,
+                "--log-outputs or --audit-policy-file names the same file; choose another"
+            );
+        return new AuditSettings(
+            file,
+            policy.Length == 0 ? AuditPolicy.NoReads : AuditPolicyFile.Read(policy),
+            refusesCalls,
+            rotation
+        );
     }
 
     /// <summary>As in --log-outputs, as in Kubernetes' --audit-log-path, and as in many images.</summary>
     private static bool NamesStandardOutput(string file) => file is LogOutput.StandardOutput or "-" or "/dev/stdout";
 
-    private static int Number(Settings settings, ServerFlag<long> flag, int least) => settings.Get(flag) is <= NumberMax and var number && number >= least
-        ? (int)number
-        : throw settings.Invalid(flag, FormattableString.Invariant($"expected {least} to {NumberMax}"));
+    private static int Number(Settings settings, ServerFlag<long> flag, int least) =>
+        settings.Get(flag) is <= NumberMax and var number && number >= least
+            ? (int)number
+            : throw settings.Invalid(flag, FormattableString.Invariant($"expected {least} to {NumberMax}"));
 }

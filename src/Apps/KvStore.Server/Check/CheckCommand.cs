@@ -19,8 +19,12 @@ internal static class CheckCommand
     public static void WriteUsage(TextWriter output)
     {
         output.WriteLine($"  kvstore {Word} [--{FileFlag} FILE] [--{UserFlag} NAME] [flags]");
-        output.WriteLine("    Say what would fail at a start, or is unwise. Changes nothing, and exits with 1 if it finds an error.");
-        output.WriteLine("    FILE has the variables, as for systemd's EnvironmentFile. The check runs as the user NAME, in its home directory.");
+        output.WriteLine(
+            "    Say what would fail at a start, or is unwise. Changes nothing, and exits with 1 if it finds an error."
+        );
+        output.WriteLine(
+            "    FILE has the variables, as for systemd's EnvironmentFile. The check runs as the user NAME, in its home directory."
+        );
     }
 
     public static int Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables, TextWriter output)
@@ -42,7 +46,11 @@ internal static class CheckCommand
             var given = file is null ? variables : ReadVariables(file, report);
             if (user is not null)
                 Become(user);
-            result = Check(ServerOptionsReader.Read(Settings.Join(commandLine, given)), isService: file is not null && user is not null, report);
+            result = Check(
+                ServerOptionsReader.Read(Settings.Join(commandLine, given)),
+                isService: file is not null && user is not null,
+                report
+            );
         });
         foreach (var line in report.Lines)
             output.WriteLine(line);
@@ -64,11 +72,26 @@ internal static class CheckCommand
         places.CheckListeners();
         report.Try(() => SecurityCheck.Run(options, report));
         if (options.QuotaBytes is > 0 and < QuotaBytesMin and var quota)
-            report.Warn(FormattableString.Invariant($"--quota-backend-bytes: {quota} bytes are full almost at once; write the size with a unit, such as 8GiB"));
+            report.Warn(
+                FormattableString.Invariant(
+                    $"--quota-backend-bytes: {quota} bytes are full almost at once; write the size with a unit, such as 8GiB"
+                )
+            );
         if (options.Maintenance.ForcesNewCluster)
-            report.Try(() => report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMark.Ignored : Node.ForceMark.Acts));
-        if (!hasData && !options.JoinsExistingCluster && options.InitialCluster.Count is > 0 and var count && count % 2 == 0)
-            report.Warn(FormattableString.Invariant($"--initial-cluster: {count} members survive no more failures than {count - 1}; use an odd number"));
+            report.Try(() =>
+                report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMark.Ignored : Node.ForceMark.Acts)
+            );
+        if (
+            !hasData
+            && !options.JoinsExistingCluster
+            && options.InitialCluster.Count is > 0 and var count
+            && count % 2 == 0
+        )
+            report.Warn(
+                FormattableString.Invariant(
+                    $"--initial-cluster: {count} members survive no more failures than {count - 1}; use an odd number"
+                )
+            );
 
         var directory = Path.GetFullPath(options.DataDirectory);
         return hasData
@@ -81,12 +104,22 @@ internal static class CheckCommand
         var file = EnvironmentFile.Read(path);
         foreach (var problem in file.Problems)
             report.Error($"{path}: {problem}");
-        foreach (var (name, value) in file.Values.Where(static variable => variable.Key.StartsWith("ETCD_", StringComparison.OrdinalIgnoreCase)))
+        foreach (
+            var (name, value) in file.Values.Where(static variable =>
+                variable.Key.StartsWith("ETCD_", StringComparison.OrdinalIgnoreCase)
+            )
+        )
         {
             if (!name.StartsWith("ETCD_", StringComparison.Ordinal))
                 report.Warn($"{path}: {name} has no effect; write it in capital letters");
-            else if (value.StartsWith("~/", StringComparison.Ordinal) || value.StartsWith('$') || value.Contains("${", StringComparison.Ordinal))
-                report.Warn($"{path}: systemd does not replace ~ or variables in the value of {name}; write the value itself");
+            else if (
+                value.StartsWith("~/", StringComparison.Ordinal)
+                || value.StartsWith('$')
+                || value.Contains("${", StringComparison.Ordinal)
+            )
+                report.Warn(
+                    $"{path}: systemd does not replace ~ or variables in the value of {name}; write the value itself"
+                );
         }
 
         return file.Values;
@@ -94,7 +127,8 @@ internal static class CheckCommand
 
     private static void Become(string name)
     {
-        var user = UserAccount.Find(name) ?? throw new ConfigurationException($"--{UserFlag}: this machine has no user {name}");
+        var user = UserAccount.Find(name)
+            ?? throw new ConfigurationException($"--{UserFlag}: this machine has no user {name}");
         if (!user.TryBecome())
             throw new ConfigurationException($"--{UserFlag}: only root can check as the user {name}; use sudo");
         Environment.SetEnvironmentVariable("HOME", user.Home);
@@ -105,7 +139,11 @@ internal static class CheckCommand
     private static string? Take(List<string> words, string name)
     {
         string? value = null;
-        while (words.FindIndex(word => word.Split('=')[0] is var flag && (flag == "-" + name || flag == "--" + name)) is >= 0 and var at)
+        while (
+            words.FindIndex(word => word.Split('=')[0] is var flag && (flag == "-" + name || flag == "--" + name))
+                is >= 0
+                    and var at
+        )
         {
             var parts = words[at].Split('=', 2);
             value = parts.Length == 2 ? parts[1] : words.ElementAtOrDefault(at + 1);

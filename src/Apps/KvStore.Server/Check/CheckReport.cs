@@ -18,8 +18,12 @@ internal sealed class CheckReport : ILogEventSink
 
     public bool HasErrors => _errors.Count > 0;
 
-    public IEnumerable<string> Lines => _errors.Select(static text => "error: " + text).Concat(_warnings.Select(static text => "warning: " + text))
-        .Select(static line => line.ReplaceLineEndings(" ")).Distinct(StringComparer.Ordinal);
+    public IEnumerable<string> Lines =>
+        _errors
+            .Select(static text => "error: " + text)
+            .Concat(_warnings.Select(static text => "warning: " + text))
+            .Select(static line => line.ReplaceLineEndings(" "))
+            .Distinct(StringComparer.Ordinal);
 
     public void Error(string text) => _errors.Add(text);
 
@@ -33,7 +37,14 @@ internal sealed class CheckReport : ILogEventSink
             step();
             return true;
         }
-        catch (Exception failed) when (failed is ConfigurationException or StartException or StorageException or IOException or UnauthorizedAccessException)
+        catch (Exception failed)
+            when (failed
+                    is ConfigurationException
+                        or StartException
+                        or StorageException
+                        or IOException
+                        or UnauthorizedAccessException
+            )
         {
             Error(failed.Message);
             return false;
@@ -44,7 +55,8 @@ internal sealed class CheckReport : ILogEventSink
     {
         // The format "l" leaves out the quotes of a string, but a number refuses it.
         var fields = logEvent.Properties.Select(static field =>
-            $"{field.Key}: {field.Value.ToString(field.Value is ScalarValue { Value: string } ? "l" : null, CultureInfo.InvariantCulture)}");
+            $"{field.Key}: {field.Value.ToString(field.Value is ScalarValue { Value: string } ? "l" : null, CultureInfo.InvariantCulture)}"
+        );
         Warn(logEvent.MessageTemplate.Text + (logEvent.Properties.Count == 0 ? "" : $" ({string.Join(", ", fields)})"));
     }
 }

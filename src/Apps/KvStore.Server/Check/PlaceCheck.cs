@@ -29,15 +29,20 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
         report.Try(() =>
         {
             var all = new EnumerationOptions { RecurseSubdirectories = true };
-            var entries = new[] { _given.MemberDirectory, _given.WalDirectory }.Where(Directory.Exists)
+            var entries = new[] { _given.MemberDirectory, _given.WalDirectory }
+                .Where(Directory.Exists)
                 .SelectMany(directory => Directory.EnumerateFileSystemEntries(directory, "*", all).Prepend(directory));
             if (entries.FirstOrDefault(static path => !FileNames.MayChange(path) && Path.Exists(path)) is { } foreign)
-                throw new StartException($"--data-dir: cannot write {foreign}; give the member's directories to its user (chown -R)");
+                throw new StartException(
+                    $"--data-dir: cannot write {foreign}; give the member's directories to its user (chown -R)"
+                );
             var used = TakeoverFiles.InUse(_files, _given);
             hasData = TakeoverFiles.Find(_files, _given) == DirectoryOwner.Etcd || MemberData.HasLog(_files, used);
             // Not an error, because a first start that was killed leaves the same, with an empty log.
             if (hasData && _files.List(used.StoreDirectory).Count == 0)
-                report.Warn($"--data-dir: the member has a log, but no store in {used.StoreDirectory}, so a start may fail; is its disk mounted?");
+                report.Warn(
+                    $"--data-dir: the member has a log, but no store in {used.StoreDirectory}, so a start may fail; is its disk mounted?"
+                );
         });
         return hasData;
     }
@@ -49,22 +54,36 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
         if (options.Audit is { IsStandardOutput: false } audit)
             CheckFile("audit-log", audit.File, createsDirectory: false);
         // A member starts without its archive, which may be mounted later.
-        if (options.Archive?.Url.LocalPath is { } archive && ProblemOf("archive-url", archive, isCreated: true) is { } problem)
+        if (
+            options.Archive?.Url.LocalPath is { } archive
+            && ProblemOf("archive-url", archive, isCreated: true) is { } problem
+        )
             report.Warn(problem);
     }
 
     /// <summary>Binds each address without listening, so no client notices it.</summary>
     public void CheckListeners()
     {
-        CheckAdvertised("advertise-client-urls", options.AdvertiseClient, [.. options.ListenClient, .. options.ListenClientHttp]);
+        CheckAdvertised(
+            "advertise-client-urls",
+            options.AdvertiseClient,
+            [.. options.ListenClient, .. options.ListenClientHttp]
+        );
         CheckAdvertised("initial-advertise-peer-urls", options.AdvertisePeer, [.. options.ListenPeer]);
-        using var sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, Serilog.Core.Logger.None));
+        using var sockets = new ListenSockets(
+            options.SharesPorts,
+            new AnyAddress(options.ListensOnIpv4Only, Serilog.Core.Logger.None)
+        );
         foreach (var (flag, urls) in KvServer.ListenersOf(options))
         {
             foreach (var place in Listeners.ByPlace(urls))
             {
                 if (place[0].IsUnix)
-                    CheckDirectory(flag, Path.GetDirectoryName(Path.GetFullPath(place[0].SocketPath))!, isCreated: false);
+                    CheckDirectory(
+                        flag,
+                        Path.GetDirectoryName(Path.GetFullPath(place[0].SocketPath))!,
+                        isCreated: false
+                    );
                 else
                     report.Try(() => Bind(sockets, flag, place[0]));
             }
@@ -76,8 +95,13 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
     {
         foreach (var url in advertised.Select(url => ServerUrl.Parse(flag, url)).Where(static url => !url.IsUnix))
         {
-            if (listened.Exists(other => other.Host == url.Host) && !listened.Exists(other => other.Port == url.Port && other.IsTls == url.IsTls))
-                report.Warn($"--{flag}: the member does not listen at {url.Url}; correct the port or the scheme, unless a proxy is there");
+            if (
+                listened.Exists(other => other.Host == url.Host)
+                && !listened.Exists(other => other.Port == url.Port && other.IsTls == url.IsTls)
+            )
+                report.Warn(
+                    $"--{flag}: the member does not listen at {url.Url}; correct the port or the scheme, unless a proxy is there"
+                );
         }
     }
 
@@ -87,7 +111,8 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
         {
             sockets.Bind(flag, [url]);
         }
-        catch (StartException failed) when (failed.InnerException is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse })
+        catch (StartException failed)
+            when (failed.InnerException is SocketException { SocketErrorCode: SocketError.AddressAlreadyInUse })
         {
             // This isn't ideal: while the member runs, every port in use counts as its own.
             if (!MemberLocks.AreHeld(_files, _given))
@@ -119,9 +144,13 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
 
         var root = Array.Find(_ofUnit, Contains);
         if (unitFile is not null && Array.Find(_hiddenByUnit, Contains) is { } hidden)
-            report.Warn($"--{flag}: the unit kvstore.service cannot write {path}, because it hides {hidden}; choose another place");
+            report.Warn(
+                $"--{flag}: the unit kvstore.service cannot write {path}, because it hides {hidden}; choose another place"
+            );
         else if (unitFile is not null && root is null && !ServiceUnit.WritablePaths(unitFile).Exists(Contains))
-            report.Warn($"--{flag}: the unit kvstore.service cannot write {path}, unless a drop-in file adds it to ReadWritePaths=");
+            report.Warn(
+                $"--{flag}: the unit kvstore.service cannot write {path}, unless a drop-in file adds it to ReadWritePaths="
+            );
         if (unitFile is not null && root is not null && !Directory.Exists(root) && (isCreated || path == root))
             return null;
         var existing = path;
@@ -131,6 +160,8 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
             return $"--{flag}: {existing} is not a directory";
         if (existing != path && !isCreated)
             return $"--{flag}: the directory {path} does not exist; create it";
-        return FileNames.MayChange(existing) ? null : $"--{flag}: cannot write in {existing}; give {path} to the member's user";
+        return FileNames.MayChange(existing)
+            ? null
+            : $"--{flag}: cannot write in {existing}; give {path} to the member's user";
     }
 }

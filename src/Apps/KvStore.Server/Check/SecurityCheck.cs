@@ -13,10 +13,19 @@ internal static class SecurityCheck
         // A start creates self-signed certificates, and nobody verifies them.
         var none = new TlsSettings("", "", "", ClientCertificateDemanded: false);
         TlsSettings Stored(TlsSettings files) => files.IsSelfSigned ? none : files;
-        var options = given with { ClientTls = Stored(given.ClientTls), PeerTls = Stored(given.PeerTls), PeerClientTls = Stored(given.PeerClientTls) };
+        var options = given with
+        {
+            ClientTls = Stored(given.ClientTls),
+            PeerTls = Stored(given.PeerTls),
+            PeerClientTls = Stored(given.PeerClientTls),
+        };
         var files = TlsSetup.Check(options, report.Logger);
         new CertificateExpiry(files, report.Logger, TimeProvider.System).StartLogging().Dispose();
-        foreach (var tls in new[] { options.ClientTls, options.PeerTls, options.PeerClientTls }.Where(static tls => tls.HasCertificate))
+        foreach (
+            var tls in new[] { options.ClientTls, options.PeerTls, options.PeerClientTls }.Where(static tls =>
+                tls.HasCertificate
+            )
+        )
         {
             if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(tls.Key).HasFlag(UnixFileMode.OtherRead))
                 report.Warn($"every user may read the key {tls.Key}; run chmod o-r on it");
@@ -31,17 +40,29 @@ internal static class SecurityCheck
     private static void WarnOfOpenPorts(ServerOptions options, CheckReport report)
     {
         static bool IsRemote(ServerUrl url) =>
-            !url.IsUnix && url.Host != "localhost" && !(IPAddress.TryParse(url.Host, out var address) && IPAddress.IsLoopback(address));
+            !url.IsUnix
+            && url.Host != "localhost"
+            && !(IPAddress.TryParse(url.Host, out var address) && IPAddress.IsLoopback(address));
 
-        foreach (var url in options.ListenClient.Concat(options.ListenClientHttp).Concat(options.ListenPeer).Where(static url => IsRemote(url) && !url.IsTls))
+        foreach (
+            var url in options
+                .ListenClient.Concat(options.ListenClientHttp)
+                .Concat(options.ListenPeer)
+                .Where(static url => IsRemote(url) && !url.IsTls)
+        )
             report.Warn($"{url.Url} has no TLS, so the network can read and change all keys; use https");
         var peer = options.PeerTls;
         if (!options.ListenPeer.Any(static url => IsRemote(url) && url.IsTls))
             return;
         if (peer.TrustedAuthorities.Length == 0)
             report.Warn("anybody who reaches the peer port is accepted as a member; set --peer-trusted-ca-file");
-        else if (peer.TrustedAuthorities == options.ClientTls.TrustedAuthorities && peer.AllowedCommonNames.Count + peer.AllowedHostNames.Count == 0)
-            report.Warn("clients and members have the same CA, so a client's certificate can act as a member; set --peer-cert-allowed-hostname");
+        else if (
+            peer.TrustedAuthorities == options.ClientTls.TrustedAuthorities
+            && peer.AllowedCommonNames.Count + peer.AllowedHostNames.Count == 0
+        )
+            report.Warn(
+                "clients and members have the same CA, so a client's certificate can act as a member; set --peer-cert-allowed-hostname"
+            );
     }
 
     /// <summary>Clients may trust another CA than the member does, and may reach it by other names.</summary>
@@ -50,9 +71,16 @@ internal static class SecurityCheck
         var (path, certificate) = (options.ClientTls.Certificate, Load(options.ClientTls).Certificate!);
         var now = TimeProvider.System.GetUtcNow().UtcDateTime;
         if (now < certificate.NotBefore.ToUniversalTime() || now > certificate.NotAfter.ToUniversalTime())
-            report.Error($"clients would refuse {path}: it has expired or is not yet valid; renew it, or correct the clock");
-        foreach (var host in HostsOf(options.AdvertiseClient).Where(host => CertificateNames.Refusal(certificate, [], [host]) is not null))
-            report.Warn($"{path} is not valid for {host}, so clients that use --advertise-client-urls refuse it; make a certificate with that name");
+            report.Error(
+                $"clients would refuse {path}: it has expired or is not yet valid; renew it, or correct the clock"
+            );
+        foreach (
+            var host in HostsOf(options.AdvertiseClient)
+                .Where(host => CertificateNames.Refusal(certificate, [], [host]) is not null)
+        )
+            report.Warn(
+                $"{path} is not valid for {host}, so clients that use --advertise-client-urls refuse it; make a certificate with that name"
+            );
     }
 
     /// <summary>Assumes that the other members have the same CA file.</summary>
@@ -73,13 +101,19 @@ internal static class SecurityCheck
             sent.ChainPolicy.ExtraStore.AddRange(own.OwnContext!.IntermediateCertificates.ToArray());
             if (CertificateCheck.Verify(own.Certificate!, sent, trusted, role, host) is { } refusal)
                 report.Error($"other members would refuse {files.Certificate}: {refusal}");
-            else if (CertificateNames.Refusal(own.Certificate!, peer.AllowedCommonNames, peer.AllowedHostNames) is { } unlisted)
+            else if (
+                CertificateNames.Refusal(own.Certificate!, peer.AllowedCommonNames, peer.AllowedHostNames) is
+                { } unlisted
+            )
                 report.Warn($"members with the same allowed names would refuse {files.Certificate}: {unlisted}");
         }
     }
 
-    private static TlsMaterial Load(TlsSettings files) => new TlsMaterialSource(new Grpc.TlsFiles(files.Certificate, files.Key, null, null)).Current();
+    private static TlsMaterial Load(TlsSettings files) =>
+        new TlsMaterialSource(new Grpc.TlsFiles(files.Certificate, files.Key, null, null)).Current();
 
     private static IEnumerable<string> HostsOf(IEnumerable<string> urls) =>
-        urls.Select(static url => ServerUrl.Parse("advertise-client-urls", url)).Where(static url => url.IsTls && !url.IsUnix).Select(static url => url.Host);
+        urls.Select(static url => ServerUrl.Parse("advertise-client-urls", url))
+            .Where(static url => url.IsTls && !url.IsUnix)
+            .Select(static url => url.Host);
 }

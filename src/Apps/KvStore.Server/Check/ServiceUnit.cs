@@ -14,12 +14,21 @@ internal static partial class ServiceUnit
     public static List<string> WritablePaths(string unitFile)
     {
         List<string> paths = [];
-        foreach (var assignment in LinesOf(unitFile).Select(static line => Assignment().Match(line)).Where(static match => match.Success))
+        foreach (
+            var assignment in LinesOf(unitFile)
+                .Select(static line => Assignment().Match(line))
+                .Where(static match => match.Success)
+        )
         {
             // An empty value takes back the earlier ones.
             if (assignment.Groups["path"].Captures.Count == 0)
                 paths.Clear();
-            paths.AddRange(assignment.Groups["path"].Captures.Select(static path => path.Value.TrimStart('-', '+')).Where(Path.IsPathRooted));
+            paths.AddRange(
+                assignment
+                    .Groups["path"]
+                    .Captures.Select(static path => path.Value.TrimStart('-', '+'))
+                    .Where(Path.IsPathRooted)
+            );
         }
 
         return paths;
@@ -30,7 +39,14 @@ internal static partial class ServiceUnit
         try
         {
             var dropIns = Directory.Exists(unitFile + ".d") ? Directory.GetFiles(unitFile + ".d", "*.conf") : [];
-            return [.. dropIns.Order(StringComparer.Ordinal).Prepend(unitFile).Where(File.Exists).SelectMany(File.ReadAllLines)];
+            return
+            [
+                .. dropIns
+                    .Order(StringComparer.Ordinal)
+                    .Prepend(unitFile)
+                    .Where(File.Exists)
+                    .SelectMany(File.ReadAllLines),
+            ];
         }
         catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
         {

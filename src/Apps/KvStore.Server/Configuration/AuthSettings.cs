@@ -41,7 +41,8 @@ internal sealed record AuthSettings
         var lifetime = settings.Get(AuthTokenTtlFlag);
         var common = new AuthSettings
         {
-            SimpleLifetime = lifetime == 0 ? SimpleLifetimeDefault : TimeSpan.FromSeconds(Math.Min(lifetime, uint.MaxValue)),
+            SimpleLifetime =
+                lifetime == 0 ? SimpleLifetimeDefault : TimeSpan.FromSeconds(Math.Min(lifetime, uint.MaxValue)),
             BcryptCost = isCost ? (int)cost : BcryptCostDefault,
             BcryptCostIsCorrected = !isCost,
             PasswordBytesMin = (int)Math.Min(settings.Get(AuthPasswordBytesMinFlag), int.MaxValue),
@@ -72,7 +73,11 @@ internal sealed record AuthSettings
     }
 
     private static SigningFiles FilesOf(Dictionary<string, string> parameters) =>
-        new(parameters.GetValueOrDefault("sign-method", ""), parameters.GetValueOrDefault("pub-key", ""), parameters.GetValueOrDefault("priv-key", ""));
+        new(
+            parameters.GetValueOrDefault("sign-method", ""),
+            parameters.GetValueOrDefault("pub-key", ""),
+            parameters.GetValueOrDefault("priv-key", "")
+        );
 
     private static AuthSettings Signed(AuthSettings common, SigningFiles files)
     {
@@ -81,7 +86,8 @@ internal sealed record AuthSettings
             var fingerprint = files.Fingerprint();
             return common with { SigningFiles = files, SigningFingerprint = fingerprint, SigningKey = files.Load() };
         }
-        catch (Exception unusable) when (unusable is ArgumentException or CryptographicException or IOException or UnauthorizedAccessException)
+        catch (Exception unusable)
+            when (unusable is ArgumentException or CryptographicException or IOException or UnauthorizedAccessException)
         {
             throw new ConfigurationException($"--auth-token: {unusable.Message}");
         }
@@ -108,5 +114,8 @@ internal sealed record SigningFiles(string Method, string PublicKey, string Priv
 
     private static byte[]? Read(string file) => file.Length > 0 ? File.ReadAllBytes(file) : null;
 
-    private static string Of(string file) => file.Length > 0 ? Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file))) : "";
+    private static string Of(string file) =>
+        file.Length > 0
+            ? Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file)))
+            : "";
 }

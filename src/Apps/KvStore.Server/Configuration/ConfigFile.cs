@@ -42,7 +42,8 @@ internal sealed class ConfigFile
     }
 
     private string DataDirectory() =>
-        _values.GetValueOrDefault(ServerOptions.DataDirFlag.Name) ?? _values.GetValueOrDefault(ServerOptions.NameFlag.Name, ServerOptions.NameFlag.Default) + ".etcd";
+        _values.GetValueOrDefault(ServerOptions.DataDirFlag.Name)
+        ?? _values.GetValueOrDefault(ServerOptions.NameFlag.Name, ServerOptions.NameFlag.Default) + ".etcd";
 
     /// <summary>Null when the file sets nothing.</summary>
     private ConfigNode? Load()
@@ -50,13 +51,18 @@ internal sealed class ConfigFile
         var text = ConfigFileText.Read(_path, "--config-file");
         // The parser stops at a zero byte without an error. After a crash of the machine, files can end in zero bytes.
         if (text.IndexOf('\0', StringComparison.Ordinal) is >= 0 and var zero)
-            throw Refusal(text[..zero].ReplaceLineEndings("\n").Split('\n').Length, "a zero byte: the file is damaged or is not a text file");
+            throw Refusal(
+                text[..zero].ReplaceLineEndings("\n").Split('\n').Length,
+                "a zero byte: the file is damaged or is not a text file"
+            );
         try
         {
             var root = ConfigNodeReader.Read(text);
             if (root is null or { IsNull: true })
                 return null;
-            return root.Entries is not null ? root : throw Malformed(text, root.Line, "expected a list of keys and values, such as \"name: m1\"");
+            return root.Entries is not null
+                ? root
+                : throw Malformed(text, root.Line, "expected a list of keys and values, such as \"name: m1\"");
         }
         catch (YamlException exception)
         {
@@ -88,19 +94,55 @@ internal sealed class ConfigFile
     }
 
     /// <summary>Uses the last value of a repeated key, as in etcd. Refuses two spellings of a key, because etcd chooses one by alphabetical order.</summary>
-    private void Repeat(string key, (ConfigNode Key, ConfigNode Value) earlier, (ConfigNode Key, ConfigNode Value) entry)
+    private void Repeat(
+        string key,
+        (ConfigNode Key, ConfigNode Value) earlier,
+        (ConfigNode Key, ConfigNode Value) entry
+    )
     {
         if (earlier.Value.Text is { } text && text == entry.Value.Text)
             return;
         if (earlier.Key.Text != entry.Key.Text)
-            throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"));
+            throw Refusal(
+                entry.Key.Line,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"
+                )
+            );
         // etcd's sample file has keys without values. Such a line below the operator's own one would bring the default back.
-        if (key.ToLowerInvariant() is "data-dir" or "wal-dir" or "name" && IsEmpty(entry.Value) && !IsEmpty(earlier.Value))
-            _emptied ??= Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} has no value here, but has one in line {earlier.Key.Line}; remove one of them"));
+        if (
+            key.ToLowerInvariant() is "data-dir" or "wal-dir" or "name"
+            && IsEmpty(entry.Value)
+            && !IsEmpty(earlier.Value)
+        )
+            _emptied ??= Refusal(
+                entry.Key.Line,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{key} has no value here, but has one in line {earlier.Key.Line}; remove one of them"
+                )
+            );
         // etcd would drop the whole first block, and with it perhaps the check of certificates.
-        if (ConfigFileKeys.IsBlock(key.ToLowerInvariant()) && earlier.Value.Entries?.Any(first => entry.Value.Entries?.Any(last => last.Key.Text == first.Key.Text) != true) == true)
-            throw Refusal(entry.Key.Line, string.Create(CultureInfo.InvariantCulture, $"{key} is also in line {earlier.Key.Line}, with other keys; join the two blocks"));
-        _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {key} is in lines {earlier.Key.Line} and {entry.Key.Line}; using the last one"));
+        if (
+            ConfigFileKeys.IsBlock(key.ToLowerInvariant())
+            && earlier.Value.Entries?.Any(first =>
+                entry.Value.Entries?.Any(last => last.Key.Text == first.Key.Text) != true
+            ) == true
+        )
+            throw Refusal(
+                entry.Key.Line,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{key} is also in line {earlier.Key.Line}, with other keys; join the two blocks"
+                )
+            );
+        _warnings.Add(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"the configuration file's key {key} is in lines {earlier.Key.Line} and {entry.Key.Line}; using the last one"
+            )
+        );
     }
 
     private static bool IsEmpty(ConfigNode value) => value.IsNull || value.Text is "";
@@ -135,7 +177,12 @@ internal sealed class ConfigFile
         {
             if (!ConfigFileKeys.MayBeLost(meant))
                 throw Refusal(line, $"unknown key {written}; did you mean {meant}?");
-            _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {written} is unknown; ignoring it (line {line}); did you mean {meant}?"));
+            _warnings.Add(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"the configuration file's key {written} is unknown; ignoring it (line {line}); did you mean {meant}?"
+                )
+            );
         }
         else
         {
@@ -145,12 +192,22 @@ internal sealed class ConfigFile
 
     private void Ignore(string key, long line, ConfigNode value)
     {
-        var advice = ConfigFileKeys.KeyOfFlag(key.ToLowerInvariant()) is { } own ? $"; to set this flag, use {own}" : "";
-        _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"the configuration file's key {key} is unknown; ignoring it (line {line}){advice}"));
+        var advice = ConfigFileKeys.KeyOfFlag(key.ToLowerInvariant()) is { } own
+            ? $"; to set this flag, use {own}"
+            : "";
+        _warnings.Add(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"the configuration file's key {key} is unknown; ignoring it (line {line}){advice}"
+            )
+        );
         if (ConfigFileKeys.MayNameData(key))
             _lostDirectory ??= Refusal(line, $"unknown key {key}; did you mean data-dir?");
         else if (value.Entries?.Any(static entry => ConfigFileKeys.MayNameData(entry.Key.Text ?? "")) == true)
-            _lostDirectory ??= Refusal(line, $"the keys below {key} have no effect: remove this line, and move them to the start of their lines");
+            _lostDirectory ??= Refusal(
+                line,
+                $"the keys below {key} have no effect: remove this line, and move them to the start of their lines"
+            );
     }
 
     /// <summary>The value in the form that the flag accepts.</summary>
@@ -163,14 +220,21 @@ internal sealed class ConfigFile
         {
             ServerFlag<bool> => AsBool(text) ?? throw Expected("true or false"),
             ServerFlag<long> => AsNumber(text) ?? throw Expected("a whole number"),
-            ServerFlag<ulong> => AsNumber(text) is { } number && number[0] != '-' ? number : throw Expected("a whole number that is not negative"),
+            ServerFlag<ulong> => AsNumber(text) is { } number && number[0] != '-'
+                ? number
+                : throw Expected("a whole number that is not negative"),
             // etcd accepts only nanoseconds.
-            ServerFlag<TimeSpan> => AsNumber(text) is { } nanoseconds ? nanoseconds + "ns" : GoDuration.TryParse(text, out _) ? text : throw Expected("a duration in nanoseconds or with a unit, such as 5s"),
+            ServerFlag<TimeSpan> => AsNumber(text) is { } nanoseconds ? nanoseconds + "ns"
+            : GoDuration.TryParse(text, out _) ? text
+            : throw Expected("a duration in nanoseconds or with a unit, such as 5s"),
             _ => text,
         };
 
         ConfigurationException Expected(string wanted) =>
-            Refusal(line, $"{key}: expected {wanted}, not \"{text}\"{(text is ['0', >= '0' and <= '9', ..] ? "; remove the leading zero, which means octal in YAML" : "")}");
+            Refusal(
+                line,
+                $"{key}: expected {wanted}, not \"{text}\"{(text is ['0', >= '0' and <= '9', ..] ? "; remove the leading zero, which means octal in YAML" : "")}"
+            );
     }
 
     private string Text(string key, long line, ServerFlag flag, ConfigNode value)
@@ -186,12 +250,13 @@ internal sealed class ConfigFile
     private static string? AsNumber(string text) => YamlNumber.Read(text)?.ToString(CultureInfo.InvariantCulture);
 
     /// <summary>Accepts the booleans of YAML 1.1, as etcd does, and those of flags.</summary>
-    private static string? AsBool(string text) => text.ToLowerInvariant() switch
-    {
-        "true" or "yes" or "on" or "y" or "t" or "1" => "true",
-        "false" or "no" or "off" or "n" or "f" or "0" => "false",
-        _ => null,
-    };
+    private static string? AsBool(string text) =>
+        text.ToLowerInvariant() switch
+        {
+            "true" or "yes" or "on" or "y" or "t" or "1" => "true",
+            "false" or "no" or "off" or "n" or "f" or "0" => "false",
+            _ => null,
+        };
 
     private ConfigurationException Refusal(long line, string reason) =>
         new(string.Create(CultureInfo.InvariantCulture, $"--config-file: {_path}: line {line}: {reason}"));
@@ -201,4 +266,8 @@ internal sealed class ConfigFile
 /// <param name="Values">By flag name, in the form that the flag accepts.</param>
 /// <param name="Lines">The line of each value, by flag name.</param>
 /// <param name="Warnings">Parts of the file that are ignored.</param>
-internal sealed record ConfigFileContent(IReadOnlyDictionary<string, string> Values, IReadOnlyDictionary<string, long> Lines, IReadOnlyList<string> Warnings);
+internal sealed record ConfigFileContent(
+    IReadOnlyDictionary<string, string> Values,
+    IReadOnlyDictionary<string, long> Lines,
+    IReadOnlyList<string> Warnings
+);

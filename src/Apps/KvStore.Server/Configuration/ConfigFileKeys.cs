@@ -6,21 +6,32 @@ namespace KvStore.Server;
 internal static class ConfigFileKeys
 {
     /// <summary>etcd's file has no keys for revocation lists. With these names at its top level, etcd starts and ignores them, so KvStore does too.</summary>
-    private static readonly string[] _ignored = [ServerOptions.ClientCrlFileFlag.Name, ServerOptions.PeerCrlFileFlag.Name];
+    private static readonly string[] _ignored =
+    [
+        ServerOptions.ClientCrlFileFlag.Name,
+        ServerOptions.PeerCrlFileFlag.Name,
+    ];
 
     /// <summary>Keys of older versions that look like a typing mistake in a current key.</summary>
     private static readonly HashSet<string> _former = new(StringComparer.Ordinal) { "log-output" };
 
-    private static readonly Dictionary<string, ServerFlag> _byKey =
-        ServerOptions.Flags.Known.Where(static flag => flag.FileKey.Length > 0).ToDictionary(static flag => flag.FileKey, StringComparer.Ordinal);
+    private static readonly Dictionary<string, ServerFlag> _byKey = ServerOptions
+        .Flags.Known.Where(static flag => flag.FileKey.Length > 0)
+        .ToDictionary(static flag => flag.FileKey, StringComparer.Ordinal);
 
     /// <summary>The keys inside blocks, with their path.</summary>
-    private static readonly string[] _nested = [.. _byKey.Keys.Where(static key => key.Contains('.', StringComparison.Ordinal))];
+    private static readonly string[] _nested =
+    [
+        .. _byKey.Keys.Where(static key => key.Contains('.', StringComparison.Ordinal)),
+    ];
 
     /// <summary>All keys, and the names of the blocks.</summary>
     private static readonly string[] _all =
     [
-        .. ServerOptions.Flags.All.Select(static flag => flag.FileKey).Where(static key => key.Length > 0).OrderBy(static key => key.Contains('.', StringComparison.Ordinal)),
+        .. ServerOptions
+            .Flags.All.Select(static flag => flag.FileKey)
+            .Where(static key => key.Length > 0)
+            .OrderBy(static key => key.Contains('.', StringComparison.Ordinal)),
         .. _nested.Select(BlockOf).Distinct(StringComparer.Ordinal),
     ];
 
@@ -29,7 +40,9 @@ internal static class ConfigFileKeys
 
     /// <summary>The flag of a key, which may be an old name. Null for an unknown key.</summary>
     public static string? FlagOf(string path) =>
-        _byKey.TryGetValue(path, out var flag) ? flag.Name : RenamedFlags.Flags.ContainsKey(path) ? path : null;
+        _byKey.TryGetValue(path, out var flag) ? flag.Name
+        : RenamedFlags.Flags.ContainsKey(path) ? path
+        : null;
 
     /// <summary>
     /// The likely correct key for an unknown one. It has the same letters (data_dir), or differs by one wrong, missing or extra letter, or by two
@@ -38,11 +51,14 @@ internal static class ConfigFileKeys
     public static string? Meant(string path)
     {
         var typed = Letters(path);
-        return _former.Contains(path) || ServerOptions.Flags.Find(path) is not null ? null : _all.FirstOrDefault(key => IsSlip(typed, Letters(key)));
+        return _former.Contains(path) || ServerOptions.Flags.Find(path) is not null
+            ? null
+            : _all.FirstOrDefault(key => IsSlip(typed, Letters(key)));
     }
 
     /// <summary>True if the default of a key does no harm: it does not decide which data a member has, or who may reach it.</summary>
-    public static bool MayBeLost(string key) => _byKey.TryGetValue(key, out var flag) && (flag.Effect == FlagEffect.Inert || ServerOptions.IsTuning(flag));
+    public static bool MayBeLost(string key) =>
+        _byKey.TryGetValue(key, out var flag) && (flag.Effect == FlagEffect.Inert || ServerOptions.IsTuning(flag));
 
     /// <summary>How to correct a key in the wrong place, or one with the name of a variable. Null for any other unknown key.</summary>
     public static string? Place(string path)
@@ -50,21 +66,33 @@ internal static class ConfigFileKeys
         var name = path[(path.LastIndexOf('.') + 1)..];
         if (_ignored.Contains(path) || ServerOptions.Flags.Find(path) is { FileKey: "" })
             return null;
-        if (name.StartsWith("etcd_", StringComparison.Ordinal) && FlagOf(name["etcd_".Length..].Replace('_', '-')) is { } flag)
+        if (
+            name.StartsWith("etcd_", StringComparison.Ordinal)
+            && FlagOf(name["etcd_".Length..].Replace('_', '-')) is { } flag
+        )
             return $"it is the name of an environment variable; use the key {flag}";
-        var blocks = _nested.Where(key => _byKey[key].Name == path || (path == name && key.EndsWith("." + name, StringComparison.Ordinal))).Select(BlockOf).Distinct().ToArray();
+        var blocks = _nested
+            .Where(key =>
+                _byKey[key].Name == path || (path == name && key.EndsWith("." + name, StringComparison.Ordinal))
+            )
+            .Select(BlockOf)
+            .Distinct()
+            .ToArray();
         if (blocks.Length > 0)
             return $"move it to the indented lines below {string.Join(" or ", blocks)}";
         return path != name && FlagOf(name) is not null ? "move it out of the block, to the start of a line" : null;
     }
 
     /// <summary>The key that sets the flag of this name, or null.</summary>
-    public static string? KeyOfFlag(string name) => ServerOptions.Flags.Find(name) is { FileKey.Length: > 0 } flag ? flag.FileKey : null;
+    public static string? KeyOfFlag(string name) =>
+        ServerOptions.Flags.Find(name) is { FileKey.Length: > 0 } flag ? flag.FileKey : null;
 
     /// <summary>True for data-dir, and for what people write when they guess that key.</summary>
-    public static bool MayNameData(string key) => Letters(key) is "data" or "datadir" or "datadirectory" or "datapath" or "datafolder";
+    public static bool MayNameData(string key) =>
+        Letters(key) is "data" or "datadir" or "datadirectory" or "datapath" or "datafolder";
 
-    private static string Letters(string path) => string.Concat(path.Where(static c => char.IsAsciiLetterOrDigit(c) || c == '.')).ToLowerInvariant();
+    private static string Letters(string path) =>
+        string.Concat(path.Where(static c => char.IsAsciiLetterOrDigit(c) || c == '.')).ToLowerInvariant();
 
     private static bool IsSlip(string typed, string meant)
     {
@@ -73,7 +101,8 @@ internal static class ConfigFileKeys
         while (end < Math.Min(typed.Length, meant.Length) - start && typed[^(end + 1)] == meant[^(end + 1)])
             end++;
         var (left, right) = (typed[start..^end], meant[start..^end]);
-        return (left.Length <= 1 && right.Length <= 1) || (left.Length == 2 && right.Length == 2 && left[0] == right[1] && left[1] == right[0]);
+        return (left.Length <= 1 && right.Length <= 1)
+            || (left.Length == 2 && right.Length == 2 && left[0] == right[1] && left[1] == right[0]);
     }
 
     private static string BlockOf(string key) => key[..key.LastIndexOf('.')];

@@ -34,6 +34,11 @@ internal static class ConfigFileText
         using var file = File.OpenRead(path);
         var bytes = new byte[BytesMax + 1];
         var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
-        return length <= BytesMax ? bytes[..length] : throw new ConfigurationException($"{flag}: {path} is larger than {BytesMax} bytes") { NamesFileFlag = true };
+        return length <= BytesMax
+            ? bytes[..length]
+            : throw new ConfigurationException($"{flag}: {path} is larger than {BytesMax} bytes")
+            {
+                NamesFileFlag = true,
+            };
     }
 }

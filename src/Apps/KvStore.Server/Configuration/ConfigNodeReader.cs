@@ -35,7 +35,11 @@ internal sealed class ConfigNodeReader
         {
             // etcd ignores a second document. A user who separates settings by a line of dashes would lose half of them.
             if (!new ConfigNodeReader(parser).ReadNode(depth: 0).IsNull)
-                throw new YamlException(next.Start, next.End, "a line of dashes starts a second document, which is ignored; remove the line");
+                throw new YamlException(
+                    next.Start,
+                    next.End,
+                    "a line of dashes starts a second document, which is ignored; remove the line"
+                );
             parser.Consume<DocumentEnd>();
         }
 
@@ -48,14 +52,17 @@ internal sealed class ConfigNodeReader
         {
             if (++_aliases > AliasesMax)
                 throw new YamlException(alias.Start, alias.End, $"the file has more than {AliasesMax} aliases");
-            return _anchors.GetValueOrDefault(alias.Value) ?? throw new YamlException(alias.Start, alias.End, $"there is no anchor &{alias.Value}");
+            return _anchors.GetValueOrDefault(alias.Value)
+                ?? throw new YamlException(alias.Start, alias.End, $"there is no anchor &{alias.Value}");
         }
 
         var start = _parser.Current!.Start;
         if (depth > DepthMax)
             throw new YamlException(start, start, "the blocks are nested too deeply");
         var anchor = (_parser.Current as NodeEvent)?.Anchor ?? AnchorName.Empty;
-        var node = _parser.TryConsume<Scalar>(out var scalar) ? new ConfigNode(start.Line, scalar.Value) { IsPlain = scalar.Style == ScalarStyle.Plain } : ReadCollection(start, depth);
+        var node = _parser.TryConsume<Scalar>(out var scalar)
+            ? new ConfigNode(start.Line, scalar.Value) { IsPlain = scalar.Style == ScalarStyle.Plain }
+            : ReadCollection(start, depth);
         if (!anchor.IsEmpty)
             _anchors[anchor] = node;
         return node;
@@ -65,7 +72,9 @@ internal sealed class ConfigNodeReader
     {
         try
         {
-            return _parser.Accept<SequenceStart>(out _) ? new ConfigNode(start.Line, Items: ReadItems(depth)) : new ConfigNode(start.Line, Entries: ReadEntries(depth));
+            return _parser.Accept<SequenceStart>(out _)
+                ? new ConfigNode(start.Line, Items: ReadItems(depth))
+                : new ConfigNode(start.Line, Entries: ReadEntries(depth));
         }
         catch (InvalidOperationException)
         {
@@ -108,7 +117,12 @@ internal sealed class ConfigNodeReader
 /// <param name="Text">The text, without quotation marks and escapes.</param>
 /// <param name="Items">The items of a list.</param>
 /// <param name="Entries">The keys and values of a block, in the order of the file. Keys may be repeated.</param>
-internal sealed record ConfigNode(long Line, string? Text = null, IReadOnlyList<ConfigNode>? Items = null, IReadOnlyList<(ConfigNode Key, ConfigNode Value)>? Entries = null)
+internal sealed record ConfigNode(
+    long Line,
+    string? Text = null,
+    IReadOnlyList<ConfigNode>? Items = null,
+    IReadOnlyList<(ConfigNode Key, ConfigNode Value)>? Entries = null
+)
 {
     /// <summary>True for a text without quotation marks. Only then does the word null mean that there is no value.</summary>
     public bool IsPlain { get; init; }

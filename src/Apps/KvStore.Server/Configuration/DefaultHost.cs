@@ -16,12 +16,24 @@ internal static class DefaultHost
 
     /// <summary>As it stands in a URL; of IPv4 if the machine has both. Null on a machine without a route to other networks.</summary>
     public static string? Find(bool isIpv4Only) =>
-        SourceFor(_elsewhere)?.ToString() ?? (!isIpv4Only && SourceFor(_elsewhereOnIpv6) is { IsIPv6LinkLocal: false } address ? $"[{address}]" : null);
+        SourceFor(_elsewhere)?.ToString()
+        ?? (!isIpv4Only && SourceFor(_elsewhereOnIpv6) is { IsIPv6LinkLocal: false } address ? $"[{address}]" : null);
 
     /// <summary>The URLs to advertise: the configured ones. If these are the default and the member listens on 0.0.0.0, a URL with the host.</summary>
-    public static IReadOnlyList<string> Replace(IReadOnlyList<string> advertised, string defaultUrl, ServerUrl listen, string? host) =>
+    public static IReadOnlyList<string> Replace(
+        IReadOnlyList<string> advertised,
+        string defaultUrl,
+        ServerUrl listen,
+        string? host
+    ) =>
         host is not null && listen.Host == "0.0.0.0" && advertised is [var only] && only == defaultUrl
-            ? [string.Create(CultureInfo.InvariantCulture, $"{only[..only.IndexOf(':', StringComparison.Ordinal)]}://{host}:{listen.Port}")]
+            ?
+            [
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{only[..only.IndexOf(':', StringComparison.Ordinal)]}://{host}:{listen.Port}"
+                ),
+            ]
             : advertised;
 
     private static IPAddress? SourceFor(IPEndPoint destination)

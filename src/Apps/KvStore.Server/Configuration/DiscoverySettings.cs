@@ -37,7 +37,18 @@ internal sealed record DiscoverySettings
         var (user, password) = ReadUser(settings);
         return new DiscoverySettings
         {
-            Endpoints = [.. settings.Get(DiscoveryEndpointsFlag).Select(endpoint => ReadEndpoint(endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : (tls is null ? "http://" : "https://") + endpoint))],
+            Endpoints =
+            [
+                .. settings
+                    .Get(DiscoveryEndpointsFlag)
+                    .Select(endpoint =>
+                        ReadEndpoint(
+                            endpoint.Contains("://", StringComparison.Ordinal)
+                                ? endpoint
+                                : (tls is null ? "http://" : "https://") + endpoint
+                        )
+                    ),
+            ],
             Token = settings.Get(DiscoveryTokenFlag),
             DialTimeout = ReadTime(settings, DiscoveryDialTimeoutFlag),
             RequestTimeout = ReadTime(settings, DiscoveryRequestTimeoutFlag),
@@ -74,12 +85,22 @@ internal sealed record DiscoverySettings
     private static TlsClientOptions? ReadTls(Settings settings)
     {
         string? File(ServerFlag<string> flag) => settings.Get(flag) is { Length: > 0 } path ? path : null;
-        var (certificate, key, authorities) = (File(DiscoveryCertFlag), File(DiscoveryKeyFlag), File(DiscoveryCacertFlag));
+        var (certificate, key, authorities) = (
+            File(DiscoveryCertFlag),
+            File(DiscoveryKeyFlag),
+            File(DiscoveryCacertFlag)
+        );
         if (certificate is null && key is null && authorities is null && settings.Get(DiscoveryInsecureTransportFlag))
             return null;
         if (certificate is null != key is null)
             throw new ConfigurationException("--discovery-cert and --discovery-key must be set together");
-        return new TlsClientOptions { CertificateFile = certificate, KeyFile = key, CaFile = authorities, InsecureSkipVerify = settings.Get(DiscoveryInsecureSkipTlsVerifyFlag) };
+        return new TlsClientOptions
+        {
+            CertificateFile = certificate,
+            KeyFile = key,
+            CaFile = authorities,
+            InsecureSkipVerify = settings.Get(DiscoveryInsecureSkipTlsVerifyFlag),
+        };
     }
 
     private static (string User, string Password) ReadUser(Settings settings)

@@ -23,7 +23,8 @@ internal sealed class FeatureGates
     public bool IsEnabled(string name) => _given.TryGetValue(name, out var enabled) ? enabled : Find(name)!.Default;
 
     /// <summary>The gates that are not at their default but have no effect in KvStore.</summary>
-    public IEnumerable<FeatureGate> Inert => All.Where(gate => gate.Note.Length > 0 && IsEnabled(gate.Name) != gate.Default);
+    public IEnumerable<FeatureGate> Inert =>
+        All.Where(gate => gate.Note.Length > 0 && IsEnabled(gate.Name) != gate.Default);
 
     /// <summary>Reads "A=true,B=false".</summary>
     /// <param name="text">The flag's value. Of repeated names, the last one counts. The name of a gate wins over AllAlpha and AllBeta.</param>
@@ -49,7 +50,10 @@ internal sealed class FeatureGates
         var given = new Dictionary<string, bool>(StringComparer.Ordinal);
         foreach (var gate in All)
         {
-            if (named.TryGetValue(gate.Name, out var value) || named.TryGetValue(gate.IsBeta ? "AllBeta" : "AllAlpha", out value))
+            if (
+                named.TryGetValue(gate.Name, out var value)
+                || named.TryGetValue(gate.IsBeta ? "AllBeta" : "AllAlpha", out value)
+            )
                 given[gate.Name] = value;
         }
 
@@ -57,7 +61,8 @@ internal sealed class FeatureGates
     }
 
     /// <summary>A copy with one gate set.</summary>
-    public FeatureGates With(string name, bool enabled) => new(new Dictionary<string, bool>(_given, StringComparer.Ordinal) { [name] = enabled });
+    public FeatureGates With(string name, bool enabled) =>
+        new(new Dictionary<string, bool>(_given, StringComparer.Ordinal) { [name] = enabled });
 
     private static FeatureGate? Find(string name) => All.FirstOrDefault(gate => gate.Name == name);
 }

@@ -6,7 +6,11 @@ namespace KvStore.Server;
 internal sealed class FlagSet
 {
     /// <summary>`@file` is a value, not a file with more arguments.</summary>
-    private static readonly ParserConfiguration _literally = new() { EnablePosixBundling = false, ResponseFileTokenReplacer = null };
+    private static readonly ParserConfiguration _literally = new()
+    {
+        EnablePosixBundling = false,
+        ResponseFileTokenReplacer = null,
+    };
 
     private readonly Command _command = new("kvstore");
     private readonly List<FlagGroup> _groups = [];
@@ -52,7 +56,10 @@ internal sealed class FlagSet
         {
             var flag = Find(name)!;
             // System.CommandLine accepts only "true" and "false" for a boolean, and no empty value after an equals sign.
-            var word = flag is ServerFlag<bool> && FlagValue.TryReadBool(text, out var isTrue) ? (isTrue ? "true" : "false") : text;
+            var word =
+                flag is ServerFlag<bool> && FlagValue.TryReadBool(text, out var isTrue)
+                    ? (isTrue ? "true" : "false")
+                    : text;
             words.AddRange(word.Length > 0 ? [$"{flag.Option.Name}={word}"] : [flag.Option.Name, ""]);
         }
 
@@ -81,8 +88,14 @@ internal sealed class FlagGroup(string title, FlagSet set)
     /// <param name="key">In the configuration file, with dots between the levels. Null: the name. Empty: no key.</param>
     /// <param name="inert">Why the flag is accepted without effect.</param>
     /// <param name="refused">Why a member does not start with a value other than the default.</param>
-    public ServerFlag<string> Text(string name, string standard, string help, string? key = null, string inert = "", string refused = "") =>
-        Declare(name, standard, help, FlagValue.Text, key, inert, refused);
+    public ServerFlag<string> Text(
+        string name,
+        string standard,
+        string help,
+        string? key = null,
+        string inert = "",
+        string refused = ""
+    ) => Declare(name, standard, help, FlagValue.Text, key, inert, refused);
 
     /// <inheritdoc cref="Text"/>
     public ServerFlag<bool> Bool(string name, string standard, string help, string? key = null, string inert = "") =>
@@ -97,20 +110,40 @@ internal sealed class FlagGroup(string title, FlagSet set)
         Declare(name, standard, help, text => FlagValue.Uint(FlagValue.InBytes(name, text)), key, inert);
 
     /// <inheritdoc cref="Text"/>
-    public ServerFlag<TimeSpan> Duration(string name, string standard, string help, string? key = null, string inert = "") =>
-        Declare(name, standard, help, FlagValue.Duration, key, inert);
+    public ServerFlag<TimeSpan> Duration(
+        string name,
+        string standard,
+        string help,
+        string? key = null,
+        string inert = ""
+    ) => Declare(name, standard, help, FlagValue.Duration, key, inert);
 
     /// <inheritdoc cref="Text"/>
-    public ServerFlag<string[]> List(string name, string standard, string help, string? key = null, string inert = "") =>
-        Declare(name, standard, help, FlagValue.List, key, inert);
+    public ServerFlag<string[]> List(
+        string name,
+        string standard,
+        string help,
+        string? key = null,
+        string inert = ""
+    ) => Declare(name, standard, help, FlagValue.List, key, inert);
 
     private ServerFlag<T> Declare<T>(
-        string name, string standard, string help, Func<string, (T Value, string? Problem)> read, string? key, string inert, string refused = "")
+        string name,
+        string standard,
+        string help,
+        Func<string, (T Value, string? Problem)> read,
+        string? key,
+        string inert,
+        string refused = ""
+    )
     {
         var flag = new ServerFlag<T>(name, standard, help, read)
         {
             FileKey = key ?? name,
-            Effect = inert.Length > 0 ? FlagEffect.Inert : refused.Length > 0 ? FlagEffect.Refused : FlagEffect.Effective,
+            Effect =
+                inert.Length > 0 ? FlagEffect.Inert
+                : refused.Length > 0 ? FlagEffect.Refused
+                : FlagEffect.Effective,
             Note = inert + refused,
         };
         _flags.Add(flag);

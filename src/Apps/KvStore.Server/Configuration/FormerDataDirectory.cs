@@ -22,7 +22,11 @@ internal static partial class FormerDataDirectory
             if (Path.GetFullPath(former) != Path.GetFullPath(dataDirectory) && HasData(former))
             {
                 throw new ConfigurationException(
-                    $"this member's data is in {former}, because version 0.1.1 read this file differently; move it to {dataDirectory}, or set data-dir to {former}") { Setting = "data-dir" };
+                    $"this member's data is in {former}, because version 0.1.1 read this file differently; move it to {dataDirectory}, or set data-dir to {former}"
+                )
+                {
+                    Setting = "data-dir",
+                };
             }
         }
     }
@@ -34,7 +38,10 @@ internal static partial class FormerDataDirectory
         Setting().Matches(text).LastOrDefault(match => match.Groups["key"].Value == key)?.Groups["value"].Value;
 
     /// <summary>A key and its value, without quotation marks and comments: in a line of its own, or among others in JSON.</summary>
-    [GeneratedRegex("""^[ \t{]*["']?(?<key>data-dir|name)["']?[ \t]*:[ \t]*["']?(?<value>[^\r\n"']+?)["']?[ \t]*,?[ \t]*(?: #[^\r\n]*)?\r?$"""
-        + """|[{,][ \t]*"(?<key>data-dir|name)"\s*:\s*"(?<value>[^\r\n"]+)["]""", RegexOptions.Multiline)]
+    [GeneratedRegex(
+        """^[ \t{]*["']?(?<key>data-dir|name)["']?[ \t]*:[ \t]*["']?(?<value>[^\r\n"']+?)["']?[ \t]*,?[ \t]*(?: #[^\r\n]*)?\r?$"""
+            + """|[{,][ \t]*"(?<key>data-dir|name)"\s*:\s*"(?<value>[^\r\n"]+)["]""",
+        RegexOptions.Multiline
+    )]
     private static partial Regex Setting();
 }

@@ -10,8 +10,14 @@ internal static class GoDuration
 
     private static readonly (string Unit, double Ticks)[] Units =
     [
-        ("ns", 0.01), ("us", 10), ("µs", 10), ("μs", 10), ("ms", TimeSpan.TicksPerMillisecond),
-        ("s", TimeSpan.TicksPerSecond), ("m", TimeSpan.TicksPerMinute), ("h", TimeSpan.TicksPerHour),
+        ("ns", 0.01),
+        ("us", 10),
+        ("µs", 10),
+        ("μs", 10),
+        ("ms", TimeSpan.TicksPerMillisecond),
+        ("s", TimeSpan.TicksPerSecond),
+        ("m", TimeSpan.TicksPerMinute),
+        ("h", TimeSpan.TicksPerHour),
     ];
 
     public static bool TryParse(string text, out TimeSpan duration)
@@ -29,7 +35,14 @@ internal static class GoDuration
             var digits = 0;
             while (digits < rest.Length && (char.IsAsciiDigit(rest[digits]) || rest[digits] == '.'))
                 digits++;
-            if (!double.TryParse(rest[..digits], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
+            if (
+                !double.TryParse(
+                    rest[..digits],
+                    NumberStyles.AllowDecimalPoint,
+                    CultureInfo.InvariantCulture,
+                    out var number
+                )
+            )
                 return false;
             rest = rest[digits..];
             if (!TryTakeUnit(ref rest, out var unitTicks))
@@ -53,14 +66,20 @@ internal static class GoDuration
             return "-" + Format(duration.Negate());
         if (duration < TimeSpan.FromSeconds(1))
         {
-            return duration == TimeSpan.Zero ? "0s" : duration < TimeSpan.FromMilliseconds(1)
-                ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMicroseconds:0.#}µs")
+            return duration == TimeSpan.Zero ? "0s"
+                : duration < TimeSpan.FromMilliseconds(1)
+                    ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMicroseconds:0.#}µs")
                 : string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.####}ms");
         }
 
         var (hours, minutes) = ((long)duration.TotalHours, duration.Minutes);
-        var seconds = string.Create(CultureInfo.InvariantCulture, $"{duration.Seconds + duration.Ticks % TimeSpan.TicksPerSecond / (decimal)TimeSpan.TicksPerSecond:0.#######}s");
-        return hours > 0 ? string.Create(CultureInfo.InvariantCulture, $"{hours}h{minutes}m{seconds}") : minutes > 0 ? string.Create(CultureInfo.InvariantCulture, $"{minutes}m{seconds}") : seconds;
+        var seconds = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{duration.Seconds + duration.Ticks % TimeSpan.TicksPerSecond / (decimal)TimeSpan.TicksPerSecond:0.#######}s"
+        );
+        return hours > 0 ? string.Create(CultureInfo.InvariantCulture, $"{hours}h{minutes}m{seconds}")
+            : minutes > 0 ? string.Create(CultureInfo.InvariantCulture, $"{minutes}m{seconds}")
+            : seconds;
     }
 
     private static bool TryTakeUnit(ref ReadOnlySpan<char> rest, out double ticks)

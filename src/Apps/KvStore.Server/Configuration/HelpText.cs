@@ -9,13 +9,16 @@ internal static class HelpText
     public const string ApiVersion = "3.7.1";
 
     /// <summary>KvStore's own version. It tells an operator whether an upgrade has happened.</summary>
-    public static string Release { get; } = typeof(HelpText).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
+    public static string Release { get; } =
+        typeof(HelpText).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;
 
     public static void WriteHelp(TextWriter output)
     {
         output.WriteLine("Example: start a cluster of one member.");
         output.WriteLine();
-        output.WriteLine("  kvstore --data-dir /var/lib/kvstore --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://192.168.1.10:2379");
+        output.WriteLine(
+            "  kvstore --data-dir /var/lib/kvstore --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://192.168.1.10:2379"
+        );
         output.WriteLine();
         output.WriteLine("Usage:");
         output.WriteLine();
@@ -35,7 +38,11 @@ internal static class HelpText
         output.WriteLine("A flag whose name ends with -bytes also takes a size with a unit, such as 8GB or 8GiB.");
         foreach (var group in ServerOptions.Flags.Groups)
             WriteGroup(group.Title, group.Flags.Where(static flag => flag.Effect == FlagEffect.Effective), output);
-        WriteGroup("Flags of etcd that have no effect in KvStore or are not supported", ServerOptions.Flags.All.Where(static flag => flag.Effect != FlagEffect.Effective), output);
+        WriteGroup(
+            "Flags of etcd that have no effect in KvStore or are not supported",
+            ServerOptions.Flags.All.Where(static flag => flag.Effect != FlagEffect.Effective),
+            output
+        );
     }
 
     public static void WriteGroup(string title, IEnumerable<ServerFlag> flags, TextWriter output)
@@ -49,12 +56,13 @@ internal static class HelpText
         }
     }
 
-    public static string NoteOf(ServerFlag flag) => flag.Effect switch
-    {
-        FlagEffect.Inert => $" No effect: {flag.Note}.",
-        FlagEffect.Refused => $" Not supported: {flag.Note}.",
-        _ => "",
-    };
+    public static string NoteOf(ServerFlag flag) =>
+        flag.Effect switch
+        {
+            FlagEffect.Inert => $" No effect: {flag.Note}.",
+            FlagEffect.Refused => $" Not supported: {flag.Note}.",
+            _ => "",
+        };
 
     public static void WriteVersion(TextWriter output)
     {
@@ -66,12 +74,15 @@ internal static class HelpText
     }
 
     private static string OperatingSystemName() =>
-        OperatingSystem.IsMacOS() ? "darwin" : OperatingSystem.IsWindows() ? "windows" : "linux";
+        OperatingSystem.IsMacOS() ? "darwin"
+        : OperatingSystem.IsWindows() ? "windows"
+        : "linux";
 
-    private static string ArchitectureName() => System.Runtime.InteropServices.RuntimeInformation.OSArchitecture switch
-    {
-        System.Runtime.InteropServices.Architecture.X64 => "amd64",
-        System.Runtime.InteropServices.Architecture.Arm64 => "arm64",
-        var other => other.ToString().ToLowerInvariant(),
-    };
+    private static string ArchitectureName() =>
+        System.Runtime.InteropServices.RuntimeInformation.OSArchitecture switch
+        {
+            System.Runtime.InteropServices.Architecture.X64 => "amd64",
+            System.Runtime.InteropServices.Architecture.Arm64 => "arm64",
+            var other => other.ToString().ToLowerInvariant(),
+        };
 }

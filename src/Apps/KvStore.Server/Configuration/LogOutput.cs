@@ -32,18 +32,23 @@ internal static class LogOutput
 
         var outputs = settings.Get(LogOutputsFlag).Select(Plain).Distinct(StringComparer.Ordinal).ToArray();
         if (outputs.Length > 1 && outputs.Contains(Default))
-            throw new ConfigurationException("multi logoutput for \"default\" is not supported yet") { Setting = "log-outputs" };
+            throw new ConfigurationException("multi logoutput for \"default\" is not supported yet")
+            {
+                Setting = "log-outputs",
+            };
         return outputs.Length == 0 ? [Default] : outputs;
     }
 
     /// <summary>etcd's logger also takes the URL of a file. The standard streams must not be opened again, because lines would overwrite each other.</summary>
-    private static string Plain(string output) => output switch
-    {
-        "/dev/stdout" => StandardOutput,
-        "/dev/stderr" => StandardError,
-        _ when output.StartsWith("file://", StringComparison.Ordinal) && Uri.TryCreate(output, UriKind.Absolute, out var url) => url.LocalPath,
-        _ => output,
-    };
+    private static string Plain(string output) =>
+        output switch
+        {
+            "/dev/stdout" => StandardOutput,
+            "/dev/stderr" => StandardError,
+            _ when output.StartsWith("file://", StringComparison.Ordinal)
+                    && Uri.TryCreate(output, UriKind.Absolute, out var url) => url.LocalPath,
+            _ => output,
+        };
 }
 
 /// <summary>When to start a new log file, and how long to keep the old ones (--log-rotation-config-json).</summary>
@@ -76,8 +81,15 @@ internal sealed record LogRotation
         if (!settings.Get(EnableLogRotationFlag))
             return null;
         var files = outputs.Count(LogOutput.IsFile);
-        if (files > 1 || settings.Get(LogOutputsFlag) is [] or [LogOutput.Default or LogOutput.StandardError or LogOutput.StandardOutput])
-            throw new ConfigurationException("--log-outputs requires a single file path when --log-rotate-config-json is defined");
+        if (
+            files > 1
+            || settings.Get(LogOutputsFlag)
+                is []
+                    or [LogOutput.Default or LogOutput.StandardError or LogOutput.StandardOutput]
+        )
+            throw new ConfigurationException(
+                "--log-outputs requires a single file path when --log-rotate-config-json is defined"
+            );
         if (files == 0)
             settings.Warn("--enable-log-rotation has no effect, because --log-outputs names no file");
         try
@@ -87,18 +99,27 @@ internal sealed record LogRotation
         }
         catch (JsonException exception)
         {
-            throw new ConfigurationException($"improperly formatted log rotation config: {exception.Message}") { Setting = "log-rotation-config-json" };
+            throw new ConfigurationException($"improperly formatted log rotation config: {exception.Message}")
+            {
+                Setting = "log-rotation-config-json",
+            };
         }
         catch (Exception exception) when (exception is InvalidOperationException or FormatException)
         {
-            throw new ConfigurationException($"invalid log rotation config: {exception.Message}") { Setting = "log-rotation-config-json" };
+            throw new ConfigurationException($"invalid log rotation config: {exception.Message}")
+            {
+                Setting = "log-rotation-config-json",
+            };
         }
     }
 
     private static LogRotation Read(JsonElement json, Settings settings)
     {
         var rotation = new LogRotation();
-        foreach (var property in json.EnumerateObject().Where(static property => property.Value.ValueKind != JsonValueKind.Null))
+        foreach (
+            var property in json.EnumerateObject()
+                .Where(static property => property.Value.ValueKind != JsonValueKind.Null)
+        )
         {
             var value = property.Value;
             rotation = property.Name.ToLowerInvariant() switch

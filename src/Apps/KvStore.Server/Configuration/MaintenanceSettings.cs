@@ -31,7 +31,9 @@ internal sealed record MaintenanceSettings
     {
         var compactionCheck = settings.Get(CompactHashCheckTimeFlag);
         if (compactionCheck <= TimeSpan.Zero)
-            throw new ConfigurationException($"--compact-hash-check-time must be >0 (set to {settings.TextOf(CompactHashCheckTimeFlag)})");
+            throw new ConfigurationException(
+                $"--compact-hash-check-time must be >0 (set to {settings.TextOf(CompactHashCheckTimeFlag)})"
+            );
         var check = settings.Get(CorruptCheckTimeFlag);
         if (check < TimeSpan.Zero)
             throw settings.Invalid(CorruptCheckTimeFlag, "it is negative");
@@ -39,7 +41,10 @@ internal sealed record MaintenanceSettings
         {
             "periodic" => false,
             "revision" => true,
-            var other => throw new ConfigurationException($"unknown auto-compaction-mode \"{other}\"") { Setting = "auto-compaction-mode" },
+            var other => throw new ConfigurationException($"unknown auto-compaction-mode \"{other}\"")
+            {
+                Setting = "auto-compaction-mode",
+            },
         };
         return new MaintenanceSettings
         {
@@ -47,7 +52,9 @@ internal sealed record MaintenanceSettings
             RetainedRevisions = byRevision ? ReadRevisions(settings) : 0,
             ChecksAtStart = settings.Gates.IsEnabled("InitialCorruptCheck"),
             CheckInterval = check == TimeSpan.Zero ? check : Longer(check),
-            CompactionCheckInterval = settings.Gates.IsEnabled("CompactHashCheck") ? Longer(compactionCheck) : TimeSpan.Zero,
+            CompactionCheckInterval = settings.Gates.IsEnabled("CompactHashCheck")
+                ? Longer(compactionCheck)
+                : TimeSpan.Zero,
             ForcesNewCluster = settings.Get(ForceNewClusterFlag),
         };
     }
@@ -56,10 +63,14 @@ internal sealed record MaintenanceSettings
     private static TimeSpan ReadTime(Settings settings)
     {
         // Not in lower case: 1M may mean a month.
-        var text = settings.Get(AutoCompactionRetentionFlag) is { Length: > 0 } given ? given : AutoCompactionRetentionFlag.Default;
+        var text = settings.Get(AutoCompactionRetentionFlag) is { Length: > 0 } given
+            ? given
+            : AutoCompactionRetentionFlag.Default;
         if (TryReadNumber(text, out _))
             text += "h";
-        return GoDuration.TryParse(text, out var time) && (time == TimeSpan.Zero || time >= TimeSpan.FromSeconds(1)) ? time : throw Refused(settings);
+        return GoDuration.TryParse(text, out var time) && (time == TimeSpan.Zero || time >= TimeSpan.FromSeconds(1))
+            ? time
+            : throw Refused(settings);
     }
 
     private static TimeSpan Longer(TimeSpan interval) => interval < _intervalMin ? _intervalMin : interval;
@@ -75,8 +86,12 @@ internal sealed record MaintenanceSettings
         revisions = Math.Min(time.Ticks, long.MaxValue / TimeSpan.NanosecondsPerTick) * TimeSpan.NanosecondsPerTick;
         if (revisions > 0)
         {
-            settings.Warn(string.Create(
-                CultureInfo.InvariantCulture, $"--auto-compaction-retention={text} keeps {revisions} revisions in revision mode; for a time, set --auto-compaction-mode=periodic"));
+            settings.Warn(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"--auto-compaction-retention={text} keeps {revisions} revisions in revision mode; for a time, set --auto-compaction-mode=periodic"
+                )
+            );
         }
 
         return revisions;
@@ -86,5 +101,10 @@ internal sealed record MaintenanceSettings
         long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out number) && number >= 0;
 
     private static ConfigurationException Refused(Settings settings) =>
-        new($"error parsing CompactionRetention: \"{settings.Get(AutoCompactionRetentionFlag)}\" is not valid with --auto-compaction-mode={settings.Get(AutoCompactionModeFlag)}") { Setting = "auto-compaction-retention" };
+        new(
+            $"error parsing CompactionRetention: \"{settings.Get(AutoCompactionRetentionFlag)}\" is not valid with --auto-compaction-mode={settings.Get(AutoCompactionModeFlag)}"
+        )
+        {
+            Setting = "auto-compaction-retention",
+        };
 }

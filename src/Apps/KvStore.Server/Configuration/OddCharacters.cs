@@ -18,7 +18,13 @@ internal static class OddCharacters
     {
         if (isDirectory && Directory.Exists(value))
             return null;
-        if (value.Length > 0 && (Quotes.Contains(value[0], StringComparison.Ordinal) || Quotes.Contains(value[^1], StringComparison.Ordinal)))
+        if (
+            value.Length > 0
+            && (
+                Quotes.Contains(value[0], StringComparison.Ordinal)
+                || Quotes.Contains(value[^1], StringComparison.Ordinal)
+            )
+        )
             return $"{value} has typographic quotation marks; use plain quotation marks or none";
         for (var i = 0; i < value.Length; i++)
         {
@@ -31,22 +37,29 @@ internal static class OddCharacters
         return null;
     }
 
-    private static string? Describe(char character) => char.GetUnicodeCategory(character) switch
-    {
-        _ when character == '\uFFFD' => "a character that is not UTF-8, or was lost when the file was converted; type it again and save the file as UTF-8",
-        UnicodeCategory.SpaceSeparator when character != ' ' => $"a special space ({Code(character)}); type a plain space",
-        // Some scripts and emoji need the two joiners.
-        UnicodeCategory.Format when character is not ('\u200C' or '\u200D') => $"an invisible character ({Code(character)}); remove it",
-        _ => null,
-    };
+    private static string? Describe(char character) =>
+        char.GetUnicodeCategory(character) switch
+        {
+            _ when character == '\uFFFD' =>
+                "a character that is not UTF-8, or was lost when the file was converted; type it again and save the file as UTF-8",
+            UnicodeCategory.SpaceSeparator when character != ' ' =>
+                $"a special space ({Code(character)}); type a plain space",
+            // Some scripts and emoji need the two joiners.
+            UnicodeCategory.Format when character is not ('\u200C' or '\u200D') =>
+                $"an invisible character ({Code(character)}); remove it",
+            _ => null,
+        };
 
-    private static string? DescribeInDirectory(string value, int at) => value[at] switch
-    {
-        Minus => $"a minus sign ({Code(Minus)})",
-        var dash when dash != '-' && char.GetUnicodeCategory(dash) == UnicodeCategory.DashPunctuation => $"a long dash ({Code(dash)})",
-        >= '\u0300' and <= '\u036F' and var accent when at > 0 && char.IsAsciiLetter(value[at - 1]) => $"an accent as a separate character ({Code(accent)}), as macOS writes it",
-        _ => null,
-    };
+    private static string? DescribeInDirectory(string value, int at) =>
+        value[at] switch
+        {
+            Minus => $"a minus sign ({Code(Minus)})",
+            var dash when dash != '-' && char.GetUnicodeCategory(dash) == UnicodeCategory.DashPunctuation =>
+                $"a long dash ({Code(dash)})",
+            >= '\u0300' and <= '\u036F' and var accent when at > 0 && char.IsAsciiLetter(value[at - 1]) =>
+                $"an accent as a separate character ({Code(accent)}), as macOS writes it",
+            _ => null,
+        };
 
     private static string Code(char character) => string.Create(CultureInfo.InvariantCulture, $"U+{(int)character:X4}");
 }

@@ -32,7 +32,14 @@ internal static class ServerCommandLine
                 return new CommandLineResult(CommandLineAction.Help, values, legacy);
             if (name == "version")
             {
-                if (equals < 0 || (FlagValue.TryReadBool(text[(equals + 1)..], out var asked) ? asked : throw NoBool(name, text[(equals + 1)..])))
+                if (
+                    equals < 0
+                    || (
+                        FlagValue.TryReadBool(text[(equals + 1)..], out var asked)
+                            ? asked
+                            : throw NoBool(name, text[(equals + 1)..])
+                    )
+                )
                     return new CommandLineResult(CommandLineAction.Version, values, legacy);
                 continue;
             }
@@ -65,7 +72,9 @@ internal static class ServerCommandLine
     {
         if (flag == ServerOptions.FeatureGatesFlag && earlier is not null)
             return $"{earlier},{value}";
-        return value.Length == 0 && flag.Name.EndsWith("-urls", StringComparison.Ordinal) ? earlier ?? flag.Default : value;
+        return value.Length == 0 && flag.Name.EndsWith("-urls", StringComparison.Ordinal)
+            ? earlier ?? flag.Default
+            : value;
     }
 
     // Other values are checked when they are used, with the same error texts.
@@ -87,4 +96,8 @@ internal enum CommandLineAction
 }
 
 /// <summary>The values of the command line by flag name, and the old flags that are ignored.</summary>
-internal sealed record CommandLineResult(CommandLineAction Action, IReadOnlyDictionary<string, string> Values, IReadOnlyList<string> Legacy);
+internal sealed record CommandLineResult(
+    CommandLineAction Action,
+    IReadOnlyDictionary<string, string> Values,
+    IReadOnlyList<string> Legacy
+);

@@ -37,7 +37,8 @@ internal sealed class ServerFlag<T> : ServerFlag
     /// <param name="help">What the flag does, then its special values.</param>
     /// <param name="read">Reads a value, or returns an error text.</param>
     public ServerFlag(string name, string standard, string help, Func<string, (T Value, string? Problem)> read)
-        : base(name) => Option = new Option<T>("--" + name)
+        : base(name) =>
+        Option = new Option<T>("--" + name)
         {
             Description = help,
             HelpName = standard,

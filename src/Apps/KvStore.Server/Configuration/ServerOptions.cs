@@ -25,7 +25,10 @@ internal sealed record ServerOptions(Settings Settings)
 
     /// <summary>True for the flags of logging, limits and timing.</summary>
     public static bool IsTuning(ServerFlag flag) =>
-        Logging.Flags.Contains(flag) || Limits.Flags.Contains(flag) || flag == HeartbeatIntervalFlag || flag == ElectionTimeoutFlag;
+        Logging.Flags.Contains(flag)
+        || Limits.Flags.Contains(flag)
+        || flag == HeartbeatIntervalFlag
+        || flag == ElectionTimeoutFlag;
 
     // csharpier-ignore-start - a table: one row for each flag
     public static readonly ServerFlag<string> NameFlag = Member.Text("name", "default", "Human-readable name of this member.");
@@ -325,7 +328,6 @@ internal sealed record ServerOptions(Settings Settings)
 
     public static readonly ServerFlag<long> MemoryBytesFlag = Limits.Int("memory-bytes", "0", "Memory budget in bytes, at least 64 MiB. It cannot raise the limit of a container. 0: use what the container or the machine has.");
     public required MemoryBudget Memory { get; init; }
-
     // csharpier-ignore-end
 
     /// <summary>Warnings for the operator. The member starts in spite of them.</summary>

@@ -32,9 +32,10 @@ internal static class ServerOptionsReader
     private static ServerOptions ReadAll(Settings settings)
     {
         var name = settings.Get(NameFlag);
-        var dataDirectory = settings.IsSet(DataDirFlag) && ReadDirectory(settings, DataDirFlag) is { } given
-            ? given
-            : WithoutLostBytes(settings, NameFlag, name + ".etcd");
+        var dataDirectory =
+            settings.IsSet(DataDirFlag) && ReadDirectory(settings, DataDirFlag) is { } given
+                ? given
+                : WithoutLostBytes(settings, NameFlag, name + ".etcd");
         if (settings.ConfigFilePath is { } file)
             FormerDataDirectory.Check(file, dataDirectory);
         var (heartbeat, election) = ReadTimes(settings);
@@ -47,9 +48,18 @@ internal static class ServerOptionsReader
         if (joins && !hasLog)
             advertisePeer = UrlsOfJoiningMember(settings, name, cluster[name], advertisePeer);
         // As in etcd, this applies only to flags and variables. A file without the key means the default.
-        if (settings.ConfigFilePath is null && settings.IsSet(ListenClientUrlsFlag) && !settings.IsSet(AdvertiseClientUrlsFlag))
-            throw new ConfigurationException("--advertise-client-urls is required when --listen-client-urls is set explicitly");
-        var (clientTls, peerTls) = (TlsReader.ReadClient(settings, dataDirectory), TlsReader.ReadPeer(settings, dataDirectory));
+        if (
+            settings.ConfigFilePath is null
+            && settings.IsSet(ListenClientUrlsFlag)
+            && !settings.IsSet(AdvertiseClientUrlsFlag)
+        )
+            throw new ConfigurationException(
+                "--advertise-client-urls is required when --listen-client-urls is set explicitly"
+            );
+        var (clientTls, peerTls) = (
+            TlsReader.ReadClient(settings, dataDirectory),
+            TlsReader.ReadPeer(settings, dataDirectory)
+        );
         var logOutputs = LogOutput.Read(settings);
         var (minVersion, maxVersion) = TlsReader.ReadVersions(settings);
         var quota = settings.Get(QuotaBackendBytesFlag);
@@ -68,56 +78,85 @@ internal static class ServerOptionsReader
             AdvertiseClient = ReadAdvertised(settings, AdvertiseClientUrlsFlag, ListenClientUrlsFlag),
             AdvertisePeer = advertisePeer,
             InitialCluster = cluster,
-            DiscoveryDomain = settings.Get(DiscoverySrvFlag) is { Length: > 0 } domain ? new SrvDomain(domain, settings.Get(DiscoverySrvNameFlag)) : null,
+            DiscoveryDomain = settings.Get(DiscoverySrvFlag) is { Length: > 0 } domain
+                ? new SrvDomain(domain, settings.Get(DiscoverySrvNameFlag))
+                : null,
             Discovery = DiscoverySettings.Read(settings),
             // The discovery token is unique for each cluster at the service.
-            InitialClusterToken = settings.Get(settings.HasValue(DiscoveryEndpointsFlag) ? DiscoveryTokenFlag : InitialClusterTokenFlag),
+            InitialClusterToken = settings.Get(
+                settings.HasValue(DiscoveryEndpointsFlag) ? DiscoveryTokenFlag : InitialClusterTokenFlag
+            ),
             JoinsExistingCluster = joins,
             HeartbeatInterval = heartbeat,
             ElectionTimeout = election,
             LearnersMax = ReadCount(settings, MaxLearnersFlag),
-            LeaderPriority = settings.Get(LeaderPriorityFlag) is >= 0 and <= Primitives.LeaderPriority.Max and var priority
+            LeaderPriority = settings.Get(LeaderPriorityFlag)
+                is >= 0
+                    and <= Primitives.LeaderPriority.Max
+                    and var priority
                 ? (int)priority
                 : throw settings.Invalid(LeaderPriorityFlag, $"use 0 to {Primitives.LeaderPriority.Max}"),
-            Zone = settings.Get(ZoneFlag) is { Length: <= ZoneLengthMax } zone && zone.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
-                ? zone
-                : throw settings.Invalid(ZoneFlag, $"use up to {ZoneLengthMax} letters, digits and -_."),
+            Zone =
+                settings.Get(ZoneFlag) is { Length: <= ZoneLengthMax } zone
+                && zone.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
+                    ? zone
+                    : throw settings.Invalid(ZoneFlag, $"use up to {ZoneLengthMax} letters, digits and -_."),
             QuotaBytes = quota == 0 ? DefaultQuotaBytes : quota,
             // No request is smaller than a byte, so 0 and 1 both refuse every request.
             RequestBytesMax = Math.Max(ReadLimit(settings, MaxRequestBytesFlag, RequestSizes.RequestBytesMax), 1),
             TxnOperationsMax = ReadLimit(settings, MaxTxnOpsFlag, int.MaxValue),
             ConcurrentStreamsMax = ReadStreams(settings),
-            ClientPingTimeMin = settings.Get(GrpcKeepaliveMinTimeFlag) is var least && least > TimeSpan.Zero ? least : DefaultClientPingTimeMin,
+            ClientPingTimeMin =
+                settings.Get(GrpcKeepaliveMinTimeFlag) is var least && least > TimeSpan.Zero
+                    ? least
+                    : DefaultClientPingTimeMin,
             KeepAliveInterval = keepAliveInterval,
             KeepAliveTimeout = keepAliveTimeout,
             // Not etcd's default of 10000: a busy member applies that many entries in 100 ms, and a flush costs more than etcd's snapshot file.
             SnapshotCount = settings.IsSet(SnapshotCountFlag) ? Math.Max(settings.Get(SnapshotCountFlag), 1) : null,
-            SnapshotCatchUpEntries = settings.IsSet(SnapshotCatchupEntriesFlag) ? settings.Get(SnapshotCatchupEntriesFlag) : null,
+            SnapshotCatchUpEntries = settings.IsSet(SnapshotCatchupEntriesFlag)
+                ? settings.Get(SnapshotCatchupEntriesFlag)
+                : null,
             CompactionBatch = ReadCount(settings, CompactionBatchLimitFlag) is var batch && batch > 0 ? batch : null,
             CompactionPause = ReadPause(settings),
-            WatchProgressInterval = progress == TimeSpan.Zero ? DefaultProgressInterval
-                : progress < ProgressIntervalMin ? ProgressIntervalMin : progress,
+            WatchProgressInterval =
+                progress == TimeSpan.Zero ? DefaultProgressInterval
+                : progress < ProgressIntervalMin ? ProgressIntervalMin
+                : progress,
             Tracing = TracingSettings.Read(settings),
             MeasuresCalls = ReadMeasuresCalls(settings),
             Top = TopSettings.Read(settings, MemoryBudget.OfProcess(settings.Get(MemoryBytesFlag))),
             ClientTls = clientTls,
             PeerTls = peerTls,
             PeerClientTls = settings.HasValue(PeerClientCertFileFlag)
-                ? peerTls with { Certificate = settings.Get(PeerClientCertFileFlag), Key = settings.Get(PeerClientKeyFileFlag) }
+                ? peerTls with
+                {
+                    Certificate = settings.Get(PeerClientCertFileFlag),
+                    Key = settings.Get(PeerClientKeyFileFlag),
+                }
                 : peerTls,
             TlsMinVersion = minVersion,
             TlsMaxVersion = maxVersion,
             CipherSuites = CipherSuites.Read(settings.Get(CipherSuitesFlag), settings.Warn),
-            SelfSignedYears = TlsReader.ReadSelfSignedYears(settings, isUsed: clientTls.IsSelfSigned || peerTls.IsSelfSigned),
+            SelfSignedYears = TlsReader.ReadSelfSignedYears(
+                settings,
+                isUsed: clientTls.IsSelfSigned || peerTls.IsSelfSigned
+            ),
             Auth = AuthSettings.Read(settings),
             Maintenance = MaintenanceSettings.Read(settings),
-            LogLevel = settings.Word(LogLevelFlag) == "warning" ? "warn" : ReadChoice(settings, LogLevelFlag, "debug", "info", "warn", "error", "dpanic", "panic", "fatal"),
+            LogLevel =
+                settings.Word(LogLevelFlag) == "warning"
+                    ? "warn"
+                    : ReadChoice(settings, LogLevelFlag, "debug", "info", "warn", "error", "dpanic", "panic", "fatal"),
             LogsForPeople = ReadChoice(settings, LogFormatFlag, "json", "console") == "console",
             LogOutputs = logOutputs,
             LogRotation = LogRotation.Read(settings, logOutputs),
             Audit = AuditSettings.Read(settings, logOutputs),
             Archive = ArchiveSettings.Read(settings),
-            Memory = MemoryBudget.OfProcess(settings.Get(MemoryBytesFlag)) with { HasArchive = settings.Get(ArchiveUrlFlag).Length > 0 },
+            Memory = MemoryBudget.OfProcess(settings.Get(MemoryBytesFlag)) with
+            {
+                HasArchive = settings.Get(ArchiveUrlFlag).Length > 0,
+            },
         };
     }
 
@@ -143,29 +182,46 @@ internal static class ServerOptionsReader
         if (election == 0)
             throw new ConfigurationException("--election-timeout must be >0 (set to 0ms)");
         if (election > ElectionMillisMax)
-            throw new ConfigurationException($"--election-timeout[{election}ms] is too long, and should be set less than {ElectionMillisMax}ms");
+            throw new ConfigurationException(
+                $"--election-timeout[{election}ms] is too long, and should be set less than {ElectionMillisMax}ms"
+            );
         if (heartbeat > election / 5)
-            throw new ConfigurationException($"--election-timeout[{election}ms] should be at least as 5 times as --heartbeat-interval[{heartbeat}ms]");
+            throw new ConfigurationException(
+                $"--election-timeout[{election}ms] should be at least as 5 times as --heartbeat-interval[{heartbeat}ms]"
+            );
         return (TimeSpan.FromMilliseconds(heartbeat), TimeSpan.FromMilliseconds(election));
     }
 
     /// <summary>A directory that cannot be read is reported when the log is opened.</summary>
-    private static bool HasLog(string walDirectory) => HasSegments(walDirectory) || HasSegments(TakeoverFiles.ConvertedLog(walDirectory));
+    private static bool HasLog(string walDirectory) =>
+        HasSegments(walDirectory) || HasSegments(TakeoverFiles.ConvertedLog(walDirectory));
 
     private static bool HasSegments(string directory) =>
-        Directory.Exists(directory) && Directory.EnumerateFiles(directory, "*.wal", new EnumerationOptions { IgnoreInaccessible = true }).Any();
+        Directory.Exists(directory)
+        && Directory.EnumerateFiles(directory, "*.wal", new EnumerationOptions { IgnoreInaccessible = true }).Any();
 
-    private static bool ReadJoins(Settings settings) => settings.Word(InitialClusterStateFlag) switch
-    {
-        "new" => false,
-        "existing" => true,
-        var other => throw (settings.ConfigFilePath is null
-            ? settings.Invalid(InitialClusterStateFlag, "invalid value")
-            : new ConfigurationException($"unexpected clusterState \"{other}\"") { Setting = "initial-cluster-state" }),
-    };
+    private static bool ReadJoins(Settings settings) =>
+        settings.Word(InitialClusterStateFlag) switch
+        {
+            "new" => false,
+            "existing" => true,
+            var other => throw (
+                settings.ConfigFilePath is null
+                    ? settings.Invalid(InitialClusterStateFlag, "invalid value")
+                    : new ConfigurationException($"unexpected clusterState \"{other}\"")
+                    {
+                        Setting = "initial-cluster-state",
+                    }
+            ),
+        };
 
     /// <summary>As in etcd, the two flags may differ for a member that joins: the cluster knows it by the URLs in --initial-cluster.</summary>
-    private static IReadOnlyList<string> UrlsOfJoiningMember(Settings settings, string name, IReadOnlyList<string> added, IReadOnlyList<string> advertised)
+    private static IReadOnlyList<string> UrlsOfJoiningMember(
+        Settings settings,
+        string name,
+        IReadOnlyList<string> added,
+        IReadOnlyList<string> advertised
+    )
     {
         if (OwnUrls.Difference(name, added, advertised) is not { } difference)
             return advertised;
@@ -179,7 +235,12 @@ internal static class ServerOptionsReader
     /// flag is then only a warning; etcd does not read the flag at all.
     /// </summary>
     private static Dictionary<string, IReadOnlyList<string>> ReadClusterOfNewMember(
-        Settings settings, string name, IReadOnlyList<string> advertised, bool joins, bool hasLog)
+        Settings settings,
+        string name,
+        IReadOnlyList<string> advertised,
+        bool joins,
+        bool hasLog
+    )
     {
         try
         {
@@ -192,15 +253,31 @@ internal static class ServerOptionsReader
         }
     }
 
-    private static Dictionary<string, IReadOnlyList<string>> ReadCluster(Settings settings, string name, IReadOnlyList<string> advertised, bool joins)
+    private static Dictionary<string, IReadOnlyList<string>> ReadCluster(
+        Settings settings,
+        string name,
+        IReadOnlyList<string> advertised,
+        bool joins
+    )
     {
-        var text = ListsMembers(settings, name) ? settings.Get(InitialClusterFlag) : string.Join(',', advertised.Select(url => $"{name}={url}"));
+        var text = ListsMembers(settings, name)
+            ? settings.Get(InitialClusterFlag)
+            : string.Join(',', advertised.Select(url => $"{name}={url}"));
         var cluster = ParseCluster(text, name);
         if (!cluster.TryGetValue(name, out var own))
-            throw new ConfigurationException($"couldn't find local name \"{name}\" in the initial cluster configuration") { Setting = "initial-cluster" };
+            throw new ConfigurationException(
+                $"couldn't find local name \"{name}\" in the initial cluster configuration"
+            )
+            {
+                Setting = "initial-cluster",
+            };
         if (!joins)
             CheckOwnUrls(name, own, advertised);
-        return cluster.ToDictionary(entry => entry.Key, entry => (IReadOnlyList<string>)entry.Value.Order(StringComparer.Ordinal).ToArray(), StringComparer.Ordinal);
+        return cluster.ToDictionary(
+            entry => entry.Key,
+            entry => (IReadOnlyList<string>)entry.Value.Order(StringComparer.Ordinal).ToArray(),
+            StringComparer.Ordinal
+        );
     }
 
     /// <summary>
@@ -208,7 +285,9 @@ internal static class ServerOptionsReader
     /// is written out. An empty value without discovery is an error, because the member would found a cluster of its own.
     /// </summary>
     private static bool ListsMembers(Settings settings, string name) =>
-        settings.IsSet(InitialClusterFlag) && !settings.HasValue(DiscoverySrvFlag) && !settings.HasValue(DiscoveryEndpointsFlag)
+        settings.IsSet(InitialClusterFlag)
+        && !settings.HasValue(DiscoverySrvFlag)
+        && !settings.HasValue(DiscoveryEndpointsFlag)
         && (name == NameFlag.Default || settings.Get(InitialClusterFlag) != InitialClusterFlag.Default);
 
     /// <summary>Parses name=url,name=url. A member with several URLs is listed once for each.</summary>
@@ -222,7 +301,11 @@ internal static class ServerOptionsReader
             if (equals <= 0)
                 throw new ConfigurationException($"--initial-cluster: \"{pair}\" must have the form name=url");
             var (member, given) = (pair[..equals], pair[(equals + 1)..]);
-            var url = (member == self ? ServerUrl.Parse("initial-cluster", given) : ServerUrl.ParseOther("initial-cluster", given)).Url;
+            var url = (
+                member == self
+                    ? ServerUrl.Parse("initial-cluster", given)
+                    : ServerUrl.ParseOther("initial-cluster", given)
+            ).Url;
             if (!seen.Add(url))
                 throw new ConfigurationException($"--initial-cluster: duplicate url {url} in cluster config");
             if (!cluster.TryGetValue(member, out var urls))
@@ -235,7 +318,10 @@ internal static class ServerOptionsReader
 
     private static void CheckOwnUrls(string name, List<string> own, IReadOnlyList<string> advertised)
     {
-        var mine = advertised.Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url).Url).Distinct(StringComparer.Ordinal).ToArray();
+        var mine = advertised
+            .Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url).Url)
+            .Distinct(StringComparer.Ordinal)
+            .ToArray();
         // If one list has a host name and the other an address, they are compared later, because a DNS lookup takes time.
         if (!SameMember.IsPossible(own, mine) && OwnUrls.Difference(name, own, mine) is { } difference)
             throw new ConfigurationException(difference);
@@ -247,24 +333,40 @@ internal static class ServerOptionsReader
         foreach (var endpoint in settings.Get(flag).Select(url => ServerUrl.Parse(flag.Name, url)))
         {
             // A URL may be listed twice: a template with the machine's address and 127.0.0.1 can produce the same one. With port 0, each is a new port.
-            if ((endpoint.IsUnix || endpoint.Port > 0) && endpoints.Exists(other => other.Scheme == endpoint.Scheme && other.IsAtSamePlace(endpoint)))
+            if (
+                (endpoint.IsUnix || endpoint.Port > 0)
+                && endpoints.Exists(other => other.Scheme == endpoint.Scheme && other.IsAtSamePlace(endpoint))
+            )
                 continue;
             if (!endpoint.IsUnix)
                 endpoint.BindAddress(flag.Name);
             if (endpoint.IsTls && !tls.HasCertificate)
-                throw new ConfigurationException($"--{flag.Name}: {endpoint.Url} needs a certificate and a key ({(flag == ListenPeerUrlsFlag ? "--peer-cert-file, --peer-key-file" : "--cert-file, --key-file")})");
+                throw new ConfigurationException(
+                    $"--{flag.Name}: {endpoint.Url} needs a certificate and a key ({(flag == ListenPeerUrlsFlag ? "--peer-cert-file, --peer-key-file" : "--cert-file, --key-file")})"
+                );
             endpoints.Add(endpoint);
         }
 
         // In etcd, "localhost" is only 127.0.0.1, so people add [::1]. Here it is both.
         var named = endpoints.FindAll(static endpoint => endpoint is { Host: "localhost", Port: > 0 });
-        endpoints.RemoveAll(endpoint => endpoint.Host == "::1" && named.Exists(other => (other.Scheme, other.Port) == (endpoint.Scheme, endpoint.Port)));
+        endpoints.RemoveAll(endpoint =>
+            endpoint.Host == "::1"
+            && named.Exists(other => (other.Scheme, other.Port) == (endpoint.Scheme, endpoint.Port))
+        );
         return endpoints;
     }
 
-    private static IReadOnlyList<string> ReadAdvertised(Settings settings, ServerFlag<string[]> flag, ServerFlag<string[]> listenFlag)
+    private static IReadOnlyList<string> ReadAdvertised(
+        Settings settings,
+        ServerFlag<string[]> flag,
+        ServerFlag<string[]> listenFlag
+    )
     {
-        var given = settings.Get(flag).Select(url => ServerUrl.Parse(flag.Name, url).Url).Distinct(StringComparer.Ordinal).ToArray();
+        var given = settings
+            .Get(flag)
+            .Select(url => ServerUrl.Parse(flag.Name, url).Url)
+            .Distinct(StringComparer.Ordinal)
+            .ToArray();
         foreach (var url in given)
         {
             // Only a warning, because earlier versions started with such URLs.
@@ -281,18 +383,31 @@ internal static class ServerOptionsReader
     /// <summary>Values that etcd removed after 3.5.</summary>
     private static void CheckFormerChoices(Settings settings)
     {
-        if (settings.Get(V2DeprecationFlag).Split(',').Any(static stage => stage is not ("write-only" or "write-only-skip-check" or "write-only-drop-data" or "gone")))
+        if (
+            settings
+                .Get(V2DeprecationFlag)
+                .Split(',')
+                .Any(static stage =>
+                    stage is not ("write-only" or "write-only-skip-check" or "write-only-drop-data" or "gone")
+                )
+        )
             throw settings.Invalid(V2DeprecationFlag, "invalid value");
         if (settings.Get(DiscoveryFallbackFlag) is not ("exit" or "proxy"))
             throw settings.Invalid(DiscoveryFallbackFlag, "invalid value");
         if (settings.Get(DiscoveryFallbackFlag) == "proxy")
-            throw new ConfigurationException("v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\"");
+            throw new ConfigurationException(
+                "v2 proxy is deprecated, and --discovery-fallback can't be configured as \"proxy\""
+            );
     }
 
     private static string ReadChoice(Settings settings, ServerFlag<string> flag, params ReadOnlySpan<string> choices)
     {
         var value = settings.WordOrDefault(flag);
-        return choices.Contains(value) ? value : throw new ConfigurationException($"--{flag.Name}: unknown value \"{value}\" (must be one of: {string.Join(", ", choices!)})");
+        return choices.Contains(value)
+            ? value
+            : throw new ConfigurationException(
+                $"--{flag.Name}: unknown value \"{value}\" (must be one of: {string.Join(", ", choices!)})"
+            );
     }
 
     private static bool ReadMeasuresCalls(Settings settings)

@@ -19,12 +19,16 @@ internal sealed record ServerUrl(string Scheme, string Host, int Port, string Ur
     /// <summary>Parses a URL of this member. It may have the host 0.0.0.0 or the port 0, with which other members cannot connect.</summary>
     /// <exception cref="ConfigurationException">etcd does not accept the URL.</exception>
     public static ServerUrl Parse(string flag, string url) =>
-        MemberUrl.TryReadOwn(MemberUrl.WithoutSlash(url), out var read, out var problem) ? Of(read) : throw Refusal(flag, problem);
+        MemberUrl.TryReadOwn(MemberUrl.WithoutSlash(url), out var read, out var problem)
+            ? Of(read)
+            : throw Refusal(flag, problem);
 
     /// <summary>Parses a URL of another member, to which this one connects.</summary>
     /// <exception cref="ConfigurationException">It is not possible to connect to the URL.</exception>
     public static ServerUrl ParseOther(string flag, string url) =>
-        MemberUrl.TryRead(MemberUrl.WithoutSlash(url), out var read, out var problem) ? Of(read) : throw Refusal(flag, problem);
+        MemberUrl.TryRead(MemberUrl.WithoutSlash(url), out var read, out var problem)
+            ? Of(read)
+            : throw Refusal(flag, problem);
 
     /// <summary>The address to listen on. The host must be an IP address or "localhost".</summary>
     public IPAddress BindAddress(string flag)

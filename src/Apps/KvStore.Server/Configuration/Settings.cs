@@ -13,9 +13,7 @@ internal sealed class Settings
     private readonly List<string> _warnings = [];
     private ParseResult? _line;
 
-    private Settings()
-    {
-    }
+    private Settings() { }
 
     /// <summary>Warnings for the operator. The member starts in spite of them.</summary>
     public IReadOnlyList<string> Warnings => _warnings;
@@ -66,9 +64,19 @@ internal sealed class Settings
         }
         catch (ConfigurationException problem) when (ConfigFilePath is not null && !problem.NamesFileFlag)
         {
-            var lines = _values.Where(value => value.Key == problem.Setting || Names(problem.Message, value.Key)).Select(static value => value.Value.Line).Order().ToArray();
+            var lines = _values
+                .Where(value => value.Key == problem.Setting || Names(problem.Message, value.Key))
+                .Select(static value => value.Value.Line)
+                .Order()
+                .ToArray();
             var place = lines.Length == 0 ? "" : $"line {string.Join(" and ", lines)}: ";
-            throw new ConfigurationException($"--{ConfigFileFlag.Name}: {ConfigFilePath}: {place}{problem.Message}", problem.ExitCode) { NamesFileFlag = true };
+            throw new ConfigurationException(
+                $"--{ConfigFileFlag.Name}: {ConfigFilePath}: {place}{problem.Message}",
+                problem.ExitCode
+            )
+            {
+                NamesFileFlag = true,
+            };
         }
     }
 
@@ -103,9 +111,19 @@ internal sealed class Settings
     public ConfigurationException Invalid(ServerFlag flag, string reason, string kind = "") =>
         _values.GetValueOrDefault(flag.Name, new GivenValue(flag.Default, ValueSource.CommandLine)) switch
         {
-            { Source: ValueSource.File } given => new ConfigurationException($"invalid value \"{given.Text}\" for {flag.Name}: {reason}") { Setting = flag.Name },
-            { Source: ValueSource.Environment } given => new ConfigurationException($"invalid value \"{given.Text}\" for {flag.Variable}: {reason}"),
-            { } given => new ConfigurationException($"invalid {kind}value \"{given.Text}\" for {(kind.Length == 0 ? "flag " : "")}-{flag.Name}: {reason}", 2),
+            { Source: ValueSource.File } given => new ConfigurationException(
+                $"invalid value \"{given.Text}\" for {flag.Name}: {reason}"
+            )
+            {
+                Setting = flag.Name,
+            },
+            { Source: ValueSource.Environment } given => new ConfigurationException(
+                $"invalid value \"{given.Text}\" for {flag.Variable}: {reason}"
+            ),
+            { } given => new ConfigurationException(
+                $"invalid {kind}value \"{given.Text}\" for {(kind.Length == 0 ? "flag " : "")}-{flag.Name}: {reason}",
+                2
+            ),
         };
 
     private void TakeFile(string path)
@@ -117,7 +135,8 @@ internal sealed class Settings
             _values[name] = new GivenValue(value, ValueSource.File, content.Lines[name]);
     }
 
-    private static bool Names(string text, string name) => text.Split(' ', ',', ':', '=', '[', '(', ')').Contains("--" + name);
+    private static bool Names(string text, string name) =>
+        text.Split(' ', ',', ':', '=', '[', '(', ')').Contains("--" + name);
 
     private void TakeEnvironment(CommandLineResult commandLine, IReadOnlyDictionary<string, string> environment)
     {
@@ -154,7 +173,8 @@ internal sealed class Settings
                 if (YieldsToNewName(old, _values[old], FeatureGatesFlag.Name))
                     continue;
                 throw new ConfigurationException(
-                    $"cannot specify both flags: --{old}={TextOf(flag)} and --feature-gates={gate}={Word(Gates.IsEnabled(gate))} at the same time, please just use --feature-gates={gate}={Word(Gates.IsEnabled(gate))}");
+                    $"cannot specify both flags: --{old}={TextOf(flag)} and --feature-gates={gate}={Word(Gates.IsEnabled(gate))} at the same time, please just use --feature-gates={gate}={Word(Gates.IsEnabled(gate))}"
+                );
             }
 
             Gates = Gates.With(gate, Get(flag));
@@ -177,7 +197,9 @@ internal sealed class Settings
             if (_values.TryAdd(name, value))
                 _warnings.Add($"--{old} is deprecated: use --{name}");
             else if (!YieldsToNewName(old, value, name))
-                throw new ConfigurationException($"cannot set --{old} and --{name} at the same time, please use --{name} only");
+                throw new ConfigurationException(
+                    $"cannot set --{old} and --{name} at the same time, please use --{name} only"
+                );
         }
     }
 
@@ -200,7 +222,8 @@ internal sealed class Settings
         if (ways.Count(HasValue) > 1)
         {
             throw new ConfigurationException(
-                "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\"");
+                "multiple discovery or bootstrap flags are set. Choose one of \"initial-cluster\", \"discovery-endpoints\" or \"discovery-srv\""
+            );
         }
 
         if (HasValue(DiscoveryTokenFlag) != HasValue(DiscoveryEndpointsFlag))
@@ -260,8 +283,10 @@ internal static class VariableValue
         if (value is ['"', .., '"'] or ['\'', .., '\''])
             value = value[1..^1];
         // If the member was started with the uncleaned value before, its data is in a directory with that name.
-        return new[] { written, written.Trim() }.FirstOrDefault(former => former != value && IsDirectory(former)) ?? value;
+        return new[] { written, written.Trim() }.FirstOrDefault(former => former != value && IsDirectory(former))
+            ?? value;
     }
 
-    private static bool IsDirectory(string value) => value.Length > 0 && (Directory.Exists(value) || Directory.Exists(value + ".etcd"));
+    private static bool IsDirectory(string value) =>
+        value.Length > 0 && (Directory.Exists(value) || Directory.Exists(value + ".etcd"));
 }

@@ -15,7 +15,11 @@ internal static class TopSettings
 
     public static TopOptions Read(Settings settings, MemoryBudget memory)
     {
-        var (bytes, depth, delimiter) = (settings.Get(TopBufferBytesFlag), settings.Get(MetricsPrefixDepthFlag), settings.Get(MetricsPrefixDelimiterFlag));
+        var (bytes, depth, delimiter) = (
+            settings.Get(TopBufferBytesFlag),
+            settings.Get(MetricsPrefixDepthFlag),
+            settings.Get(MetricsPrefixDelimiterFlag)
+        );
         if (bytes is not (0 or (>= BufferBytesMin and <= BufferBytesMax)))
             throw settings.Invalid(TopBufferBytesFlag, $"must be 0, or {BufferBytesMin} to {BufferBytesMax}");
         if (depth is < 0 or > TopOptions.DepthMax)
@@ -23,6 +27,11 @@ internal static class TopSettings
         if (Encoding.UTF8.GetByteCount(delimiter) is 0 or > TopOptions.DelimiterBytesMax)
             throw settings.Invalid(MetricsPrefixDelimiterFlag, $"must have 1 to {TopOptions.DelimiterBytesMax} bytes");
         var bufferBytes = settings.IsSet(TopBufferBytesFlag) ? (int)bytes : memory.BufferBytes((int)bytes, share: 32);
-        return new TopOptions { BufferBytes = bufferBytes, MetricsDepth = (int)depth, MetricsDelimiter = delimiter };
+        return new TopOptions
+        {
+            BufferBytes = bufferBytes,
+            MetricsDepth = (int)depth,
+            MetricsDelimiter = delimiter,
+        };
     }
 }

@@ -20,16 +20,35 @@ internal sealed record TracingSettings(Uri Collector, string ServiceName, string
             return null;
         var rate = settings.Get(DistributedTracingSamplingRateFlag);
         if (rate < 0)
-            throw new ConfigurationException("error in tracing config: tracing sampling rate must be positive") { Setting = "distributed-tracing-sampling-rate" };
+            throw new ConfigurationException("error in tracing config: tracing sampling rate must be positive")
+            {
+                Setting = "distributed-tracing-sampling-rate",
+            };
         if (rate > Million)
-            throw new ConfigurationException(string.Create(CultureInfo.InvariantCulture, $"error in tracing config: tracing sampling rate must be less than or equal to {Million}")) { Setting = "distributed-tracing-sampling-rate" };
+            throw new ConfigurationException(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"error in tracing config: tracing sampling rate must be less than or equal to {Million}"
+                )
+            )
+            {
+                Setting = "distributed-tracing-sampling-rate",
+            };
         var address = settings.Get(DistributedTracingAddressFlag);
-        if (!Uri.TryCreate("http://" + address, UriKind.Absolute, out var collector) || collector.Port is <= IPEndPoint.MinPort or > IPEndPoint.MaxPort)
+        if (
+            !Uri.TryCreate("http://" + address, UriKind.Absolute, out var collector)
+            || collector.Port is <= IPEndPoint.MinPort or > IPEndPoint.MaxPort
+        )
         {
             settings.Warn($"--distributed-tracing-address={address} is not a host and a port; sending no traces");
             return null;
         }
 
-        return new TracingSettings(collector, settings.Get(DistributedTracingServiceNameFlag), settings.Get(DistributedTracingInstanceIdFlag), rate);
+        return new TracingSettings(
+            collector,
+            settings.Get(DistributedTracingServiceNameFlag),
+            settings.Get(DistributedTracingInstanceIdFlag),
+            rate
+        );
     }
 }

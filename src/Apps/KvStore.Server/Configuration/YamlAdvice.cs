@@ -18,7 +18,9 @@ internal static class YamlAdvice
         }
 
         // For a tab, the parser names the first line of the block.
-        var tabbed = Array.FindIndex(lines, static written => written.TrimStart(' ') is ['\t', .. var rest] && rest.Trim() is not ("" or ['#', ..]));
+        var tabbed = Array.FindIndex(lines, static written =>
+            written.TrimStart(' ') is ['\t', .. var rest] && rest.Trim() is not ("" or ['#', ..])
+        );
         return tabbed < 0 ? null : (tabbed + 1, "indent with spaces, not with a tab");
     }
 
@@ -32,6 +34,10 @@ internal static class YamlAdvice
             return "the whole line is in quotation marks, which spreadsheets add; remove them";
         if (written is [.., ',' or ';'] && written.TrimEnd(',', ';') is "" or [.., ':'])
             return "remove the separators at the end of the line, which spreadsheets add";
-        return written.Split(':', 2) is [var key, [not ' ', ..]] && ConfigFileKeys.FlagOf(key.ToLowerInvariant()) is not null ? $"write a space after \"{key}:\"" : null;
+        return
+            written.Split(':', 2) is [var key, [not ' ', ..]]
+            && ConfigFileKeys.FlagOf(key.ToLowerInvariant()) is not null
+            ? $"write a space after \"{key}:\""
+            : null;
     }
 }

@@ -8,7 +8,8 @@ namespace KvStore.Server;
 /// </summary>
 internal static class YamlNumber
 {
-    private const NumberStyles Decimal = NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
+    private const NumberStyles Decimal =
+        NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
 
     /// <summary>
     /// Null for a text that is not a whole number or has two meanings: 0100 is 64 in YAML 1.1 and 100 in YAML 1.2, and 10.000 is ten thousand in many
@@ -22,14 +23,24 @@ internal static class YamlNumber
             return null;
         if (unsigned.Length > 2 && unsigned[0] == '0' && char.ToLowerInvariant(unsigned[1]) is 'x' or 'o' or 'b')
             return InBase(unsigned) is { } value ? (digits[0] == '-' ? -(decimal)value : value) : null;
-        if (!decimal.TryParse(digits, Decimal, CultureInfo.InvariantCulture, out var number) || number != decimal.Truncate(number))
+        if (
+            !decimal.TryParse(digits, Decimal, CultureInfo.InvariantCulture, out var number)
+            || number != decimal.Truncate(number)
+        )
             return null;
-        return IsOctalToo(unsigned, number) || IsGrouped(unsigned) || IsShortened(unsigned) ? null : decimal.Truncate(number);
+        return IsOctalToo(unsigned, number) || IsGrouped(unsigned) || IsShortened(unsigned)
+            ? null
+            : decimal.Truncate(number);
     }
 
     private static ulong? InBase(string text)
     {
-        var bits = char.ToLowerInvariant(text[1]) switch { 'x' => 4, 'o' => 3, _ => 1 };
+        var bits = char.ToLowerInvariant(text[1]) switch
+        {
+            'x' => 4,
+            'o' => 3,
+            _ => 1,
+        };
         ulong value = 0;
         foreach (var digit in text.AsSpan(2))
         {
@@ -43,7 +54,10 @@ internal static class YamlNumber
     }
 
     private static bool IsOctalToo(string digits, decimal number) =>
-        digits.Length > 1 && digits[0] == '0' && !digits.AsSpan().ContainsAnyExceptInRange('0', '7') && InBase("0o" + digits) != Math.Abs(number);
+        digits.Length > 1
+        && digits[0] == '0'
+        && !digits.AsSpan().ContainsAnyExceptInRange('0', '7')
+        && InBase("0o" + digits) != Math.Abs(number);
 
     private static bool IsShortened(string digits) => digits is [_, '.', _, _, 'E', '+', _, _];
 

@@ -27,14 +27,17 @@ internal sealed class Registry : IDisposable
     public Registry(DiscoverySettings settings)
     {
         _settings = settings;
-        _channel = new GrpcChannel(settings.Endpoints, new GrpcChannelOptions
-        {
-            Tls = settings.Tls,
-            ConnectTimeout = settings.DialTimeout,
-            KeepAliveTime = settings.KeepAliveTime > TimeSpan.Zero ? settings.KeepAliveTime : null,
-            KeepAliveTimeout = settings.KeepAliveTimeout,
-            ReceiveBytesMax = AnswerBytesMax,
-        });
+        _channel = new GrpcChannel(
+            settings.Endpoints,
+            new GrpcChannelOptions
+            {
+                Tls = settings.Tls,
+                ConnectTimeout = settings.DialTimeout,
+                KeepAliveTime = settings.KeepAliveTime > TimeSpan.Zero ? settings.KeepAliveTime : null,
+                KeepAliveTimeout = settings.KeepAliveTimeout,
+                ReceiveBytesMax = AnswerBytesMax,
+            }
+        );
         _folder = $"/_etcd/registry/{settings.Token}/";
         _options = new CallOptions { Timeout = settings.RequestTimeout };
     }
@@ -46,7 +49,13 @@ internal sealed class Registry : IDisposable
             return;
         var request = new AuthenticateRequest { Name = _settings.User, Password = _settings.Password };
         var plain = new CallOptions { Timeout = _settings.RequestTimeout };
-        var answer = await _channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser, plain, stop);
+        var answer = await _channel.UnaryAsync(
+            "/etcdserverpb.Auth/Authenticate",
+            request,
+            AuthenticateResponse.Parser,
+            plain,
+            stop
+        );
         var headers = new Metadata();
         headers.Add("token", answer.Token);
         _options = plain with { Headers = headers };
@@ -55,7 +64,10 @@ internal sealed class Registry : IDisposable
     /// <summary>Null if the key does not exist.</summary>
     public async Task<string?> ReadSizeAsync(CancellationToken stop)
     {
-        var answer = await RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(_folder + "_config/size") }, stop);
+        var answer = await RangeAsync(
+            new RangeRequest { Key = ByteString.CopyFromUtf8(_folder + "_config/size") },
+            stop
+        );
         return answer.Kvs.Count == 0 ? null : answer.Kvs[0].Value.ToStringUtf8();
     }
 
@@ -64,11 +76,16 @@ internal sealed class Registry : IDisposable
     {
         var prefix = _folder + "members/";
         // The prefix ends with '/', and '0' is the next character, so this is the range of all keys with the prefix.
-        var request = new RangeRequest { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = ByteString.CopyFromUtf8(prefix[..^1] + "0") };
+        var request = new RangeRequest
+        {
+            Key = ByteString.CopyFromUtf8(prefix),
+            RangeEnd = ByteString.CopyFromUtf8(prefix[..^1] + "0"),
+        };
         var answer = await RangeAsync(request, stop);
         return
         [
-            .. answer.Kvs.OrderBy(entry => entry.CreateRevision)
+            .. answer
+                .Kvs.OrderBy(entry => entry.CreateRevision)
                 .Select(entry => (entry.Key.ToStringUtf8()[prefix.Length..].Trim(), entry.Value.ToStringUtf8().Trim()))
                 .Where(entry => entry.Item2.Contains('=', StringComparison.Ordinal)),
         ];
@@ -76,7 +93,11 @@ internal sealed class Registry : IDisposable
 
     public async Task RegisterAsync(MemberId self, string member, CancellationToken stop)
     {
-        var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{_folder}members/{self}"), Value = ByteString.CopyFromUtf8(member) };
+        var put = new PutRequest
+        {
+            Key = ByteString.CopyFromUtf8($"{_folder}members/{self}"),
+            Value = ByteString.CopyFromUtf8(member),
+        };
         await _channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser, _options, stop);
     }
 

@@ -19,33 +19,60 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
     private static readonly TimeSpan _askAfter = TimeSpan.FromMilliseconds(250);
 
     /// <exception cref="StartException">The size is missing or invalid, or the cluster is full.</exception>
-    public async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> JoinAsync(ServerOptions options, DiscoverySettings discovery, CancellationToken stop)
+    public async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> JoinAsync(
+        ServerOptions options,
+        DiscoverySettings discovery,
+        CancellationToken stop
+    )
     {
         var own = options.InitialCluster[options.Name];
         var self = MemberIdentity.OfFounder(own, discovery.Token);
         var text = string.Join(',', own.Select(url => $"{options.Name}={url}"));
         using var registry = new Registry(discovery);
         await RetryAsync("cluster status check", registry, () => LookAsync(registry, self, stop), stop);
-        await RetryAsync("register member itself", registry, async () =>
-        {
-            await registry.RegisterAsync(self, text, stop);
-            return true;
-        }, stop);
-        logger.Info("registered this member at the discovery service", ("discovery-token", discovery.Token), ("member-id", self.ToString()), ("member", text));
+        await RetryAsync(
+            "register member itself",
+            registry,
+            async () =>
+            {
+                await registry.RegisterAsync(self, text, stop);
+                return true;
+            },
+            stop
+        );
+        logger.Info(
+            "registered this member at the discovery service",
+            ("discovery-token", discovery.Token),
+            ("member-id", self.ToString()),
+            ("member", text)
+        );
 
-        for (var known = 0; ;)
+        for (var known = 0; ; )
         {
-            var (size, members) = await RetryAsync("cluster status check", registry, () => LookAsync(registry, self, stop), stop);
+            var (size, members) = await RetryAsync(
+                "cluster status check",
+                registry,
+                () => LookAsync(registry, self, stop),
+                stop
+            );
             if (members.Count >= size)
                 return Parse(members.Take(size), options.Name);
             if (members.Count != known)
-                logger.Info("waiting for peers from discovery service", ("cluster-size", size), ("found-peers", members.Count));
+                logger.Info(
+                    "waiting for peers from discovery service",
+                    ("cluster-size", size),
+                    ("found-peers", members.Count)
+                );
             known = members.Count;
             await Task.Delay(_askAfter, time, stop);
         }
     }
 
-    private static async Task<(int Size, IReadOnlyList<string> Members)> LookAsync(Registry registry, MemberId self, CancellationToken stop)
+    private static async Task<(int Size, IReadOnlyList<string> Members)> LookAsync(
+        Registry registry,
+        MemberId self,
+        CancellationToken stop
+    )
     {
         var text = await registry.ReadSizeAsync(stop) ?? throw Failure("discovery: size key not found");
         // TOB-014: the size may be any text.
@@ -53,7 +80,9 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
             throw Failure("discovery: size key is bad");
         var members = await registry.ReadMembersAsync(stop);
         var place = members.TakeWhile(member => member.Id != self.ToString()).Count();
-        return place < size ? (size, [.. members.Select(member => member.Member)]) : throw Failure("discovery: cluster is full");
+        return place < size
+            ? (size, [.. members.Select(member => member.Member)])
+            : throw Failure("discovery: cluster is full");
     }
 
     private async Task<T> RetryAsync<T>(string step, Registry registry, Func<Task<T>> attempt, CancellationToken stop)
@@ -70,7 +99,12 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
             {
                 stop.ThrowIfCancellationRequested();
                 var pause = TimeSpan.FromSeconds(1 << Math.Min(failures, DoublingsMax));
-                logger.Warn("retry connecting to discovery service", ("reason", step), ("backoff", pause), ("error", exception.Message));
+                logger.Warn(
+                    "retry connecting to discovery service",
+                    ("reason", step),
+                    ("backoff", pause),
+                    ("error", exception.Message)
+                );
                 await Task.Delay(pause, time, stop);
             }
         }
@@ -80,12 +114,20 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
     {
         try
         {
-            return ServerOptionsReader.ParseCluster(string.Join(',', members), self)
-                .ToDictionary(entry => entry.Key, entry => (IReadOnlyList<string>)entry.Value.Order(StringComparer.Ordinal).ToArray(), StringComparer.Ordinal);
+            return ServerOptionsReader
+                .ParseCluster(string.Join(',', members), self)
+                .ToDictionary(
+                    entry => entry.Key,
+                    entry => (IReadOnlyList<string>)entry.Value.Order(StringComparer.Ordinal).ToArray(),
+                    StringComparer.Ordinal
+                );
         }
         catch (ConfigurationException exception)
         {
-            throw new StartException($"failed to join discovery cluster (discovery: invalid peer URL): {exception.Message}", exception);
+            throw new StartException(
+                $"failed to join discovery cluster (discovery: invalid peer URL): {exception.Message}",
+                exception
+            );
         }
     }
 

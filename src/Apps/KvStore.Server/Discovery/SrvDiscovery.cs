@@ -22,10 +22,18 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
     /// <summary>The pause before the second attempt. It doubles each time.</summary>
     private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(1);
 
-    private static readonly (string Scheme, string Service)[] _services = [("https", "etcd-server-ssl"), ("http", "etcd-server")];
+    private static readonly (string Scheme, string Service)[] _services =
+    [
+        ("https", "etcd-server-ssl"),
+        ("http", "etcd-server"),
+    ];
 
     /// <exception cref="StartException">There are no records, or none for this member.</exception>
-    public async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> FindAsync(ServerOptions options, SrvDomain domain, CancellationToken stop)
+    public async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> FindAsync(
+        ServerOptions options,
+        SrvDomain domain,
+        CancellationToken stop
+    )
     {
         var started = time.GetTimestamp();
         for (var pause = _firstPause; ; pause *= 2)
@@ -38,19 +46,33 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
             {
                 var left = _patience - time.GetElapsedTime(started);
                 if (left <= TimeSpan.Zero)
-                    throw new StartException($"--discovery-srv: {domain.Name} has no SRV records of members: {unanswered.Message}", unanswered);
+                    throw new StartException(
+                        $"--discovery-srv: {domain.Name} has no SRV records of members: {unanswered.Message}",
+                        unanswered
+                    );
                 pause = pause < left ? pause : left;
-                logger.Warn("failed to resolve during SRV discovery", ("domain", domain.Name), ("error", unanswered.Message), ("backoff", pause));
+                logger.Warn(
+                    "failed to resolve during SRV discovery",
+                    ("domain", domain.Name),
+                    ("error", unanswered.Message),
+                    ("backoff", pause)
+                );
                 await Task.Delay(pause, time, stop);
             }
         }
     }
 
     /// <exception cref="IOException">No name server answers.</exception>
-    private async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> LookAsync(ServerOptions options, SrvDomain domain, CancellationToken stop)
+    private async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> LookAsync(
+        ServerOptions options,
+        SrvDomain domain,
+        CancellationToken stop
+    )
     {
         var own = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var endpoint in options.AdvertisePeer.Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url)))
+        foreach (
+            var endpoint in options.AdvertisePeer.Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url))
+        )
         {
             foreach (var address in await AddressesAsync(endpoint.Host, stop))
                 own.Add(Key(endpoint.Scheme, address, endpoint.Port));
@@ -83,15 +105,36 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
             throw new StartException($"--discovery-srv: {domain.Name} has no SRV records of members{problem}");
         if (!cluster.ContainsKey(options.Name))
             throw new StartException($"cannot find local etcd member \"{options.Name}\" in SRV records");
-        return cluster.ToDictionary(entry => entry.Key, entry => (IReadOnlyList<string>)entry.Value.Order(StringComparer.Ordinal).ToArray(), StringComparer.Ordinal);
+        return cluster.ToDictionary(
+            entry => entry.Key,
+            entry => (IReadOnlyList<string>)entry.Value.Order(StringComparer.Ordinal).ToArray(),
+            StringComparer.Ordinal
+        );
     }
 
     private async Task AddAsync(
-        Dictionary<string, List<string>> cluster, HashSet<string> own, string scheme, SrvRecord record, string name, CancellationToken stop)
+        Dictionary<string, List<string>> cluster,
+        HashSet<string> own,
+        string scheme,
+        SrvRecord record,
+        string name,
+        CancellationToken stop
+    )
     {
-        if (!MemberUrl.TryRead(string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}"), out var url, out var problem))
+        if (
+            !MemberUrl.TryRead(
+                string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}"),
+                out var url,
+                out var problem
+            )
+        )
         {
-            logger.Warn("ignoring an SRV record with an invalid target", ("target", record.Target), ("port", record.Port), ("error", problem));
+            logger.Warn(
+                "ignoring an SRV record with an invalid target",
+                ("target", record.Target),
+                ("port", record.Port),
+                ("error", problem)
+            );
             return;
         }
 

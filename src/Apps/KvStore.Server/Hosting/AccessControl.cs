@@ -13,14 +13,20 @@ namespace KvStore.Server;
 /// <param name="hosts">--host-whitelist. "*" or empty: any.</param>
 /// <param name="origins">--cors. "*" or empty: any.</param>
 /// <param name="certificatesName">Whether a gRPC client is the user in its certificate: client certificates are required, and authentication is on.</param>
-internal sealed class AccessControl(IReadOnlyCollection<string> hosts, IReadOnlyCollection<string> origins, Func<bool> certificatesName)
+internal sealed class AccessControl(
+    IReadOnlyCollection<string> hosts,
+    IReadOnlyCollection<string> origins,
+    Func<bool> certificatesName
+)
 {
     private const string Any = "*";
 
     // etcd's text. Clients compare it.
-    private const string IgnoredName = "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
+    private const string IgnoredName =
+        "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
 
-    private const string OtherOrigin = "Requests from this origin are not allowed. Add the origin of the web page to --cors.\n";
+    private const string OtherOrigin =
+        "Requests from this origin are not allowed. Add the origin of the web page to --cors.\n";
 
     /// <summary>Answers refused requests and CORS preflight requests, and passes all other requests to <paramref name="next"/>.</summary>
     public Task InvokeAsync(HttpContext http, RequestDelegate next)
@@ -41,25 +47,34 @@ internal sealed class AccessControl(IReadOnlyCollection<string> hosts, IReadOnly
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
         // A browser sends a POST of plain text and opens a WebSocket without asking first, so missing headers would stop neither.
-        return origin.Length == 0 || IsAllowed(origins, origin) ? next(http) : WriteAsync(http, StatusCodes.Status403Forbidden, OtherOrigin);
+        return origin.Length == 0 || IsAllowed(origins, origin)
+            ? next(http)
+            : WriteAsync(http, StatusCodes.Status403Forbidden, OtherOrigin);
     }
 
     /// <summary>etcd lists an IPv6 address without its brackets.</summary>
-    private bool IsAllowedHost(string host) => IsAllowed(hosts, host) || (host is ['[', .. var address, ']'] && IsAllowed(hosts, address));
+    private bool IsAllowedHost(string host) =>
+        IsAllowed(hosts, host) || (host is ['[', .. var address, ']'] && IsAllowed(hosts, address));
 
-    private static bool IsAllowed(IReadOnlyCollection<string> list, string name) => list.Count == 0 || list.Contains(Any) || list.Contains(name);
+    private static bool IsAllowed(IReadOnlyCollection<string> list, string name) =>
+        list.Count == 0 || list.Contains(Any) || list.Contains(name);
 
     /// <summary>Whether a client may expect to be the user in its certificate. The JSON gateway does not support that.</summary>
     private bool IsMistakenForItsName(HttpContext http) =>
-        GrpcKestrel.IsEncrypted(http) && IsJson(http.Request.Path.Value ?? "") && certificatesName()
-        && http.Connection.ClientCertificate is { } certificate && !string.IsNullOrEmpty(CertificateNames.CommonName(certificate));
+        GrpcKestrel.IsEncrypted(http)
+        && IsJson(http.Request.Path.Value ?? "")
+        && certificatesName()
+        && http.Connection.ClientCertificate is { } certificate
+        && !string.IsNullOrEmpty(CertificateNames.CommonName(certificate));
 
     private static bool IsJson(string path) =>
-        path.StartsWith(GatewayRoutes.Prefix, StringComparison.Ordinal) || path.StartsWith(GatewayRoutes.BetaPrefix, StringComparison.Ordinal);
+        path.StartsWith(GatewayRoutes.Prefix, StringComparison.Ordinal)
+        || path.StartsWith(GatewayRoutes.BetaPrefix, StringComparison.Ordinal);
 
     private static Task RefuseHostAsync(HttpContext http)
     {
-        var text = $"The host name \"{http.Request.Host.Host}\" is not allowed over plain HTTP. Use HTTPS, or add the name to --host-whitelist.\n"
+        var text =
+            $"The host name \"{http.Request.Host.Host}\" is not allowed over plain HTTP. Use HTTPS, or add the name to --host-whitelist.\n"
             + "This keeps web pages from reaching the server by DNS rebinding (CVE-2018-5702).\n";
         return WriteAsync(http, StatusCodes.Status421MisdirectedRequest, text);
     }

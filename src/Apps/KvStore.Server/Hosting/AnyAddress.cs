@@ -17,10 +17,13 @@ internal sealed class AnyAddress(bool isIpv4Only, ILogger logger)
 
     /// <summary>The address itself, or 0.0.0.0 for [::] on a machine without IPv6.</summary>
     public static IPEndPoint Usable(IPEndPoint address) =>
-        address.Address.Equals(IPAddress.IPv6Any) && !Socket.OSSupportsIPv6 ? new IPEndPoint(IPAddress.Any, address.Port) : address;
+        address.Address.Equals(IPAddress.IPv6Any) && !Socket.OSSupportsIPv6
+            ? new IPEndPoint(IPAddress.Any, address.Port)
+            : address;
 
     /// <summary>True if a listener at this address should accept IPv6, although the address is of IPv4.</summary>
-    public bool Widens(IPEndPoint address) => address.Address.Equals(IPAddress.Any) && !isIpv4Only && Socket.OSSupportsIPv6;
+    public bool Widens(IPEndPoint address) =>
+        address.Address.Equals(IPAddress.Any) && !isIpv4Only && Socket.OSSupportsIPv6;
 
     /// <exception cref="SocketException">The address cannot be bound.</exception>
     public Socket Bind(IPEndPoint address, Func<EndPoint, Socket> bind)
@@ -31,7 +34,10 @@ internal sealed class AnyAddress(bool isIpv4Only, ILogger logger)
         {
             var socket = bind(new IPEndPoint(IPAddress.IPv6Any, address.Port));
             if (_loggedPorts.TryAdd(address.Port, true))
-                logger.Info("0.0.0.0 accepts IPv6, too; to stay on IPv4, set --listen-ipv4-only", ("address", address.ToString()));
+                logger.Info(
+                    "0.0.0.0 accepts IPv6, too; to stay on IPv4, set --listen-ipv4-only",
+                    ("address", address.ToString())
+                );
             return socket;
         }
         catch (SocketException refused)
@@ -39,7 +45,11 @@ internal sealed class AnyAddress(bool isIpv4Only, ILogger logger)
             // Another program may have the port for IPv6, such as a relay in front of a release that listened only on IPv4.
             var socket = bind(address);
             if (_loggedPorts.TryAdd(address.Port, true))
-                logger.Warn("cannot listen on IPv6, so 0.0.0.0 accepts only IPv4", ("address", address.ToString()), ("error", refused.Message));
+                logger.Warn(
+                    "cannot listen on IPv6, so 0.0.0.0 accepts only IPv4",
+                    ("address", address.ToString()),
+                    ("error", refused.Message)
+                );
             return socket;
         }
     }

@@ -65,7 +65,12 @@ internal sealed class AuthSetup : IDisposable
     private void OnRefused(string user, AuthRefusalReason reason)
     {
         if (_refusals.IsToBeTold(out var refused))
-            _logger.Warn("invalid authentication was requested", ("user", user), ("reason", reason.ToString()), ("refused", refused));
+            _logger.Warn(
+                "invalid authentication was requested",
+                ("user", user),
+                ("reason", reason.ToString()),
+                ("refused", refused)
+            );
     }
 }
 
@@ -111,7 +116,8 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
             tokens.Replace(files.Load());
             logger.Info("loaded new JWT signing keys; clients must log in again", ("sign-method", files.Method));
         }
-        catch (Exception unusable) when (unusable is ArgumentException or CryptographicException or IOException or UnauthorizedAccessException)
+        catch (Exception unusable)
+            when (unusable is ArgumentException or CryptographicException or IOException or UnauthorizedAccessException)
         {
             if (seen != inForce)
                 logger.Warn(Unusable, ("error", unusable.Message));

@@ -25,7 +25,13 @@ internal static class Bootstrap
 
     private static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(200);
 
-    public static async Task<BootstrapPlan> PlanAsync(ServerOptions options, bool hasLog, TlsClientOptions? tls, ILogger logger, CancellationToken stop)
+    public static async Task<BootstrapPlan> PlanAsync(
+        ServerOptions options,
+        bool hasLog,
+        TlsClientOptions? tls,
+        ILogger logger,
+        CancellationToken stop
+    )
     {
         var isDiscovered = options.Discovery is not null || options.DiscoveryDomain is not null;
         if (hasLog && (isDiscovered || !options.InitialCluster.ContainsKey(options.Name)))
@@ -34,7 +40,14 @@ internal static class Bootstrap
             await CheckOwnUrlsAsync(options, logger, stop);
         if (options.Discovery is { } discovery)
         {
-            options = options with { InitialCluster = await new RegistryDiscovery(logger, TimeProvider.System).JoinAsync(options, discovery, stop) };
+            options = options with
+            {
+                InitialCluster = await new RegistryDiscovery(logger, TimeProvider.System).JoinAsync(
+                    options,
+                    discovery,
+                    stop
+                ),
+            };
         }
         else if (options.DiscoveryDomain is { } domain)
         {
@@ -42,14 +55,19 @@ internal static class Bootstrap
             options = options with { InitialCluster = await names.FindAsync(options, domain, stop) };
         }
 
-        var founding = BootstrapPlan.Found([.. options.InitialCluster.Select(entry => (entry.Key, entry.Value))], options.InitialClusterToken, options.Name);
+        var founding = BootstrapPlan.Found(
+            [.. options.InitialCluster.Select(entry => (entry.Key, entry.Value))],
+            options.InitialClusterToken,
+            options.Name
+        );
         if (options.JoinsExistingCluster)
             return hasLog ? BootstrapPlan.Restart : await JoinAsync(options, tls, logger, stop);
         if (!hasLog)
         {
             await Task.WhenAll(
                 EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop),
-                RefuseIfBootstrappedAsync(options, founding.Self, tls, stop));
+                RefuseIfBootstrappedAsync(options, founding.Self, tls, stop)
+            );
         }
 
         return founding;
@@ -59,33 +77,72 @@ internal static class Bootstrap
     private static async Task CheckOwnUrlsAsync(ServerOptions options, ILogger logger, CancellationToken stop)
     {
         var own = options.InitialCluster[options.Name];
-        if (OwnUrls.Difference(options.Name, own, options.AdvertisePeer) is { } difference && !await IsAtAsync(own, options.AdvertisePeer, logger, stop))
+        if (
+            OwnUrls.Difference(options.Name, own, options.AdvertisePeer) is { } difference
+            && !await IsAtAsync(own, options.AdvertisePeer, logger, stop)
+        )
             throw new StartException(difference);
     }
 
-    private static Task<bool> IsAtAsync(IReadOnlyList<string> left, IReadOnlyList<string> right, ILogger logger, CancellationToken stop) =>
-        SameMember.IsAtAsync(left, right, SameMember.Patience, problem => logger.Warn("failed to resolve URL Host", ("urls", string.Join(',', left.Concat(right))), ("error", problem)), stop);
+    private static Task<bool> IsAtAsync(
+        IReadOnlyList<string> left,
+        IReadOnlyList<string> right,
+        ILogger logger,
+        CancellationToken stop
+    ) =>
+        SameMember.IsAtAsync(
+            left,
+            right,
+            SameMember.Patience,
+            problem =>
+                logger.Warn(
+                    "failed to resolve URL Host",
+                    ("urls", string.Join(',', left.Concat(right))),
+                    ("error", problem)
+                ),
+            stop
+        );
 
     /// <summary>
     /// C8: a member that lost its data must not start again under its old id. It has forgotten its votes and could elect a leader without writes that it
     /// had acknowledged. The other members know that it had started, because they have its client URLs.
     /// </summary>
-    private static async Task RefuseIfBootstrappedAsync(ServerOptions options, MemberId self, TlsClientOptions? tls, CancellationToken stop)
+    private static async Task RefuseIfBootstrappedAsync(
+        ServerOptions options,
+        MemberId self,
+        TlsClientOptions? tls,
+        CancellationToken stop
+    )
     {
-        var answers = await Task.WhenAll(options.InitialCluster
-            .Where(entry => entry.Key != options.Name)
-            .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, FounderPatience, stop)));
+        var answers = await Task.WhenAll(
+            options
+                .InitialCluster.Where(entry => entry.Key != options.Name)
+                .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, FounderPatience, stop))
+        );
         foreach (var answer in answers)
         {
-            if (answer is not null && answer.Members.Any(member => member.ID == self.Value && member.ClientURLs.Count > 0))
+            if (
+                answer is not null
+                && answer.Members.Any(member => member.ID == self.Value && member.ClientURLs.Count > 0)
+            )
                 throw DataIsGone(self, options);
         }
     }
 
-    private static async Task<BootstrapPlan> JoinAsync(ServerOptions options, TlsClientOptions? tls, ILogger logger, CancellationToken stop)
+    private static async Task<BootstrapPlan> JoinAsync(
+        ServerOptions options,
+        TlsClientOptions? tls,
+        ILogger logger,
+        CancellationToken stop
+    )
     {
-        var others = options.InitialCluster.Where(entry => entry.Key != options.Name).SelectMany(entry => entry.Value).ToArray();
-        var until = TimeProvider.System.GetTimestamp() + (long)(JoinPatience.TotalSeconds * TimeProvider.System.TimestampFrequency);
+        var others = options
+            .InitialCluster.Where(entry => entry.Key != options.Name)
+            .SelectMany(entry => entry.Value)
+            .ToArray();
+        var until =
+            TimeProvider.System.GetTimestamp()
+            + (long)(JoinPatience.TotalSeconds * TimeProvider.System.TimestampFrequency);
         while (true)
         {
             var answer = await ClusterInquiry.AskAsync(others, tls, JoinPatience, stop);
@@ -96,19 +153,27 @@ internal static class Bootstrap
             if (isOver)
             {
                 await EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop);
-                throw new StartException($"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {string.Join(',', others)}");
+                throw new StartException(
+                    $"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {string.Join(',', others)}"
+                );
             }
 
             await Task.Delay(JoinPause, stop);
         }
     }
 
-    private static async Task<BootstrapPlan> JoinAsync(ServerOptions options, MemberListResponse cluster, ILogger logger, CancellationToken stop)
+    private static async Task<BootstrapPlan> JoinAsync(
+        ServerOptions options,
+        MemberListResponse cluster,
+        ILogger logger,
+        CancellationToken stop
+    )
     {
         if (cluster.Members.Count != options.InitialCluster.Count)
         {
             throw new StartException(
-                $"error validating peerURLs: member count is unequal: the cluster has {cluster.Members.Count} members, --initial-cluster lists {options.InitialCluster.Count}; run `kvctl member add` first and copy the settings it prints");
+                $"error validating peerURLs: member count is unequal: the cluster has {cluster.Members.Count} members, --initial-cluster lists {options.InitialCluster.Count}; run `kvctl member add` first and copy the settings it prints"
+            );
         }
 
         var self = MemberId.None;
@@ -117,27 +182,53 @@ internal static class Bootstrap
         {
             var urls = member.PeerURLs.Order(StringComparer.Ordinal).ToArray();
             if (await NameOfAsync(options, urls, logger, stop) is not { } name)
-                throw new StartException($"error validating peerURLs: unmatched member while checking PeerURLs: {string.Join(',', urls)} is not in --initial-cluster");
+                throw new StartException(
+                    $"error validating peerURLs: unmatched member while checking PeerURLs: {string.Join(',', urls)} is not in --initial-cluster"
+                );
             if (name == options.Name)
                 self = new MemberId(member.ID);
-            members.Add(new StateMachine.Member { Id = new MemberId(member.ID), Name = member.Name, PeerUrls = urls, ClientUrls = [.. member.ClientURLs], IsLearner = member.IsLearner });
+            members.Add(
+                new StateMachine.Member
+                {
+                    Id = new MemberId(member.ID),
+                    Name = member.Name,
+                    PeerUrls = urls,
+                    ClientUrls = [.. member.ClientURLs],
+                    IsLearner = member.IsLearner,
+                }
+            );
         }
 
         if (members.Find(member => member.Id == self) is not { } ours)
-            throw new StartException($"error validating peerURLs: no member of the cluster has the URLs that --initial-cluster lists for {options.Name}");
+            throw new StartException(
+                $"error validating peerURLs: no member of the cluster has the URLs that --initial-cluster lists for {options.Name}"
+            );
         if (ours.IsStarted)
             throw DataIsGone(self, options);
         return BootstrapPlan.Join(new ClusterId(cluster.Header.ClusterId), self, members);
     }
 
-    private static StartException DataIsGone(MemberId self, ServerOptions options) => new(
-        $"member {self} has already been bootstrapped: its data is gone from {options.DataDirectory}; check --data-dir and its mount; "
-        + "if the data is lost, " + Remedies.Rejoin);
+    private static StartException DataIsGone(MemberId self, ServerOptions options) =>
+        new(
+            $"member {self} has already been bootstrapped: its data is gone from {options.DataDirectory}; check --data-dir and its mount; "
+                + "if the data is lost, "
+                + Remedies.Rejoin
+        );
 
     /// <summary>The name of the member with these URLs in --initial-cluster, or null.</summary>
-    private static async Task<string?> NameOfAsync(ServerOptions options, string[] urls, ILogger logger, CancellationToken stop)
+    private static async Task<string?> NameOfAsync(
+        ServerOptions options,
+        string[] urls,
+        ILogger logger,
+        CancellationToken stop
+    )
     {
-        if (options.InitialCluster.FirstOrDefault(entry => entry.Value.SequenceEqual(urls, StringComparer.Ordinal)).Key is { } name)
+        if (
+            options
+                .InitialCluster.FirstOrDefault(entry => entry.Value.SequenceEqual(urls, StringComparer.Ordinal))
+                .Key is
+            { } name
+        )
             return name;
         foreach (var (other, given) in options.InitialCluster)
         {

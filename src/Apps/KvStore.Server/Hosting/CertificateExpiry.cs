@@ -9,7 +9,11 @@ namespace KvStore.Server;
 /// Logs and publishes when the member's certificates and CAs expire. Of each file, the certificate that expires first counts. Changed files are read again, as
 /// for a handshake. Any thread.
 /// </summary>
-internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialSource Source)> files, ILogger logger, TimeProvider time)
+internal sealed class CertificateExpiry(
+    IReadOnlyList<(string Path, TlsMaterialSource Source)> files,
+    ILogger logger,
+    TimeProvider time
+)
 {
     private const string MetricName = "kvstore_certificate_expiration_timestamp_seconds";
 
@@ -18,7 +22,10 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
 
     private static readonly TimeSpan WarnInterval = TimeSpan.FromHours(1);
 
-    private volatile (string Path, TlsMaterial Material)[] _read = [.. files.Select(static file => (file.Path, file.Source.Current()))];
+    private volatile (string Path, TlsMaterial Material)[] _read =
+    [
+        .. files.Select(static file => (file.Path, file.Source.Current())),
+    ];
 
     /// <summary>Ends when the latest hourly check has logged its lines.</summary>
     public Task Logged { get; private set; } = Task.CompletedTask;
@@ -31,8 +38,10 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
     }
 
     /// <summary>Reads the files that have changed. For files that hang, the last certificates stay.</summary>
-    public async Task RefreshAsync() => _read = await Task.WhenAll(files.Select(static async file =>
-        (file.Path, await file.Source.CurrentAsync(CancellationToken.None))));
+    public async Task RefreshAsync() =>
+        _read = await Task.WhenAll(
+            files.Select(static async file => (file.Path, await file.Source.CurrentAsync(CancellationToken.None)))
+        );
 
     public void WriteTo(PrometheusText text)
     {
@@ -64,7 +73,12 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
     private static void Log(string path, X509Certificate2 certificate, ILogger logger, DateTimeOffset now)
     {
         var left = EndOf(certificate) - now;
-        (string, object?)[] fields = [("file", path), ("subject", certificate.Subject), ("not-after", EndOf(certificate))];
+        (string, object?)[] fields =
+        [
+            ("file", path),
+            ("subject", certificate.Subject),
+            ("not-after", EndOf(certificate)),
+        ];
         if (left < TimeSpan.Zero)
             logger.Fail(null, "a certificate has expired, so new connections that need it fail; replace it", fields);
         else if (left < WarnBefore)
@@ -73,11 +87,16 @@ internal sealed class CertificateExpiry(IReadOnlyList<(string Path, TlsMaterialS
 
     // Several flags may name the same file.
     private IEnumerable<(string Path, X509Certificate2 Certificate)> FirstToExpire() =>
-        _read.GroupBy(static file => file.Path, StringComparer.Ordinal)
-            .Select(static uses => (uses.Key, uses.SelectMany(static use => CertificatesOf(use.Material)).MinBy(EndOf)!));
+        _read
+            .GroupBy(static file => file.Path, StringComparer.Ordinal)
+            .Select(static uses =>
+                (uses.Key, uses.SelectMany(static use => CertificatesOf(use.Material)).MinBy(EndOf)!)
+            );
 
     private static IEnumerable<X509Certificate2> CertificatesOf(TlsMaterial material) =>
-        material.OwnContext is { } own ? own.IntermediateCertificates.Prepend(own.TargetCertificate) : material.Authorities!;
+        material.OwnContext is { } own
+            ? own.IntermediateCertificates.Prepend(own.TargetCertificate)
+            : material.Authorities!;
 
     private static DateTimeOffset EndOf(X509Certificate2 certificate) => new(certificate.NotAfter.ToUniversalTime());
 }

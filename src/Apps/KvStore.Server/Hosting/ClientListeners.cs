@@ -33,7 +33,19 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly AccessControl _access;
     private readonly List<WebApplication> _open = [];
 
-    public ClientListeners(ServerOptions options, ILogger logger, ListenSockets sockets, DescriptorBudget descriptors, MemberMemory memory, EtcdServices services, KvNode node, HistoryGate gate, AuditTrail? audit, MetricsExposition metrics, CancellationToken stopping)
+    public ClientListeners(
+        ServerOptions options,
+        ILogger logger,
+        ListenSockets sockets,
+        DescriptorBudget descriptors,
+        MemberMemory memory,
+        EtcdServices services,
+        KvNode node,
+        HistoryGate gate,
+        AuditTrail? audit,
+        MetricsExposition metrics,
+        CancellationToken stopping
+    )
     {
         _options = options;
         _logger = logger;
@@ -62,26 +74,37 @@ internal sealed class ClientListeners : IAsyncDisposable
                 services.Record(call, status, ended);
                 metrics.Slow.OnFinished(call, status, took);
             },
-            OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
+            OnUnhandledException = (call, exception) =>
+                logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
         };
         _middleware = new GrpcMiddleware(services.Table, audit?.Observe(middleware) ?? middleware);
-        _http = new HttpEndpoints(services, () => metrics.WriteAsync(services, calls, _middleware, node.Status), () => DebugVariables.Describe(node.Status), options.ServesJson ? new JsonGateway(_middleware) : null, _middleware.Options.Answers);
-        _access = new AccessControl(
-            options.HostNames, options.CorsOrigins, () => options.ServesJson && options.ClientTls.ClientCertificateDemanded && node.Auth.IsEnabled);
+        _http = new HttpEndpoints(
+            services,
+            () => metrics.WriteAsync(services, calls, _middleware, node.Status),
+            () => DebugVariables.Describe(node.Status),
+            options.ServesJson ? new JsonGateway(_middleware) : null,
+            _middleware.Options.Answers
+        );
+        _access = new AccessControl(options.HostNames, options.CorsOrigins, () =>
+            options.ServesJson && options.ClientTls.ClientCertificateDemanded && node.Auth.IsEnabled
+        );
     }
 
-    public static GrpcKestrelOptions Limits(ServerOptions options, string flag) => options.Memory.Limit(new GrpcKestrelOptions()) with
-    {
-        // The ping limit counts gRPC calls as activity. On a port without them, it would close connections with plain HTTP requests.
-        ClientPingTimeMin = flag == ClientUrls ? options.ClientPingTimeMin : null,
-        KeepAliveInterval = options.KeepAliveInterval,
-        KeepAliveTimeout = options.KeepAliveTimeout,
-        StreamsPerConnectionMax = (int)Math.Min(options.ConcurrentStreamsMax, new GrpcKestrelOptions().StreamsPerConnectionMax),
-    };
+    public static GrpcKestrelOptions Limits(ServerOptions options, string flag) =>
+        options.Memory.Limit(new GrpcKestrelOptions()) with
+        {
+            // The ping limit counts gRPC calls as activity. On a port without them, it would close connections with plain HTTP requests.
+            ClientPingTimeMin = flag == ClientUrls ? options.ClientPingTimeMin : null,
+            KeepAliveInterval = options.KeepAliveInterval,
+            KeepAliveTimeout = options.KeepAliveTimeout,
+            StreamsPerConnectionMax = (int)
+                Math.Min(options.ConcurrentStreamsMax, new GrpcKestrelOptions().StreamsPerConnectionMax),
+        };
 
-    public Task ShowMetricsAsync(StartProbes probes) => _options.ListenMetrics.Count == 0 || probes.TryHandOver(_http.AnswerMetricsAsync)
-        ? Task.CompletedTask
-        : ListenAsync(_options.ListenMetrics, MetricsUrls, pipeline => pipeline.Run(_http.AnswerMetricsAsync));
+    public Task ShowMetricsAsync(StartProbes probes) =>
+        _options.ListenMetrics.Count == 0 || probes.TryHandOver(_http.AnswerMetricsAsync)
+            ? Task.CompletedTask
+            : ListenAsync(_options.ListenMetrics, MetricsUrls, pipeline => pipeline.Run(_http.AnswerMetricsAsync));
 
     public async Task LetClientsInAsync()
     {
@@ -118,18 +141,32 @@ internal sealed class ClientListeners : IAsyncDisposable
     }
 
     /// <summary>Starts a listener. All of them use the client TLS rules, with the revocation list (GHSA-3wh4-j44w-pg92).</summary>
-    private async Task ListenAsync(IReadOnlyList<ServerUrl> endpoints, string flag, Action<IApplicationBuilder> pipeline)
+    private async Task ListenAsync(
+        IReadOnlyList<ServerUrl> endpoints,
+        string flag,
+        Action<IApplicationBuilder> pipeline
+    )
     {
         // Probes and scrapes must arrive when clients have used up their memory. Their few connections have a limit of their own.
         var limits = Limits(_options, flag) with { Memory = flag == MetricsUrls ? null : _memory };
         var role = flag == MetricsUrls ? "metrics" : "client";
-        _open.Add(await Listeners.StartAsync(
-            _sockets, endpoints, flag, limits, _ => TlsSetup.ForListener(_options, _options.ClientTls, role, _logger), _logger, pipeline,
-            role == "metrics" ? _descriptors.Metrics : _descriptors.Clients));
+        _open.Add(
+            await Listeners.StartAsync(
+                _sockets,
+                endpoints,
+                flag,
+                limits,
+                _ => TlsSetup.ForListener(_options, _options.ClientTls, role, _logger),
+                _logger,
+                pipeline,
+                role == "metrics" ? _descriptors.Metrics : _descriptors.Clients
+            )
+        );
     }
 
     private static bool ShowsKeys(RpcMethod method) =>
-        method.Path.StartsWith("/etcdserverpb.KV/", StringComparison.Ordinal) || method.Path == "/etcdserverpb.Watch/Watch";
+        method.Path.StartsWith("/etcdserverpb.KV/", StringComparison.Ordinal)
+        || method.Path == "/etcdserverpb.Watch/Watch";
 
     private static Task HangUp(HttpContext context)
     {

@@ -16,11 +16,20 @@ internal static class ClusterInquiry
     private const string Method = "members";
 
     public static void Handle(PeerNetwork network, Func<NodeStatus> status) =>
-        network.Handle(Method, (_, _, _) => ValueTask.FromResult<ReadOnlyMemory<byte>>(Describe(status()).ToByteArray()), openToStrangers: true);
+        network.Handle(
+            Method,
+            (_, _, _) => ValueTask.FromResult<ReadOnlyMemory<byte>>(Describe(status()).ToByteArray()),
+            openToStrangers: true
+        );
 
     /// <summary>The first answer from one of the URLs, or null if there is none in time.</summary>
     /// <exception cref="OperationCanceledException"><paramref name="stop"/> was cancelled.</exception>
-    public static async Task<MemberListResponse?> AskAsync(IReadOnlyList<string> urls, TlsClientOptions? tls, TimeSpan timeout, CancellationToken stop)
+    public static async Task<MemberListResponse?> AskAsync(
+        IReadOnlyList<string> urls,
+        TlsClientOptions? tls,
+        TimeSpan timeout,
+        CancellationToken stop
+    )
     {
         if (urls.Count == 0)
             return null;
@@ -38,7 +47,10 @@ internal static class ClusterInquiry
 
     private static MemberListResponse Describe(NodeStatus status)
     {
-        var response = new MemberListResponse { Header = new ResponseHeader { ClusterId = status.Cluster.Value, MemberId = status.Self.Value } };
+        var response = new MemberListResponse
+        {
+            Header = new ResponseHeader { ClusterId = status.Cluster.Value, MemberId = status.Self.Value },
+        };
         foreach (var member in status.Members)
             response.Members.Add(member.ToMessage());
         return response;

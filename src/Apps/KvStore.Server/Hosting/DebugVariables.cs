@@ -47,7 +47,9 @@ internal static class DebugVariables
             var name = word.TrimStart('-').Split('=', 2)[0];
             var isSecretFlag = word.StartsWith('-') && SecretFlags.Contains(name);
             isSecret = isSecretFlag && !word.Contains('=', StringComparison.Ordinal);
-            yield return isSecretFlag && !isSecret ? word[..(word.IndexOf('=', StringComparison.Ordinal) + 1)] + Stars : word;
+            yield return isSecretFlag && !isSecret
+                ? word[..(word.IndexOf('=', StringComparison.Ordinal) + 1)] + Stars
+                : word;
         }
     }
 

@@ -42,7 +42,8 @@ internal sealed record DescriptorBudget
     public required ConnectionLimit Metrics { get; init; }
 
     /// <exception cref="StartException">The limit is too low.</exception>
-    public static DescriptorBudget Of(ILogger logger) => Share((long)Math.Min(ProcessFacts.DescriptorLimit, int.MaxValue), logger);
+    public static DescriptorBudget Of(ILogger logger) =>
+        Share((long)Math.Min(ProcessFacts.DescriptorLimit, int.MaxValue), logger);
 
     internal static DescriptorBudget Share(long limit, ILogger logger)
     {
@@ -56,7 +57,8 @@ internal sealed record DescriptorBudget
         if (clients < ClientConnectionsMin)
         {
             throw new StartException(
-                $"the open-files limit of {limit} is too low; raise it to 1000 or more (ulimit -n, or LimitNOFILE in systemd)");
+                $"the open-files limit of {limit} is too low; raise it to 1000 or more (ulimit -n, or LimitNOFILE in systemd)"
+            );
         }
 
         return new DescriptorBudget
@@ -70,6 +72,14 @@ internal sealed record DescriptorBudget
         };
     }
 
-    private static ConnectionLimit Make(string endpoint, int max, long limit, ILogger logger) => new(max, TimeProvider.System, refused =>
-        logger.Warn("too many connections; new ones are closed", ("endpoint", endpoint), ("connections-max", max), ("refused", refused), ("open-files-limit", limit)));
+    private static ConnectionLimit Make(string endpoint, int max, long limit, ILogger logger) =>
+        new(max, TimeProvider.System, refused =>
+            logger.Warn(
+                "too many connections; new ones are closed",
+                ("endpoint", endpoint),
+                ("connections-max", max),
+                ("refused", refused),
+                ("open-files-limit", limit)
+            )
+        );
 }

@@ -11,25 +11,44 @@ namespace KvStore.Server;
 internal static class EtcdPeers
 {
     /// <exception cref="StartException">etcd answers at a peer URL of another member of --initial-cluster.</exception>
-    public static async Task RefuseAsync(ServerOptions options, TlsClientOptions? tls, TimeSpan timeout, CancellationToken stop)
+    public static async Task RefuseAsync(
+        ServerOptions options,
+        TlsClientOptions? tls,
+        TimeSpan timeout,
+        CancellationToken stop
+    )
     {
-        var urls = options.InitialCluster.Where(entry => entry.Key != options.Name).SelectMany(entry => entry.Value).ToList();
+        var urls = options
+            .InitialCluster.Where(entry => entry.Key != options.Name)
+            .SelectMany(entry => entry.Value)
+            .ToList();
         var answers = await Task.WhenAll(urls.Select(url => IsEtcdAsync(url, tls, timeout, stop)));
         if (Array.IndexOf(answers, true) is >= 0 and var found)
         {
             throw new StartException(
                 $"etcd runs at {urls[found]}, and this member has no data in {options.DataDirectory}; KvStore cannot join etcd: "
-                + "start it on the data directory of the etcd member that it replaces (is its disk mounted?)");
+                    + "start it on the data directory of the etcd member that it replaces (is its disk mounted?)"
+            );
         }
     }
 
     /// <summary>etcd lists its members at this path; KvStore answers 404.</summary>
-    private static async Task<bool> IsEtcdAsync(string url, TlsClientOptions? tls, TimeSpan timeout, CancellationToken stop)
+    private static async Task<bool> IsEtcdAsync(
+        string url,
+        TlsClientOptions? tls,
+        TimeSpan timeout,
+        CancellationToken stop
+    )
     {
         try
         {
-            using var channel = new GrpcChannel([EndpointName.OfMember(url)], new GrpcChannelOptions { Tls = tls, ConnectTimeout = timeout });
-            using var members = JsonDocument.Parse(await channel.GetTextAsync("/members", new CallOptions { Timeout = timeout }, stop));
+            using var channel = new GrpcChannel(
+                [EndpointName.OfMember(url)],
+                new GrpcChannelOptions { Tls = tls, ConnectTimeout = timeout }
+            );
+            using var members = JsonDocument.Parse(
+                await channel.GetTextAsync("/members", new CallOptions { Timeout = timeout }, stop)
+            );
             return members.RootElement.ValueKind == JsonValueKind.Array;
         }
         catch (Exception other) when (other is GrpcException or JsonException)

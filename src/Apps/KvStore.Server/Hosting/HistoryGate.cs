@@ -102,12 +102,17 @@ internal sealed class HistoryGate : IPeerGate
             return Answer(_known.Judge(from, peer, _status()), from, peer);
     }
 
-    public async ValueTask<GrpcStatus> AdmitAsync(MemberId from, string? introduction, CancellationToken cancellationToken)
+    public async ValueTask<GrpcStatus> AdmitAsync(
+        MemberId from,
+        string? introduction,
+        CancellationToken cancellationToken
+    )
     {
         if (!TryDecode(from, introduction, out var peer))
             return Invalid;
         GrpcStatus answer;
-        long needed, learned;
+        long needed,
+            learned;
         lock (_lock)
         {
             var before = _known.LastNewId;
@@ -132,7 +137,10 @@ internal sealed class HistoryGate : IPeerGate
     public void OnAnswer(MemberId peer, GrpcStatus answer)
     {
         var self = _status().Self;
-        var refusesData = PeerHandshake.IsFromOtherCluster(answer) || answer == Refuse(IsNew(self)) || answer == Refuse(IsOld(self))
+        var refusesData =
+            PeerHandshake.IsFromOtherCluster(answer)
+            || answer == Refuse(IsNew(self))
+            || answer == Refuse(IsOld(self))
             || answer.Message.StartsWith(Mismatch, StringComparison.Ordinal);
         lock (_lock)
             _known.OnAnswer(peer, refusesData);
@@ -153,7 +161,10 @@ internal sealed class HistoryGate : IPeerGate
             if (_known.Changes > _saved && (now >= _saveDue || learned != 0))
                 (unsaved, _saveDue) = (_known.Changes, now + SaveInterval);
             if (now >= _proposeDue && _known.MayProposeHistory(status))
-                (proposed, _proposeDue) = (new MemberAttributes { History = Acquaintances.NewId(_prng) }, now + ProposeInterval);
+                (proposed, _proposeDue) = (
+                    new MemberAttributes { History = Acquaintances.NewId(_prng) },
+                    now + ProposeInterval
+                );
         }
 
         if (learned != 0)
@@ -172,7 +183,12 @@ internal sealed class HistoryGate : IPeerGate
             if (_saved >= changes)
                 return null;
             if (_saving.IsCompleted)
-                _saving = Task.Factory.StartNew(Save, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                _saving = Task.Factory.StartNew(
+                    Save,
+                    CancellationToken.None,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                );
             return _saving;
         }
     }
@@ -190,7 +206,10 @@ internal sealed class HistoryGate : IPeerGate
         }
         catch (StorageException failed)
         {
-            _logger.Warn("cannot store the IDs of the other members; new members cannot connect", ("error", failed.Message));
+            _logger.Warn(
+                "cannot store the IDs of the other members; new members cannot connect",
+                ("error", failed.Message)
+            );
             return false;
         }
 
@@ -199,18 +218,24 @@ internal sealed class HistoryGate : IPeerGate
         return true;
     }
 
-    private GrpcStatus Answer(PeerVerdict verdict, MemberId from, Introduction? peer) => verdict switch
-    {
-        PeerVerdict.Admitted => GrpcStatus.OK,
-        PeerVerdict.NotYet => new GrpcStatus(StatusCode.Unavailable, $"member {from} does not know yet that member {_status().Self} was added"),
-        PeerVerdict.Removed => new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText),
-        PeerVerdict.DirectoryIsNew => Refuse(IsNew(from)),
-        PeerVerdict.DirectoryIsOld => Refuse(IsOld(from)),
-        PeerVerdict.OwnDirectoryIsNew => Refuse(_ownFault = IsNew(_status().Self)),
-        PeerVerdict.OwnDirectoryIsOld => Refuse(_ownFault = IsOld(_status().Self)),
-        _ => Refuse($"{Mismatch}: member {from} has {Describe(peer)}, member {_status().Self} has {Describe(_known.IntroduceBriefly())}; "
-            + "they were not founded or restored together, so stop the one whose data you do not want"),
-    };
+    private GrpcStatus Answer(PeerVerdict verdict, MemberId from, Introduction? peer) =>
+        verdict switch
+        {
+            PeerVerdict.Admitted => GrpcStatus.OK,
+            PeerVerdict.NotYet => new GrpcStatus(
+                StatusCode.Unavailable,
+                $"member {from} does not know yet that member {_status().Self} was added"
+            ),
+            PeerVerdict.Removed => new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText),
+            PeerVerdict.DirectoryIsNew => Refuse(IsNew(from)),
+            PeerVerdict.DirectoryIsOld => Refuse(IsOld(from)),
+            PeerVerdict.OwnDirectoryIsNew => Refuse(_ownFault = IsNew(_status().Self)),
+            PeerVerdict.OwnDirectoryIsOld => Refuse(_ownFault = IsOld(_status().Self)),
+            _ => Refuse(
+                $"{Mismatch}: member {from} has {Describe(peer)}, member {_status().Self} has {Describe(_known.IntroduceBriefly())}; "
+                    + "they were not founded or restored together, so stop the one whose data you do not want"
+            ),
+        };
 
     private static string IsNew(MemberId member) =>
         $"member {member} has already been bootstrapped with another data directory: put that one back (is its disk mounted?), or {Remedies.Rejoin}";
@@ -218,10 +243,15 @@ internal sealed class HistoryGate : IPeerGate
     private static string IsOld(MemberId member) =>
         $"the data directory of member {member} is an older copy that lacks acknowledged entries: put the newest one back, or {Remedies.Rejoin}";
 
-    private static string Describe(Introduction? member) => member is null
-        ? "an older release"
-        : (member.History == 0 ? "no history ID yet" : $"history {member.History:x}")
-            + (member.RestoredAt == 0 ? "" : FormattableString.Invariant($" (restored at revision {member.RestoredAt})"));
+    private static string Describe(Introduction? member) =>
+        member is null
+            ? "an older release"
+            : (member.History == 0 ? "no history ID yet" : $"history {member.History:x}")
+                + (
+                    member.RestoredAt == 0
+                        ? ""
+                        : FormattableString.Invariant($" (restored at revision {member.RestoredAt})")
+                );
 
     private static GrpcStatus Refuse(string reason) => new(StatusCode.FailedPrecondition, reason);
 

@@ -51,7 +51,9 @@ internal sealed class KvServer : IAsyncDisposable
     private readonly StallLog _stalls;
     private readonly CatchUpLog _catchUps;
     private readonly StartProbes _probes;
-    private readonly TaskCompletionSource<StoreRepair> _repair = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<StoreRepair> _repair = new(
+        TaskCreationOptions.RunContinuationsAsynchronously
+    );
     private Takeover? _takeover;
     private AuditLog? _audit;
     private MemberArchive? _archive;
@@ -77,26 +79,35 @@ internal sealed class KvServer : IAsyncDisposable
         _sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
         _descriptors = DescriptorBudget.Of(logger);
         _probes = new StartProbes(options, _sockets, _descriptors, logger);
-        _metrics = new MetricsExposition(options, new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger), _descriptors.Clients);
+        _metrics = new MetricsExposition(
+            options,
+            new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger),
+            _descriptors.Clients
+        );
         var refusals = ServiceLog.Refusals(logger, TimeProvider.System);
         _metrics.Memory = _memory = new MemberMemory(options.Memory, refusals, logger);
         _lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
-        _apiOptions = options.Memory.Limit(new ApiOptions
-        {
-            Time = TimeProvider.System,
-            EtcdVersion = HelpText.ApiVersion,
-            Release = HelpText.Release,
-            RequestBytesMax = options.RequestBytesMax,
-            TxnOpsMax = options.TxnOperationsMax,
-            QuotaBytes = options.QuotaBytes,
-            Top = options.Top,
-            Placement = options is { LeaderPriority: LeaderPriority.Default, Zone: "" } ? null : new() { LeaderPriority = (uint)options.LeaderPriority, Zone = options.Zone },
-            Events = ServiceLog.Events(logger, TimeProvider.System),
-            Refusals = refusals,
-            TickInterval = options.HeartbeatInterval,
-            ElectionTicks = NodeSetup.ElectionTicks(options),
-            SweepInterval = Timeout.InfiniteTimeSpan,
-        }, _memory.Entries);
+        _apiOptions = options.Memory.Limit(
+            new ApiOptions
+            {
+                Time = TimeProvider.System,
+                EtcdVersion = HelpText.ApiVersion,
+                Release = HelpText.Release,
+                RequestBytesMax = options.RequestBytesMax,
+                TxnOpsMax = options.TxnOperationsMax,
+                QuotaBytes = options.QuotaBytes,
+                Top = options.Top,
+                Placement = options is { LeaderPriority: LeaderPriority.Default, Zone: "" }
+                    ? null
+                    : new() { LeaderPriority = (uint)options.LeaderPriority, Zone = options.Zone },
+                Events = ServiceLog.Events(logger, TimeProvider.System),
+                Refusals = refusals,
+                TickInterval = options.HeartbeatInterval,
+                ElectionTicks = NodeSetup.ElectionTicks(options),
+                SweepInterval = Timeout.InfiniteTimeSpan,
+            },
+            _memory.Entries
+        );
         _calls = new PendingCalls(_apiOptions);
         _auth = new AuthSetup(options, logger, TimeProvider.System);
         _stalls = new StallLog(logger);
@@ -107,9 +118,19 @@ internal sealed class KvServer : IAsyncDisposable
     /// <summary>Completes if the member has fetched a store that is to replace its own. It must be stopped for that.</summary>
     public Task<StoreRepair> Repair => _repair.Task;
 
-    private RocksStoreOptions Store => _options.Memory.Store(_memory.Cache) with { OpenFilesMax = _descriptors.StoreFiles };
+    private RocksStoreOptions Store =>
+        _options.Memory.Store(_memory.Cache) with
+        {
+            OpenFilesMax = _descriptors.StoreFiles,
+        };
 
-    public static async Task<KvServer> StartAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, bool wasRepaired, CancellationToken stop)
+    public static async Task<KvServer> StartAsync(
+        ServerOptions options,
+        ILogger logger,
+        TaskCompletionSource<int> ending,
+        bool wasRepaired,
+        CancellationToken stop
+    )
     {
         var server = new KvServer(options, logger, ending);
         try
@@ -169,10 +190,17 @@ internal sealed class KvServer : IAsyncDisposable
 
     private async Task StartAsync(bool wasRepaired, CancellationToken stop)
     {
-        _logger.Info("starting", ("name", _options.Name), ("data-dir", _options.DataDirectory), ("rocksdb", RocksLibrary.LoadedName),
-            ("initial-cluster", string.Join(',', _options.InitialCluster.Select(entry => entry.Key))));
+        _logger.Info(
+            "starting",
+            ("name", _options.Name),
+            ("data-dir", _options.DataDirectory),
+            ("rocksdb", RocksLibrary.LoadedName),
+            ("initial-cluster", string.Join(',', _options.InitialCluster.Select(entry => entry.Key)))
+        );
         if (_options.LocksMemory && ResidentMemory.TryLock() is { } refusal)
-            _logger.Warn($"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)");
+            _logger.Warn(
+                $"--memory-mlock: cannot lock the memory: {refusal}; raise the limit of locked memory (ulimit -l, or LimitMEMLOCK in systemd)"
+            );
         _takeover = Takeover.Begin(_options, _logger);
         BindListeners();
         _tracing = Tracing.Start(_options.Tracing);
@@ -184,9 +212,15 @@ internal sealed class KvServer : IAsyncDisposable
         _metrics.Certificates = new CertificateExpiry(TlsSetup.Check(_options, _logger), _logger, TimeProvider.System);
         _expiryChecks = _metrics.Certificates.StartLogging();
         PrepareLogDirectory();
-        _metrics.Audit = _audit = _options.Audit is { } audit ? new AuditLog(audit, _options.Name, _options.Memory, _logger) : null;
+        _metrics.Audit = _audit = _options.Audit is { } audit
+            ? new AuditLog(audit, _options.Name, _options.Memory, _logger)
+            : null;
         _metrics.Archive = _archive = MemberArchive.Of(_options, _logger);
-        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System) { OnApplied = _metrics.Slow.OnApplied, Stages = _calls.Stages };
+        var trace = new TraceMetrics(new TraceLog(_logger), TimeProvider.System)
+        {
+            OnApplied = _metrics.Slow.OnApplied,
+            Stages = _calls.Stages,
+        };
         _metrics.Trace = trace;
         _metrics.OnSlowSync = took => _logger.Warn("slow fdatasync", ("took", took));
         if (_options.QuotaBytes < 0)
@@ -194,10 +228,31 @@ internal sealed class KvServer : IAsyncDisposable
         if (_takeover is not null)
             await ConvertAsync(_takeover, stop);
         var latePeers = new LatePeerNetwork();
-        _node = await NodeSetup.StartAsync(_options, Store, _memory.Entries, _logger, latePeers, _lanes, _calls, _auth.Assignments, trace, _audit?.Trail, _archive?.Feed, _metrics, OnReadFailed, _clock, _takeover, stop);
+        _node = await NodeSetup.StartAsync(
+            _options,
+            Store,
+            _memory.Entries,
+            _logger,
+            latePeers,
+            _lanes,
+            _calls,
+            _auth.Assignments,
+            trace,
+            _audit?.Trail,
+            _archive?.Feed,
+            _metrics,
+            OnReadFailed,
+            _clock,
+            _takeover,
+            stop
+        );
         var self = _node.Status.Self;
         _space = SpaceRelease.Start(NodeSetup.FileDirectories(_options), _descriptors.HeldFiles);
-        _logger.Info("opened the member", ("member-id", self.ToString()), ("cluster-id", _node.Status.Cluster.ToString()));
+        _logger.Info(
+            "opened the member",
+            ("member-id", self.ToString()),
+            ("cluster-id", _node.Status.Cluster.ToString())
+        );
 
         _gate = NodeSetup.OpenGate(_options, _node, _takeover, _logger);
         _archive?.Start(_node, _options.DataDirectory);
@@ -209,12 +264,20 @@ internal sealed class KvServer : IAsyncDisposable
         latePeers.Attach(_network);
         var peers = new ServerPeerCalls(_network);
         var api = _apiOptions with { Audit = _audit?.Trail, ArchiveStatus = _archive is null ? null : _archive.Status };
-        _services = new EtcdServices(_node, _calls, new RequestIds(self, Entropy.NextSeed()), peers, api, _auth.Security);
+        _services = new EtcdServices(
+            _node,
+            _calls,
+            new RequestIds(self, Entropy.NextSeed()),
+            peers,
+            api,
+            _auth.Security
+        );
         NonVoterSetup.Attach(_services.NonVoter, _options, _logger);
         _corruptLeader = new CorruptLeader(_node, _services.Calls);
         ServerPeerCalls.Handle(_network, _services.PeerCalls);
         ClusterInquiry.Handle(_network, () => _node.Status);
-        _services.Comparison.Answers.IsCopy = () => TakeoverFiles.IsCopy(new OsFileSystem(), NodeSetup.AsGiven(_options));
+        _services.Comparison.Answers.IsCopy = () =>
+            TakeoverFiles.IsCopy(new OsFileSystem(), NodeSetup.AsGiven(_options));
         var comparison = new TakeoverComparison(_node, _services.Comparison, _network, _logger);
         comparison.AnswerPeers();
         var isUncompared = TakeoverFiles.IsUncompared(new OsFileSystem(), NodeSetup.AsGiven(_options));
@@ -224,7 +287,19 @@ internal sealed class KvServer : IAsyncDisposable
         _network.Start(_node);
         _reserve = ThreadPoolGuard.Start();
         _ticks = new TickPump(_clock, _options.HeartbeatInterval, Tick);
-        _clientListeners = new ClientListeners(_options, _logger, _sockets, _descriptors, _memory, _services, _node, _gate, _audit?.Trail, _metrics, _stopping.Token);
+        _clientListeners = new ClientListeners(
+            _options,
+            _logger,
+            _sockets,
+            _descriptors,
+            _memory,
+            _services,
+            _node,
+            _gate,
+            _audit?.Trail,
+            _metrics,
+            _stopping.Token
+        );
         await _clientListeners.ShowMetricsAsync(_probes);
         var maintenance = new PeriodicMaintenance(_node, _services, _apiOptions, _options.Maintenance, _logger);
         // The initial check would stop a member that the comparison is about to repair.
@@ -247,7 +322,10 @@ internal sealed class KvServer : IAsyncDisposable
             stopping.ThrowIfCancellationRequested();
             var (isSound, repair) = await comparison.RunAsync(wasRepaired, stopping);
             if (isSound)
-                TakeoverFiles.MarkCompared(new OsFileSystem(waitsForDisk: !_options.UnsafeNoSync), NodeSetup.AsGiven(_options));
+                TakeoverFiles.MarkCompared(
+                    new OsFileSystem(waitsForDisk: !_options.UnsafeNoSync),
+                    NodeSetup.AsGiven(_options)
+                );
             Takeover.RecommendFinish(_options, _logger);
             if (repair is not null)
                 _repair.SetResult(repair);
@@ -255,7 +333,10 @@ internal sealed class KvServer : IAsyncDisposable
         catch (Exception failed)
         {
             if (!stopping.IsCancellationRequested)
-                _logger.Fail(failed, "the comparison after the takeover stopped after an error; restart the member to resume it");
+                _logger.Fail(
+                    failed,
+                    "the comparison after the takeover stopped after an error; restart the member to resume it"
+                );
         }
     }
 
@@ -284,10 +365,12 @@ internal sealed class KvServer : IAsyncDisposable
     }
 
     internal static (string Flag, IReadOnlyList<ServerUrl> Urls)[] ListenersOf(ServerOptions options) =>
-    [
-        (PeerUrls, options.ListenPeer), (ClientListeners.ClientUrls, options.ListenClient),
-        (ClientListeners.HttpUrls, options.ListenClientHttp), (ClientListeners.MetricsUrls, options.ListenMetrics),
-    ];
+        [
+            (PeerUrls, options.ListenPeer),
+            (ClientListeners.ClientUrls, options.ListenClient),
+            (ClientListeners.HttpUrls, options.ListenClientHttp),
+            (ClientListeners.MetricsUrls, options.ListenMetrics),
+        ];
 
     /// <summary>Gives the directory of --wal-dir the permissions of the data directory, and syncs its entry to disk.</summary>
     private void PrepareLogDirectory()
@@ -303,24 +386,35 @@ internal sealed class KvServer : IAsyncDisposable
     private void PrepareDirectory(string flag, string path)
     {
         if (OsFileSystem.PrepareDataDirectory(path) is not DirectoryAccess.Private and var access)
-            _logger.Warn(access == DirectoryAccess.Open ? DirectoryWarnings.Open : DirectoryWarnings.Closed, (flag, path));
+            _logger.Warn(
+                access == DirectoryAccess.Open ? DirectoryWarnings.Open : DirectoryWarnings.Closed,
+                (flag, path)
+            );
     }
 
-    internal static PeerTransportOptions PeerOptions(ServerOptions options, ClusterId cluster, MemberId self) => new()
-    {
-        Cluster = cluster,
-        Self = self,
-        SelfUrls = options.AdvertisePeer,
-        LocalAddress = options.Gates.IsEnabled("SetMemberLocalAddr") ? OwnPeerAddress.Of(options.AdvertisePeer) : null,
-        Priority = options.LeaderPriority,
-        Seed = Entropy.NextSeed(),
-        Tls = TlsSetup.ForPeers(options),
-    };
+    internal static PeerTransportOptions PeerOptions(ServerOptions options, ClusterId cluster, MemberId self) =>
+        new()
+        {
+            Cluster = cluster,
+            Self = self,
+            SelfUrls = options.AdvertisePeer,
+            LocalAddress = options.Gates.IsEnabled("SetMemberLocalAddr")
+                ? OwnPeerAddress.Of(options.AdvertisePeer)
+                : null,
+            Priority = options.LeaderPriority,
+            Seed = Entropy.NextSeed(),
+            Tls = TlsSetup.ForPeers(options),
+        };
 
     private PeerEvents PeerObservers()
     {
-        string NameOf(MemberId peer) => _node!.Status.Members.Where(member => member.Id == peer)
-            .Select(static member => $"{(member.IsStarted ? member.Name : member.Id.ToString())}={string.Join(',', member.PeerUrls)}").FirstOrDefault(peer.ToString());
+        string NameOf(MemberId peer) =>
+            _node!
+                .Status.Members.Where(member => member.Id == peer)
+                .Select(static member =>
+                    $"{(member.IsStarted ? member.Name : member.Id.ToString())}={string.Join(',', member.PeerUrls)}"
+                )
+                .FirstOrDefault(peer.ToString());
         var events = PeerLog.Events(_logger, _metrics.Peers, NameOf, () => _wasToldRemoved = true);
         return events with
         {
@@ -331,16 +425,27 @@ internal sealed class KvServer : IAsyncDisposable
     }
 
     /// <summary>A removed leader is heard while it leads (RAFT-16). The messages of any other removed member are ignored.</summary>
-    private bool IsDismissed(MemberId member) => _node!.Status is var status && member != status.Leader && status.RemovedMembers.Contains(member);
+    private bool IsDismissed(MemberId member) =>
+        _node!.Status is var status && member != status.Leader && status.RemovedMembers.Contains(member);
 
     private async Task ListenForPeersAsync(PeerNetwork network)
     {
         var table = new GrpcServiceTable();
         network.Register(table);
-        var middleware = network.MiddlewareOptions(new GrpcMiddlewareOptions { Stopping = _stopping.Token, OnUnhandledException = LogUnhandled });
+        var middleware = network.MiddlewareOptions(
+            new GrpcMiddlewareOptions { Stopping = _stopping.Token, OnUnhandledException = LogUnhandled }
+        );
         _peerListener = await Listeners.StartAsync(
-            _sockets, _options.ListenPeer, PeerUrls, new GrpcKestrelOptions(), _ => TlsSetup.ForListener(_options, _options.PeerTls, "peer", _logger), _logger,
-            pipeline => pipeline.UseGrpc(table, middleware).Run(http => network.ReceiveAsync(http, _stopping.Token)), _descriptors.Peers, isForPeers: true);
+            _sockets,
+            _options.ListenPeer,
+            PeerUrls,
+            new GrpcKestrelOptions(),
+            _ => TlsSetup.ForListener(_options, _options.PeerTls, "peer", _logger),
+            _logger,
+            pipeline => pipeline.UseGrpc(table, middleware).Run(http => network.ReceiveAsync(http, _stopping.Token)),
+            _descriptors.Peers,
+            isForPeers: true
+        );
     }
 
     /// <summary>
@@ -351,11 +456,21 @@ internal sealed class KvServer : IAsyncDisposable
     {
         try
         {
-            var readiness = new Readiness(() => node.Status, () => services.Calls.AskAsync(call: null, NodeRequest.ReadIndex));
+            var readiness = new Readiness(
+                () => node.Status,
+                () => services.Calls.AskAsync(call: null, NodeRequest.ReadIndex)
+            );
             var ready = readiness.WaitAsync(_stopping.Token);
             // A restored member normally waits for the others to start. So does one that was just converted, while etcd serves the clients.
-            bool MayBeStranded() => _takeover is null && (node.Opened.HasHadLeader || (node.Opened.RestoredAt != Revision.Zero && _gate!.IsOutvoted));
-            await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, StrandedTimeouts * _options.ElectionTimeout, TimeProvider.System);
+            bool MayBeStranded() =>
+                _takeover is null
+                && (node.Opened.HasHadLeader || (node.Opened.RestoredAt != Revision.Zero && _gate!.IsOutvoted));
+            await readiness.UntilReadyOrStrandedAsync(
+                ready,
+                MayBeStranded,
+                StrandedTimeouts * _options.ElectionTimeout,
+                TimeProvider.System
+            );
             var isStranded = !ready.IsCompleted;
             if (isStranded)
                 ForeignDirectory.Refuse(node.Status, _options.Name, _options.AdvertisePeer);
@@ -386,7 +501,11 @@ internal sealed class KvServer : IAsyncDisposable
             if (endpoint.IsTls)
                 _logger.Info("serving client traffic securely", ("traffic", "grpc+http"), ("address", endpoint.Url));
             else
-                _logger.Info("serving client traffic insecurely; this is strongly discouraged!", ("traffic", "grpc+http"), ("address", endpoint.Url));
+                _logger.Info(
+                    "serving client traffic insecurely; this is strongly discouraged!",
+                    ("traffic", "grpc+http"),
+                    ("address", endpoint.Url)
+                );
         }
 
         SystemdNotification.Ready();
@@ -408,7 +527,11 @@ internal sealed class KvServer : IAsyncDisposable
         if (_gate!.OnTick(now) is { } command)
             _node.TryPropose([new Proposal(RequestId.None, command)]);
         _archive?.Feed.ClusterHistory = _gate.History;
-        if (_wasToldRemoved || _gate.OwnFault is not null || _node.Status is { IsRemoved: true } or { Quarantine: not null })
+        if (
+            _wasToldRemoved
+            || _gate.OwnFault is not null
+            || _node.Status is { IsRemoved: true } or { Quarantine: not null }
+        )
             _noMember.TrySetResult();
     }
 
@@ -429,7 +552,10 @@ internal sealed class KvServer : IAsyncDisposable
             {
                 await WhileOthersNeedItAsync(node);
                 // The exit code is 0, because a restart would not help.
-                _logger.Warn("the member has been permanently removed from the cluster; you can delete its data directory", ("data-dir", _options.DataDirectory));
+                _logger.Warn(
+                    "the member has been permanently removed from the cluster; you can delete its data directory",
+                    ("data-dir", _options.DataDirectory)
+                );
                 await Task.Delay(RemovedGrace, _stopping.Token);
                 _ending.TrySetResult(0);
                 return;
@@ -440,8 +566,12 @@ internal sealed class KvServer : IAsyncDisposable
             return;
         }
 
-        _logger.Fail(null, "this member's log does not match the cluster's, so it is stopping; " + Remedies.Rejoin,
-            ("reason", node.Status.Quarantine), ("data-dir", _options.DataDirectory));
+        _logger.Fail(
+            null,
+            "this member's log does not match the cluster's, so it is stopping; " + Remedies.Rejoin,
+            ("reason", node.Status.Quarantine),
+            ("data-dir", _options.DataDirectory)
+        );
         _ending.TrySetResult(1);
     }
 

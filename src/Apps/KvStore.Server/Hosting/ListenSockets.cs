@@ -38,9 +38,14 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     /// <summary>Returns a socket for Kestrel, which closes it. If binding the address failed before, tries it again.</summary>
     public Socket Take(EndPoint address)
     {
-        var socket = _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var first) ? first : null;
+        var socket =
+            _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var first) ? first : null;
         // 0.0.0.0 gets IPv6 only now, when all listeners are known: it leaves that family to one that names an IPv6 address with its port.
-        if (address is not IPEndPoint ip || !anyAddress.Widens(ip) || _addresses.Exists(other => SharePort(ip, other) && other.AddressFamily == AddressFamily.InterNetworkV6))
+        if (
+            address is not IPEndPoint ip
+            || !anyAddress.Widens(ip)
+            || _addresses.Exists(other => SharePort(ip, other) && other.AddressFamily == AddressFamily.InterNetworkV6)
+        )
             return socket ?? Make(address);
         socket?.Dispose();
         return anyAddress.Bind(ip, Make);
@@ -62,7 +67,10 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         }
         catch (ArgumentOutOfRangeException exception)
         {
-            throw new StartException($"--{flag}: Failed to bind to address {endpoint.Url}: the path is too long; use a shorter one", exception);
+            throw new StartException(
+                $"--{flag}: Failed to bind to address {endpoint.Url}: the path is too long; use a shorter one",
+                exception
+            );
         }
     }
 
@@ -77,7 +85,11 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
             {
                 Bind(flag, string.Create(CultureInfo.InvariantCulture, $"{endpoint.Scheme}://{at}"), at);
             }
-            catch (StartException exception) when (missing is null && exception.InnerException is SocketException { SocketErrorCode: not SocketError.AddressAlreadyInUse })
+            catch (StartException exception)
+                when (missing is null
+                    && exception.InnerException
+                        is SocketException { SocketErrorCode: not SocketError.AddressAlreadyInUse }
+                )
             {
                 missing = exception;
             }
@@ -114,12 +126,13 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         }
     }
 
-    private Socket Make(EndPoint address) => address switch
-    {
-        IPEndPoint ip when sharesPorts => SharedPorts.Bind(AnyAddress.Usable(ip)),
-        IPEndPoint ip => SocketTransportOptions.CreateDefaultBoundListenSocket(AnyAddress.Usable(ip)),
-        _ => SocketTransportOptions.CreateDefaultBoundListenSocket(address),
-    };
+    private Socket Make(EndPoint address) =>
+        address switch
+        {
+            IPEndPoint ip when sharesPorts => SharedPorts.Bind(AnyAddress.Usable(ip)),
+            IPEndPoint ip => SocketTransportOptions.CreateDefaultBoundListenSocket(AnyAddress.Usable(ip)),
+            _ => SocketTransportOptions.CreateDefaultBoundListenSocket(address),
+        };
 
     private static StartException InUse(string flag, string url, SocketException? exception) =>
         new($"--{flag}: Failed to bind to address {url}: address already in use", exception);
@@ -130,7 +143,9 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     private static bool SharePort(IPEndPoint one, IPEndPoint other) => one.Port == other.Port && one.Port != 0;
 
     private static bool Covers(IPAddress wide, IPAddress narrow) =>
-        wide.Equals(narrow) || wide.Equals(IPAddress.IPv6Any) || (wide.Equals(IPAddress.Any) && narrow.AddressFamily == AddressFamily.InterNetwork);
+        wide.Equals(narrow)
+        || wide.Equals(IPAddress.IPv6Any)
+        || (wide.Equals(IPAddress.Any) && narrow.AddressFamily == AddressFamily.InterNetwork);
 }
 
 /// <summary>Binds sockets for --socket-reuse-port: another process may listen on the same port and gets some of the connections.</summary>

@@ -28,19 +28,30 @@ internal static class Listeners
     private static readonly TimeSpan ProbeAfter = TimeSpan.FromSeconds(30);
 
     public static async Task<WebApplication> StartAsync(
-        ListenSockets bound, IReadOnlyList<ServerUrl> endpoints, string flag, GrpcKestrelOptions limits, Func<ServerUrl, TlsServerOptions?> tls, Serilog.ILogger logger, Action<IApplicationBuilder> pipeline, ConnectionLimit connections, bool isForPeers = false)
+        ListenSockets bound,
+        IReadOnlyList<ServerUrl> endpoints,
+        string flag,
+        GrpcKestrelOptions limits,
+        Func<ServerUrl, TlsServerOptions?> tls,
+        Serilog.ILogger logger,
+        Action<IApplicationBuilder> pipeline,
+        ConnectionLimit connections,
+        bool isForPeers = false
+    )
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(new SerilogLoggerProvider(logger));
         // If this logger is on at any level, the host creates an Activity and a log scope for every request.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = isForPeers ? StopTime : SnapshotTime);
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
-        {
-            GrpcKestrel.Configure(kestrel, limits);
-            foreach (var shared in ByPlace(endpoints))
-                Bind(kestrel, shared, flag, limits, tls);
-        });
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
+            {
+                GrpcKestrel.Configure(kestrel, limits);
+                foreach (var shared in ByPlace(endpoints))
+                    Bind(kestrel, shared, flag, limits, tls);
+            });
         // Reading a message from a peer and posting it to a lane is so quick that switching threads would cost more than the work. For clients, the switch
         // pays off: the answers of many calls share one write.
         builder.Services.Configure<SocketTransportOptions>(sockets =>
@@ -50,7 +61,10 @@ internal static class Listeners
             {
                 // These buffers are not counted, so they shrink with the memory, as the window of a stream does.
                 sockets.MaxReadBufferSize = limits.StreamWindowBytes / 4;
-                sockets.MaxWriteBufferSize = Math.Min(sockets.MaxWriteBufferSize ?? long.MaxValue, limits.StreamWindowBytes / 4);
+                sockets.MaxWriteBufferSize = Math.Min(
+                    sockets.MaxWriteBufferSize ?? long.MaxValue,
+                    limits.StreamWindowBytes / 4
+                );
             }
 
             sockets.CreateBoundListenSocket = address =>
@@ -63,7 +77,12 @@ internal static class Listeners
             };
         });
         builder.Services.AddSingleton<IConnectionListenerFactory>(services => new BoundedTransport(
-            new SocketTransportFactory(services.GetRequiredService<IOptions<SocketTransportOptions>>(), services.GetRequiredService<ILoggerFactory>()), connections));
+            new SocketTransportFactory(
+                services.GetRequiredService<IOptions<SocketTransportOptions>>(),
+                services.GetRequiredService<ILoggerFactory>()
+            ),
+            connections
+        ));
         var application = builder.Build();
         pipeline(application);
         try
@@ -88,7 +107,10 @@ internal static class Listeners
         var places = new List<List<ServerUrl>>();
         foreach (var endpoint in endpoints)
         {
-            if ((endpoint.IsUnix || endpoint.Port > 0) && places.Find(place => place[0].IsAtSamePlace(endpoint)) is { } shared)
+            if (
+                (endpoint.IsUnix || endpoint.Port > 0)
+                && places.Find(place => place[0].IsAtSamePlace(endpoint)) is { } shared
+            )
                 shared.Add(endpoint);
             else
                 places.Add([endpoint]);
@@ -104,15 +126,26 @@ internal static class Listeners
     /// </summary>
     private static void LimitKernelBuffers(Socket listening, GrpcKestrelOptions limits)
     {
-        const int ProtocolTcp = 6, UnsentBytesOption = 25;
+        const int ProtocolTcp = 6,
+            UnsentBytesOption = 25;
         if (listening.AddressFamily == AddressFamily.Unix || !OperatingSystem.IsLinux())
             return;
-        listening.SetRawSocketOption(ProtocolTcp, UnsentBytesOption, BitConverter.GetBytes(limits.StreamWindowBytes / 2));
+        listening.SetRawSocketOption(
+            ProtocolTcp,
+            UnsentBytesOption,
+            BitConverter.GetBytes(limits.StreamWindowBytes / 2)
+        );
         if (limits.ReceiveBufferBytes is { } bytes)
             listening.ReceiveBufferSize = bytes;
     }
 
-    private static void Bind(KestrelServerOptions kestrel, List<ServerUrl> shared, string flag, GrpcKestrelOptions limits, Func<ServerUrl, TlsServerOptions?> tls)
+    private static void Bind(
+        KestrelServerOptions kestrel,
+        List<ServerUrl> shared,
+        string flag,
+        GrpcKestrelOptions limits,
+        Func<ServerUrl, TlsServerOptions?> tls
+    )
     {
         var endpoint = shared[0];
         void Use(ListenOptions listen)

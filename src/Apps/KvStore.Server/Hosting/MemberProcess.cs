@@ -10,7 +10,8 @@ namespace KvStore.Server;
 internal static class MemberProcess
 {
     private const int ExitFailure = 1;
-    private const string MoreMemory = "raise the limit of its container or --memory-bytes to that of the other members, or higher";
+    private const string MoreMemory =
+        "raise the limit of its container or --memory-bytes to that of the other members, or higher";
 
     /// <summary>How long the process waits for its last log lines to be written. The disk may hang.</summary>
     private static readonly TimeSpan _lastLinesMax = TimeSpan.FromSeconds(2);
@@ -27,10 +28,19 @@ internal static class MemberProcess
         _logsErrorsToStandardError = LogSetup.WritesToStandardError(options) && logger.IsEnabled(LogEventLevel.Error);
         logger.Info("starting KvStore", ("release", HelpText.Release), ("etcd-version", HelpText.ApiVersion));
         if (options.ConfigFilePath is { } path)
-            logger.Info("loaded server configuration, other configuration command line flags and environment variables will be ignored if provided", ("path", path));
+            logger.Info(
+                "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided",
+                ("path", path)
+            );
         WarnOfSettings(options, logger);
-        logger.Info("set the memory limits", ("heap-bytes-max", GC.GetGCMemoryInfo().TotalAvailableMemoryBytes), ("block-cache-bytes", options.Memory.BlockCacheBytes),
-            ("write-buffer-bytes", options.Memory.WriteBufferBytes), ("memory-bytes", options.Memory.Bytes), ("key-bytes-max", options.Memory.KeyBytes));
+        logger.Info(
+            "set the memory limits",
+            ("heap-bytes-max", GC.GetGCMemoryInfo().TotalAvailableMemoryBytes),
+            ("block-cache-bytes", options.Memory.BlockCacheBytes),
+            ("write-buffer-bytes", options.Memory.WriteBufferBytes),
+            ("memory-bytes", options.Memory.Bytes),
+            ("key-bytes-max", options.Memory.KeyBytes)
+        );
 
         var ending = new TaskCompletionSource<int>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var asked = stop.Asked.Register(() => ending.TrySetResult(0));
@@ -40,14 +50,25 @@ internal static class MemberProcess
             logger.Info("stopped");
             return code;
         }
-        catch (Exception exception) when (exception is StartException or StorageException or IOException or UnauthorizedAccessException)
+        catch (Exception exception)
+            when (exception is StartException or StorageException or IOException or UnauthorizedAccessException)
         {
-            Refuse(options, logger, exception is StorageException { Failure: StorageFailure.Corrupt } ? Node.Remedies.AddedTo(exception.Message) : exception.Message);
+            Refuse(
+                options,
+                logger,
+                exception is StorageException { Failure: StorageFailure.Corrupt }
+                    ? Node.Remedies.AddedTo(exception.Message)
+                    : exception.Message
+            );
             return ExitFailure;
         }
         catch (Exception exception) when (exception.GetBaseException() is OutOfMemoryException)
         {
-            Refuse(options, logger, $"its keys or its log do not fit into its memory of {options.Memory.Bytes} bytes; {MoreMemory}");
+            Refuse(
+                options,
+                logger,
+                $"its keys or its log do not fit into its memory of {options.Memory.Bytes} bytes; {MoreMemory}"
+            );
             return ExitFailure;
         }
     }
@@ -87,7 +108,8 @@ internal static class MemberProcess
     }
 
     [DoesNotReturn]
-    private static void End(ILogger logger, string? reason) => ProcessEnd.Now(ExitFailure, () => WriteLastLines(logger, reason), _lastLinesMax);
+    private static void End(ILogger logger, string? reason) =>
+        ProcessEnd.Now(ExitFailure, () => WriteLastLines(logger, reason), _lastLinesMax);
 
     /// <summary>Standard error comes first, because the log file may be on the disk that hangs.</summary>
     private static void WriteLastLines(ILogger logger, string? reason)
@@ -105,7 +127,12 @@ internal static class MemberProcess
         (logger as IDisposable)?.Dispose();
     }
 
-    private static async Task<int> ServeAsync(ServerOptions options, ILogger logger, TaskCompletionSource<int> ending, ProcessStop stop)
+    private static async Task<int> ServeAsync(
+        ServerOptions options,
+        ILogger logger,
+        TaskCompletionSource<int> ending,
+        ProcessStop stop
+    )
     {
         KvServer? server = null;
         try

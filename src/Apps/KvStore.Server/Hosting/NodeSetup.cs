@@ -15,22 +15,40 @@ internal static class NodeSetup
     /// <summary>As in etcd, a gRPC message may exceed --max-request-bytes by this much, for its encoding.</summary>
     public const int ReceiveSlackBytes = 512 * 1024;
 
-    public static int ElectionTicks(ServerOptions options) => (int)(options.ElectionTimeout / options.HeartbeatInterval);
+    public static int ElectionTicks(ServerOptions options) =>
+        (int)(options.ElectionTimeout / options.HeartbeatInterval);
 
     public static async Task<KvNode> StartAsync(
-        ServerOptions options, RocksStoreOptions store, EntryLimits entries, ILogger logger, IPeerNetwork network, ThreadLaneFactory lanes, PendingCalls calls, ITokenAssignments tokens, ITraceSink trace,
-        AuditTrail? audit, IChangeObserver? changes, MetricsExposition metrics, Action<StorageException> onReadFailed, MonotonicClock clock, Takeover? takeover, CancellationToken stop)
+        ServerOptions options,
+        RocksStoreOptions store,
+        EntryLimits entries,
+        ILogger logger,
+        IPeerNetwork network,
+        ThreadLaneFactory lanes,
+        PendingCalls calls,
+        ITokenAssignments tokens,
+        ITraceSink trace,
+        AuditTrail? audit,
+        IChangeObserver? changes,
+        MetricsExposition metrics,
+        Action<StorageException> onReadFailed,
+        MonotonicClock clock,
+        Takeover? takeover,
+        CancellationToken stop
+    )
     {
         var platform = new NodePlatform
         {
             Files = new OsFileSystem(metrics.OnSynced, waitsForDisk: !options.UnsafeNoSync, metrics.OnFileWritten),
-            Stores = new RocksOrderedStoreProvider(store with
-            {
-                ReadFailed = onReadFailed,
-                Written = metrics.OnStoreWritten,
-                Flushed = metrics.OnStoreFlushed,
-                Merged = merge => LogMerge(logger, merge),
-            }),
+            Stores = new RocksOrderedStoreProvider(
+                store with
+                {
+                    ReadFailed = onReadFailed,
+                    Written = metrics.OnStoreWritten,
+                    Flushed = metrics.OnStoreFlushed,
+                    Merged = merge => LogMerge(logger, merge),
+                }
+            ),
             Network = network,
             Lanes = lanes,
             Replies = calls,
@@ -39,7 +57,8 @@ internal static class NodeSetup
             OnApplied = audit is null ? null : audit.OnApplied,
             Changes = changes,
             BeforePromise = takeover is null ? null : takeover.Take,
-            BeforeAdopt = () => TakeoverFiles.MarkCopied(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options)),
+            BeforeAdopt = () =>
+                TakeoverFiles.MarkCopied(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options)),
             Now = () => clock.Now,
             Seed = Entropy.NextSeed(),
         };
@@ -52,7 +71,11 @@ internal static class NodeSetup
             ForcesNewCluster = IsForced(options, logger),
         };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
-        return KvNode.Start(platform, node, await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop));
+        return KvNode.Start(
+            platform,
+            node,
+            await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop)
+        );
     }
 
     /// <summary>The file has a file system of its own, so that its syncs do not count as those of the log.</summary>
@@ -72,7 +95,10 @@ internal static class NodeSetup
     {
         var files = new OsFileSystem(waitsForDisk: !options.UnsafeNoSync);
         if (repair.Finish(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), Places(options)) is { } old)
-            logger.Warn("replaced this member's store with that of a majority; delete the old one when you no longer need it", ("old-store", old));
+            logger.Warn(
+                "replaced this member's store with that of a majority; delete the old one when you no longer need it",
+                ("old-store", old)
+            );
     }
 
     /// <summary>The directories of the store's tables and the log's segments.</summary>
@@ -95,7 +121,8 @@ internal static class NodeSetup
         return node with { WalDirectory = options.WalDirectory ?? node.WalDirectory };
     }
 
-    public static ForceMark MarkOf(ServerOptions options) => new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
+    public static ForceMark MarkOf(ServerOptions options) =>
+        new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
 
     /// <summary>A start without the flag arms it, even if that start then fails: its data may need the flag.</summary>
     private static bool IsForced(ServerOptions options, ILogger logger)
@@ -108,23 +135,43 @@ internal static class NodeSetup
         }
 
         var isSpent = mark.IsSpent;
-        logger.Warn(isSpent ? ForceMark.Ignored : "--force-new-cluster: removing all other members; remove this flag before the next start");
+        logger.Warn(
+            isSpent
+                ? ForceMark.Ignored
+                : "--force-new-cluster: removing all other members; remove this flag before the next start"
+        );
         return !isSpent;
     }
 
-    private static NodeOptions Places(ServerOptions options) => TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
+    private static NodeOptions Places(ServerOptions options) =>
+        TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
 
     /// <summary>Logs a defragmentation with etcd's lines.</summary>
     private static void LogMerge(ILogger logger, StoreMerge merge)
     {
         if (merge.Problem is not null)
-            logger.Warn("failed to defragment", ("path", merge.Directory), ("took", merge.Took), ("error", merge.Problem));
+            logger.Warn(
+                "failed to defragment",
+                ("path", merge.Directory),
+                ("took", merge.Took),
+                ("error", merge.Problem)
+            );
         else
-            logger.Info("finished defragmenting directory", ("path", merge.Directory), ("current-db-size-bytes-diff", merge.BytesAfter - merge.BytesBefore),
-                ("current-db-size-bytes", merge.BytesAfter), ("took", merge.Took));
+            logger.Info(
+                "finished defragmenting directory",
+                ("path", merge.Directory),
+                ("current-db-size-bytes-diff", merge.BytesAfter - merge.BytesBefore),
+                ("current-db-size-bytes", merge.BytesAfter),
+                ("took", merge.Took)
+            );
     }
 
-    private static NodeOptions Options(ServerOptions options, EntryLimits entries, PendingCalls calls, ITokenAssignments tokens)
+    private static NodeOptions Options(
+        ServerOptions options,
+        EntryLimits entries,
+        PendingCalls calls,
+        ITokenAssignments tokens
+    )
     {
         var node = options.Memory.Limit(Places(options), entries);
         return node with
@@ -146,7 +193,12 @@ internal static class NodeSetup
                 FragmentBytes = options.RequestBytesMax + ReceiveSlackBytes,
             },
             StrictReconfigCheck = options.StrictReconfigurationCheck,
-            Applier = node.Applier with { IsAwaitedHere = calls.IsAwaited, ResponseBytesFree = calls.ResponseBytesFree, Tokens = tokens },
+            Applier = node.Applier with
+            {
+                IsAwaitedHere = calls.IsAwaited,
+                ResponseBytesFree = calls.ResponseBytesFree,
+                Tokens = tokens,
+            },
         };
     }
 }

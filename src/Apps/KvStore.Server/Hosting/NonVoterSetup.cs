@@ -12,7 +12,9 @@ internal static class NonVoterSetup
         var mark = NodeSetup.AsGiven(options).DiffersMark;
         guard.HasOtherData = File.Exists(mark);
         if (guard.HasOtherData && options.Maintenance.ForcesNewCluster)
-            logger.Warn("the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup");
+            logger.Warn(
+                "the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup"
+            );
         guard.OnOtherData = () =>
         {
             try
@@ -22,7 +24,10 @@ internal static class NonVoterSetup
             }
             catch (IOException failed)
             {
-                logger.Fail(failed, "cannot record that this member's data differs; do not start it again with this data");
+                logger.Fail(
+                    failed,
+                    "cannot record that this member's data differs; do not start it again with this data"
+                );
             }
         };
         guard.OnChanged = withdrawal =>

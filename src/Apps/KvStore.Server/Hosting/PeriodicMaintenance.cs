@@ -6,7 +6,13 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>Runs automatic compaction and compares the members' data.</summary>
-internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, ApiOptions options, MaintenanceSettings settings, ILogger logger)
+internal sealed class PeriodicMaintenance(
+    IKvNode node,
+    EtcdServices services,
+    ApiOptions options,
+    MaintenanceSettings settings,
+    ILogger logger
+)
 {
     private readonly CorruptionCheck _check = services.Corruption;
 
@@ -25,63 +31,108 @@ internal sealed class PeriodicMaintenance(IKvNode node, EtcdServices services, A
     public void Start(CancellationToken stopping)
     {
         (_check.OnCorrupt, _check.OnChecked) = (LogCorrupt, LogChecked);
-        _check.OnLearnerDiffers = (learner, difference) => logger.Fail(
-            null, "found a member without a vote that has different data; it stops serving", ("member", learner.ToString()), ("difference", difference.ToString()));
+        _check.OnLearnerDiffers = (learner, difference) =>
+            logger.Fail(
+                null,
+                "found a member without a vote that has different data; it stops serving",
+                ("member", learner.ToString()),
+                ("difference", difference.ToString())
+            );
         services.Comparison.OnAligned = LogAligned;
         if (settings.RetainedTime > TimeSpan.Zero)
-            Keep("automatic compaction", Compaction(CompactionLog.ByTime(logger, settings.RetainedTime)).RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping));
+            Keep(
+                "automatic compaction",
+                Compaction(CompactionLog.ByTime(logger, settings.RetainedTime))
+                    .RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping)
+            );
         if (settings.RetainedRevisions > 0)
-            Keep("automatic compaction", Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions)).RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping));
+            Keep(
+                "automatic compaction",
+                Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions))
+                    .RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping)
+            );
         if (settings.CheckInterval > TimeSpan.Zero)
             Keep("the corruption check", _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping));
         if (settings.CompactionCheckInterval > TimeSpan.Zero)
-            Keep("the corruption check of compactions", _check.RunAsync(settings.CompactionCheckInterval, ofCompactions: true, stopping));
+            Keep(
+                "the corruption check of compactions",
+                _check.RunAsync(settings.CompactionCheckInterval, ofCompactions: true, stopping)
+            );
     }
 
-    private void LogCorrupt(MemberId corrupt, Difference difference) => logger.Fail(
-        null,
-        corrupt.IsNone
-            ? "members have different data and no majority agrees; raised the CORRUPT alarm"
-            : "found a member with different data; raised the CORRUPT alarm",
-        ("member", corrupt.ToString()), ("difference", difference.ToString()));
+    private void LogCorrupt(MemberId corrupt, Difference difference) =>
+        logger.Fail(
+            null,
+            corrupt.IsNone
+                ? "members have different data and no majority agrees; raised the CORRUPT alarm"
+                : "found a member with different data; raised the CORRUPT alarm",
+            ("member", corrupt.ToString()),
+            ("difference", difference.ToString())
+        );
 
-    private void LogAligned(IReadOnlyList<string> users) => logger.Warn(
-        users.Count == 0
-            ? "members had different revisions of authentication, and nothing else differs; all take the highest"
-            : "members had different hashes of these users' passwords, as etcd 3.4 leaves them; all take the majority's, or else the leader's",
-        ("users", users));
+    private void LogAligned(IReadOnlyList<string> users) =>
+        logger.Warn(
+            users.Count == 0
+                ? "members had different revisions of authentication, and nothing else differs; all take the highest"
+                : "members had different hashes of these users' passwords, as etcd 3.4 leaves them; all take the majority's, or else the leader's",
+            ("users", users)
+        );
 
     /// <summary>With etcd's lines.</summary>
     private void LogChecked(CorruptionCheckRun run)
     {
         if (run.Revision == Revision.Zero)
         {
-            logger.Warn("skipped a corruption check: this member could not confirm that it leads, or could not hash its data");
+            logger.Warn(
+                "skipped a corruption check: this member could not confirm that it leads, or could not hash its data"
+            );
             return;
         }
 
         logger.Info(
             run.IsOfCompaction ? "finished compaction hash check" : "finished peer corruption check",
-            ("revision", run.Revision.Value), ("number-of-peers-checked", run.PeersChecked), ("number-of-peers-skipped", run.PeersSkipped), ("took", run.Took));
+            ("revision", run.Revision.Value),
+            ("number-of-peers-checked", run.PeersChecked),
+            ("number-of-peers-skipped", run.PeersSkipped),
+            ("took", run.Took)
+        );
     }
 
-    private AutoCompaction Compaction(Action<Revision, TimeSpan> onCompacted) => new(node, services.Calls, options) { OnCompacted = onCompacted };
+    private AutoCompaction Compaction(Action<Revision, TimeSpan> onCompacted) =>
+        new(node, services.Calls, options) { OnCompacted = onCompacted };
 
     /// <summary>Logs an error if a loop ends before the member stops.</summary>
     private void Keep(string what, Task loop) =>
         _ = loop.ContinueWith(
-            ended => logger.Fail(ended.Exception!.InnerException, $"{what} stopped after an error; restart the member to resume it"),
+            ended =>
+                logger.Fail(
+                    ended.Exception!.InnerException,
+                    $"{what} stopped after an error; restart the member to resume it"
+                ),
             CancellationToken.None,
             TaskContinuationOptions.OnlyOnFaulted,
-            TaskScheduler.Default);
+            TaskScheduler.Default
+        );
 }
 
 /// <summary>Logs automatic compactions with etcd's lines.</summary>
 internal static class CompactionLog
 {
     public static Action<Revision, TimeSpan> ByTime(ILogger logger, TimeSpan retained) =>
-        (revision, took) => logger.Info("completed auto periodic compaction", ("revision", revision.Value), ("compact-period", retained), ("took", took));
+        (revision, took) =>
+            logger.Info(
+                "completed auto periodic compaction",
+                ("revision", revision.Value),
+                ("compact-period", retained),
+                ("took", took)
+            );
 
     public static Action<Revision, TimeSpan> ByRevision(ILogger logger, long retained) =>
-        (revision, took) => logger.Info("completed auto revision compaction", ("revision", revision.Value), ("revision-compaction-retention", retained), ("took", took));
+        (revision, took) =>
+            logger.Info(
+                "completed auto revision compaction",
+                ("revision", revision.Value),
+                ("revision-compaction-retention", retained),
+                ("took", took)
+            );
 }

@@ -36,7 +36,11 @@ internal sealed class ProcessStop : IDisposable
     /// <summary>Create it before any file is read. The first process of a container ignores the signals that it does not handle.</summary>
     public ProcessStop() =>
         // SIGQUIT too, because the web server's own handler would ignore it.
-        _signals = [.. new[] { PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGQUIT }.Select(signal => PosixSignalRegistration.Create(signal, OnSignal))];
+        _signals = [
+            .. new[] { PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGQUIT }.Select(signal =>
+                PosixSignalRegistration.Create(signal, OnSignal)
+            ),
+        ];
 
     /// <summary>Cancelled by the first signal.</summary>
     public CancellationToken Asked => _asked.Token;
@@ -72,7 +76,12 @@ internal sealed class ProcessStop : IDisposable
     {
         // The default action would end the process before the leadership is transferred.
         context.Cancel = true;
-        var (name, number) = context.Signal switch { PosixSignal.SIGINT => ("interrupt", 2), PosixSignal.SIGQUIT => ("quit", 3), _ => ("terminated", 15) };
+        var (name, number) = context.Signal switch
+        {
+            PosixSignal.SIGINT => ("interrupt", 2),
+            PosixSignal.SIGQUIT => ("quit", 3),
+            _ => ("terminated", 15),
+        };
         if (_logger is not { } logger)
         {
             // The code that a shell reports for a process that a signal has ended.
@@ -96,7 +105,10 @@ internal sealed class ProcessStop : IDisposable
     private void EndAtTheLimit()
     {
         Thread.Sleep(StopTimeMax);
-        _logger?.FatalEvent("could not stop in time, so the process ends now; check whether a disk or a mount hangs", ("waited", StopTimeMax));
+        _logger?.FatalEvent(
+            "could not stop in time, so the process ends now; check whether a disk or a mount hangs",
+            ("waited", StopTimeMax)
+        );
         End();
     }
 

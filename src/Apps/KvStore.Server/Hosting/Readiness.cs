@@ -18,7 +18,10 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     public async Task WaitAsync(CancellationToken stopping)
     {
         using var poll = new PeriodicTimer(_poll);
-        while (status() is not { IsPublished: true, HasLeader: true } || (await read().AsTask().WaitAsync(stopping)).Error is not null)
+        while (
+            status() is not { IsPublished: true, HasLeader: true }
+            || (await read().AsTask().WaitAsync(stopping)).Error is not null
+        )
             await poll.WaitForNextTickAsync(stopping);
     }
 
@@ -30,7 +33,12 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     /// <param name="mayBeStranded">False while the member must go on waiting for a leader.</param>
     /// <param name="patience">How long the member must have been without a leader.</param>
     /// <param name="time">The clock.</param>
-    public async Task UntilReadyOrStrandedAsync(Task ready, Func<bool> mayBeStranded, TimeSpan patience, TimeProvider time)
+    public async Task UntilReadyOrStrandedAsync(
+        Task ready,
+        Func<bool> mayBeStranded,
+        TimeSpan patience,
+        TimeProvider time
+    )
     {
         using var poll = new PeriodicTimer(patience / 10, time);
         var since = time.GetTimestamp();

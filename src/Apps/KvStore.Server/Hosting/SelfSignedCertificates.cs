@@ -19,11 +19,25 @@ internal static class SelfSignedCertificates
     /// <summary>Creates certificates that are missing or expired. The data directory must exist.</summary>
     public static void Prepare(ServerOptions options, ILogger logger, TimeProvider time)
     {
-        Prepare("client", options.ClientTls, options.ListenClient.Concat(options.ListenClientHttp).Concat(options.ListenMetrics), options, logger, time);
+        Prepare(
+            "client",
+            options.ClientTls,
+            options.ListenClient.Concat(options.ListenClientHttp).Concat(options.ListenMetrics),
+            options,
+            logger,
+            time
+        );
         Prepare("peer", options.PeerTls, options.ListenPeer, options, logger, time);
     }
 
-    private static void Prepare(string side, TlsSettings files, IEnumerable<ServerUrl> endpoints, ServerOptions options, ILogger logger, TimeProvider time)
+    private static void Prepare(
+        string side,
+        TlsSettings files,
+        IEnumerable<ServerUrl> endpoints,
+        ServerOptions options,
+        ILogger logger,
+        TimeProvider time
+    )
     {
         if (!files.IsSelfSigned)
             return;
@@ -33,25 +47,44 @@ internal static class SelfSignedCertificates
             using var present = X509Certificate2.CreateFromPem(File.ReadAllText(files.Certificate));
             if (present.NotAfter.ToUniversalTime() > now)
                 return;
-            logger.Warn("the self-signed certificate has expired; creating a new one", ("certificate", files.Certificate));
+            logger.Warn(
+                "the self-signed certificate has expired; creating a new one",
+                ("certificate", files.Certificate)
+            );
         }
 
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        using var certificate = Make(key, [.. endpoints.Select(endpoint => endpoint.Host).Distinct(StringComparer.Ordinal)], now, options.SelfSignedYears);
+        using var certificate = Make(
+            key,
+            [.. endpoints.Select(endpoint => endpoint.Host).Distinct(StringComparer.Ordinal)],
+            now,
+            options.SelfSignedYears
+        );
         var folder = Path.GetDirectoryName(files.Certificate)!;
         new OsFileSystem().CreateDirectory(Path.GetDirectoryName(folder)!);
         OsFileSystem.PrepareDataDirectory(folder);
         Write(files.Key, key.ExportECPrivateKeyPem());
         Write(files.Certificate, certificate.ExportCertificatePem());
-        logger.Info("created a self-signed certificate", ("endpoint", side), ("certificate", files.Certificate), ("valid-years", options.SelfSignedYears));
+        logger.Info(
+            "created a self-signed certificate",
+            ("endpoint", side),
+            ("certificate", files.Certificate),
+            ("valid-years", options.SelfSignedYears)
+        );
     }
 
     private static X509Certificate2 Make(ECDsa key, IReadOnlyList<string> hosts, DateTimeOffset now, int years)
     {
         var request = new CertificateRequest("O=etcd", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: false, false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid(ServerUsage), new Oid(ClientUsage)], critical: false));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(certificateAuthority: false, false, 0, critical: true)
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
+        request.CertificateExtensions.Add(
+            new X509EnhancedKeyUsageExtension([new Oid(ServerUsage), new Oid(ClientUsage)], critical: false)
+        );
         var names = new SubjectAlternativeNameBuilder();
         foreach (var host in hosts)
         {

@@ -5,7 +5,12 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>Answers probes while etcd's data is converted and no node exists: the member is alive, and not ready.</summary>
-internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, DescriptorBudget descriptors, ILogger logger) : IAsyncDisposable
+internal sealed class StartProbes(
+    ServerOptions options,
+    ListenSockets sockets,
+    DescriptorBudget descriptors,
+    ILogger logger
+) : IAsyncDisposable
 {
     /// <summary>A shorter conversion fails no liveness probe, and leaves the client port closed.</summary>
     private static readonly TimeSpan LongConversion = TimeSpan.FromSeconds(2);
@@ -31,9 +36,10 @@ internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, 
     /// <summary>Waits for the conversion. If it takes long, probes are answered on the client port too, which stays useless for gRPC.</summary>
     public async Task DuringAsync(Task conversion)
     {
-        var (urls, flag) = options.ListenClientHttp.Count > 0
-            ? (options.ListenClientHttp, ClientListeners.HttpUrls)
-            : (options.ListenClient, ClientListeners.ClientUrls);
+        var (urls, flag) =
+            options.ListenClientHttp.Count > 0
+                ? (options.ListenClientHttp, ClientListeners.HttpUrls)
+                : (options.ListenClient, ClientListeners.ClientUrls);
         WebApplication? clients = null;
         try
         {
@@ -52,10 +58,26 @@ internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, 
 
     public async ValueTask DisposeAsync() => await StopAsync(Interlocked.Exchange(ref _metrics, null));
 
-    private Task<WebApplication> ListenAsync(IReadOnlyList<ServerUrl> urls, string flag, bool speaksHttp2) => Listeners.StartAsync(
-        sockets, urls, flag, ClientListeners.Limits(options, ClientListeners.MetricsUrls) with { SpeaksHttp2 = speaksHttp2 },
-        _ => TlsSetup.ForListener(options, options.ClientTls, flag == ClientListeners.MetricsUrls ? "metrics" : "client", logger), logger,
-        pipeline => pipeline.Run(http => _answer(http)), descriptors.Metrics);
+    private Task<WebApplication> ListenAsync(IReadOnlyList<ServerUrl> urls, string flag, bool speaksHttp2) =>
+        Listeners.StartAsync(
+            sockets,
+            urls,
+            flag,
+            ClientListeners.Limits(options, ClientListeners.MetricsUrls) with
+            {
+                SpeaksHttp2 = speaksHttp2,
+            },
+            _ =>
+                TlsSetup.ForListener(
+                    options,
+                    options.ClientTls,
+                    flag == ClientListeners.MetricsUrls ? "metrics" : "client",
+                    logger
+                ),
+            logger,
+            pipeline => pipeline.Run(http => _answer(http)),
+            descriptors.Metrics
+        );
 
     private static async Task StopAsync(WebApplication? listener)
     {
@@ -71,8 +93,14 @@ internal sealed class StartProbes(ServerOptions options, ListenSockets sockets, 
         var (code, text) = http.Request.Path.Value switch
         {
             "/livez" or "/livez/serializable_read" => (StatusCodes.Status200OK, "ok\n"),
-            "/health" when http.Request.Query["serializable"] == "true" => (StatusCodes.Status200OK, """{"health":"true","reason":""}"""),
-            "/health" => (StatusCodes.Status503ServiceUnavailable, """{"health":"false","reason":"converting the data directory of etcd"}""" + "\n"),
+            "/health" when http.Request.Query["serializable"] == "true" => (
+                StatusCodes.Status200OK,
+                """{"health":"true","reason":""}"""
+            ),
+            "/health" => (
+                StatusCodes.Status503ServiceUnavailable,
+                """{"health":"false","reason":"converting the data directory of etcd"}""" + "\n"
+            ),
             _ => (StatusCodes.Status503ServiceUnavailable, "converting the data directory of etcd\n"),
         };
         http.Response.StatusCode = code;

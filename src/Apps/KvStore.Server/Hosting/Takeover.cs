@@ -26,8 +26,13 @@ internal sealed class Takeover : IDisposable
     private IDisposable? _locks;
     private volatile bool _isTaken;
 
-    private Takeover(OsFileSystem files, NodeOptions etcd, IDisposable locks, EtcdDirectory directory, ILogger logger) =>
-        (_files, _etcd, _locks, _directory, _logger) = (files, etcd, locks, directory, logger);
+    private Takeover(
+        OsFileSystem files,
+        NodeOptions etcd,
+        IDisposable locks,
+        EtcdDirectory directory,
+        ILogger logger
+    ) => (_files, _etcd, _locks, _directory, _logger) = (files, etcd, locks, directory, logger);
 
     /// <summary>The members that must come with a directory of etcd. Known after the conversion.</summary>
     public IReadOnlyList<MemberId> MembersWithData { get; private set; } = [];
@@ -65,15 +70,23 @@ internal sealed class Takeover : IDisposable
         if (!TakeoverFiles.CanRemoveEtcdFiles(new OsFileSystem(), NodeSetup.AsGiven(options)))
             return;
         var log = options.WalDirectory is { } directory ? " --wal-dir " + ForShell(directory) : "";
-        logger.Info("etcd's outdated files are still in the data directory; remove them with \"kvctl takeover finish\"",
-            ("command", $"kvctl takeover finish --data-dir {ForShell(options.DataDirectory)}{log}"));
+        logger.Info(
+            "etcd's outdated files are still in the data directory; remove them with \"kvctl takeover finish\"",
+            ("command", $"kvctl takeover finish --data-dir {ForShell(options.DataDirectory)}{log}")
+        );
 
-        static string ForShell(string path) => $"'{Path.GetFullPath(path).Replace("'", @"'\''", StringComparison.Ordinal)}'";
+        static string ForShell(string path) =>
+            $"'{Path.GetFullPath(path).Replace("'", @"'\''", StringComparison.Ordinal)}'";
     }
 
     /// <summary>Converts on a thread of its own.</summary>
     public Task ConvertAsync(IOrderedStoreProvider stores, CancellationToken stop) =>
-        Task.Factory.StartNew(() => Convert(stores, stop), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        Task.Factory.StartNew(
+            () => Convert(stores, stop),
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
 
     /// <summary>Closes the way back. Call this before the member's first vote or entry.</summary>
     public void Take()
@@ -113,13 +126,21 @@ internal sealed class Takeover : IDisposable
         var hadDatabase = !EtcdRemains.HasNote(files, etcd);
         TakeoverFiles.Take(files, etcd);
         if (hadDatabase)
-            logger.Warn("member/snap/db is no database any more; if a job copies it as a backup, let that job run \"kvctl snapshot save\"");
+            logger.Warn(
+                "member/snap/db is no database any more; if a job copies it as a backup, let that job run \"kvctl snapshot save\""
+            );
     }
 
     private void Convert(IOrderedStoreProvider stores, CancellationToken stop)
     {
-        _logger.Info("converting etcd's data directory", ("data-dir", _etcd.DataDirectory), ("cluster-version", _directory.Version.ToString()),
-            ("database-bytes", _directory.DatabaseBytes), ("applied-index", _directory.Applied.Value), ("later-entries", _directory.Tail.Count));
+        _logger.Info(
+            "converting etcd's data directory",
+            ("data-dir", _etcd.DataDirectory),
+            ("cluster-version", _directory.Version.ToString()),
+            ("database-bytes", _directory.DatabaseBytes),
+            ("applied-index", _directory.Applied.Value),
+            ("later-entries", _directory.Tail.Count)
+        );
         var started = Stopwatch.GetTimestamp();
         var due = ProgressInterval;
         var revision = _directory.Convert(stores, written =>
@@ -128,10 +149,17 @@ internal sealed class Takeover : IDisposable
             if (Stopwatch.GetElapsedTime(started) < due)
                 return;
             due = Stopwatch.GetElapsedTime(started) + ProgressInterval;
-            _logger.Info("still converting etcd's data directory", ("written-bytes", written), ("database-bytes", _directory.DatabaseBytes));
+            _logger.Info(
+                "still converting etcd's data directory",
+                ("written-bytes", written),
+                ("database-bytes", _directory.DatabaseBytes)
+            );
         });
         MembersWithData = _directory.MembersWithData(revision);
-        _logger.Info("converted etcd's data directory; waiting for a majority of KvStore members; until then, etcd can start on it again",
-            ("revision", revision.Value), ("took", Stopwatch.GetElapsedTime(started)));
+        _logger.Info(
+            "converted etcd's data directory; waiting for a majority of KvStore members; until then, etcd can start on it again",
+            ("revision", revision.Value),
+            ("took", Stopwatch.GetElapsedTime(started))
+        );
     }
 }

@@ -38,11 +38,11 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
 
     /// <summary>Every member answers, also one that has finished its own comparison or joined later.</summary>
     public void AnswerPeers() => network.Handle(SendMethod, (from, _, _) =>
-    {
-        // If the lane is full, the peer waits in vain and asks again.
-        node.TryAsk(RequestId.None, new NodeRequest.SendStore(from, node.Status.Term));
-        return ValueTask.FromResult(ReadOnlyMemory<byte>.Empty);
-    });
+        {
+            // If the lane is full, the peer waits in vain and asks again.
+            node.TryAsk(RequestId.None, new NodeRequest.SendStore(from, node.Status.Term));
+            return ValueTask.FromResult(ReadOnlyMemory<byte>.Empty);
+        });
 
     /// <param name="wasRepaired">True if this process has replaced the store already. A second time would not help.</param>
     /// <param name="stopping">Ends the comparison; the next start repeats it.</param>
@@ -63,20 +63,33 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             if (verdict?.Majority?.Contains(self) == true)
             {
                 // The passwords are aligned only when all members take part.
-                var waitsForAll = verdict is { Groups.Count: 1, IsComplete: false } && (IsStopped || (verdict.NeedsAlignment && attempt < AttemptsMax));
+                var waitsForAll =
+                    verdict is { Groups.Count: 1, IsComplete: false }
+                    && (IsStopped || (verdict.NeedsAlignment && attempt < AttemptsMax));
                 if (!waitsForAll && !verdict.NeedsOneRevision)
                 {
-                    logger.Info("compared the state after the takeover; a majority has the same", ("revision", verdict.Revision.Value), ("members", verdict.Majority.Length));
+                    logger.Info(
+                        "compared the state after the takeover; a majority has the same",
+                        ("revision", verdict.Revision.Value),
+                        ("members", verdict.Majority.Length)
+                    );
                     return (true, null);
                 }
             }
             else if (verdict is { Groups.Count: > 1, Majority: var majority })
             {
                 var difference = await comparison.FindAsync(verdict, self, stopping);
-                logger.Warn("members have different states after the takeover",
-                    ("states", string.Join("; ", verdict.Groups.Select(static group => string.Join(',', group)))), ("copies", string.Join(',', verdict.Copies)),
-                    ("difference", difference.ToString()));
-                if (majority is not null && !wasRepaired && await FetchAsync(majority[attempt % majority.Length], stopping) is { } repair)
+                logger.Warn(
+                    "members have different states after the takeover",
+                    ("states", string.Join("; ", verdict.Groups.Select(static group => string.Join(',', group)))),
+                    ("copies", string.Join(',', verdict.Copies)),
+                    ("difference", difference.ToString())
+                );
+                if (
+                    majority is not null
+                    && !wasRepaired
+                    && await FetchAsync(majority[attempt % majority.Length], stopping) is { } repair
+                )
                     return (false, repair);
                 var isFinal = ++differences >= AttemptsMax || (majority is null ? verdict.HasAllVoters : wasRepaired);
                 if (isFinal && await RaiseAsync(majority is null ? MemberId.None : self, difference))
@@ -84,15 +97,17 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             }
 
             // An upgrade may take long, and each attempt reads the whole store.
-            do
-                await Task.Delay(Math.Min(attempt, AttemptsMax) * Pause, stopping);
+            do await Task.Delay(Math.Min(attempt, AttemptsMax) * Pause, stopping);
             while (IsStopped && comparison.HasOlderMember);
         }
     }
 
     private async Task<StoreRepair?> FetchAsync(MemberId source, CancellationToken stopping)
     {
-        logger.Warn("this member differs from a majority; fetching the store of another member", ("from", source.ToString()));
+        logger.Warn(
+            "this member differs from a majority; fetching the store of another member",
+            ("from", source.ToString())
+        );
         var repair = new StoreRepair(source);
         if (!node.TryAsk(RequestId.None, new NodeRequest.ExpectStore(repair)))
             return null;
@@ -108,7 +123,10 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
         using var poll = new PeriodicTimer(RepairPoll);
         var asked = TimeProvider.System.GetTimestamp();
         // A transfer that stalls fails by itself.
-        while (repair.Stage == RepairStage.Receiving || (repair.Stage == RepairStage.Expected && TimeProvider.System.GetElapsedTime(asked) < Patience))
+        while (
+            repair.Stage == RepairStage.Receiving
+            || (repair.Stage == RepairStage.Expected && TimeProvider.System.GetElapsedTime(asked) < Patience)
+        )
             await poll.WaitForNextTickAsync(stopping);
         if (repair.Stage == RepairStage.Received)
             return repair;
@@ -120,9 +138,14 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     {
         if (!await comparison.SetAlarmAsync(corrupt, isRaised: true))
             return false;
-        logger.Fail(null, corrupt.IsNone
-            ? "members have different data and no majority agrees; raised the CORRUPT alarm"
-            : "could not repair this member; raised the CORRUPT alarm", ("member", corrupt.ToString()), ("difference", difference.ToString()));
+        logger.Fail(
+            null,
+            corrupt.IsNone
+                ? "members have different data and no majority agrees; raised the CORRUPT alarm"
+                : "could not repair this member; raised the CORRUPT alarm",
+            ("member", corrupt.ToString()),
+            ("difference", difference.ToString())
+        );
         return true;
     }
 }

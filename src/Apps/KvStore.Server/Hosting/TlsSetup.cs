@@ -30,29 +30,55 @@ internal static class TlsSetup
             : null;
 
     /// <summary>Null for a listener without TLS.</summary>
-    public static TlsServerOptions? ForListener(ServerOptions options, TlsSettings files, string role, ILogger logger) => !files.HasCertificate ? null : new TlsServerOptions
-    {
-        CertificateFile = files.Certificate,
-        KeyFile = files.Key,
-        ClientCaFile = OrNull(files.TrustedAuthorities),
-        CrlFile = OrNull(files.RevocationList),
-        AllowedCommonNames = files.AllowedCommonNames,
-        AllowedHostNames = files.AllowedHostNames,
-        VerifyRemoteAddress = files.VerifiesRemoteAddress,
-        ReverseNames = AddressNames.FindHereAsync,
-        Protocols = TlsVersions.Between(options.TlsMinVersion, options.TlsMaxVersion),
-        CipherSuites = options.CipherSuites,
-        OnRejected = (remote, reason) => logger.Warn($"rejected connection on {role} endpoint", ("remote-addr", remote?.ToString()), ("error", reason)),
-        OnReplaced = material =>
-        {
-            logger.Info("reloaded the certificate files", ("endpoint", role),
-                ("certificate-serial", material.Certificate?.SerialNumber), ("not-after", material.Certificate?.NotAfter.ToUniversalTime().ToString("O", CultureInfo.InvariantCulture)),
-                ("authorities", material.Authorities?.Count ?? 0), ("revoked", material.Revoked?.Count ?? 0));
-            WarnOfRevocationList(material, role, logger);
-            CertificateExpiry.LogReloaded(files, material, logger, TimeProvider.System.GetUtcNow());
-        },
-        OnUnreadable = exception => logger.Warn("cannot load the new certificate files; still using the old ones", ("endpoint", role), ("error", exception.Message)),
-    };
+    public static TlsServerOptions? ForListener(
+        ServerOptions options,
+        TlsSettings files,
+        string role,
+        ILogger logger
+    ) =>
+        !files.HasCertificate
+            ? null
+            : new TlsServerOptions
+            {
+                CertificateFile = files.Certificate,
+                KeyFile = files.Key,
+                ClientCaFile = OrNull(files.TrustedAuthorities),
+                CrlFile = OrNull(files.RevocationList),
+                AllowedCommonNames = files.AllowedCommonNames,
+                AllowedHostNames = files.AllowedHostNames,
+                VerifyRemoteAddress = files.VerifiesRemoteAddress,
+                ReverseNames = AddressNames.FindHereAsync,
+                Protocols = TlsVersions.Between(options.TlsMinVersion, options.TlsMaxVersion),
+                CipherSuites = options.CipherSuites,
+                OnRejected = (remote, reason) =>
+                    logger.Warn(
+                        $"rejected connection on {role} endpoint",
+                        ("remote-addr", remote?.ToString()),
+                        ("error", reason)
+                    ),
+                OnReplaced = material =>
+                {
+                    logger.Info(
+                        "reloaded the certificate files",
+                        ("endpoint", role),
+                        ("certificate-serial", material.Certificate?.SerialNumber),
+                        (
+                            "not-after",
+                            material.Certificate?.NotAfter.ToUniversalTime().ToString("O", CultureInfo.InvariantCulture)
+                        ),
+                        ("authorities", material.Authorities?.Count ?? 0),
+                        ("revoked", material.Revoked?.Count ?? 0)
+                    );
+                    WarnOfRevocationList(material, role, logger);
+                    CertificateExpiry.LogReloaded(files, material, logger, TimeProvider.System.GetUtcNow());
+                },
+                OnUnreadable = exception =>
+                    logger.Warn(
+                        "cannot load the new certificate files; still using the old ones",
+                        ("endpoint", role),
+                        ("error", exception.Message)
+                    ),
+            };
 
     /// <summary>
     /// Reads every file once, so that an invalid one stops the start with an error that names it. Otherwise the member would run, but refuse every
@@ -61,9 +87,18 @@ internal static class TlsSetup
     /// <returns>The files of certificates and CAs.</returns>
     public static IReadOnlyList<(string Path, TlsMaterialSource Source)> Check(ServerOptions options, ILogger logger)
     {
-        (string, TlsMaterialSource)[] read = [.. ReadFiles("client", options.ClientTls), .. ReadFiles("peer", options.PeerTls), .. ReadFiles("peer client", options.PeerClientTls)];
+        (string, TlsMaterialSource)[] read =
+        [
+            .. ReadFiles("client", options.ClientTls),
+            .. ReadFiles("peer", options.PeerTls),
+            .. ReadFiles("peer client", options.PeerClientTls),
+        ];
         foreach (var (role, files) in new[] { ("client", options.ClientTls), ("peer", options.PeerTls) })
-            WarnOfRevocationList(new TlsMaterialSource(new Grpc.TlsFiles(null, null, null, OrNull(files.RevocationList))).Current(), role, logger);
+            WarnOfRevocationList(
+                new TlsMaterialSource(new Grpc.TlsFiles(null, null, null, OrNull(files.RevocationList))).Current(),
+                role,
+                logger
+            );
         return read;
     }
 
@@ -71,15 +106,28 @@ internal static class TlsSetup
     private static void WarnOfRevocationList(TlsMaterial material, string role, ILogger logger)
     {
         if (material.RevocationFailure is { } failure)
-            logger.Warn("refusing all certificates until the revocation list can be read", ("endpoint", role), ("error", failure));
+            logger.Warn(
+                "refusing all certificates until the revocation list can be read",
+                ("endpoint", role),
+                ("error", failure)
+            );
     }
 
     private static IEnumerable<(string Path, TlsMaterialSource Source)> ReadFiles(string role, TlsSettings files)
     {
         if (files.HasCertificate)
-            yield return (files.Certificate, Read($"{role} certificate {files.Certificate} with key {files.Key}", new Grpc.TlsFiles(files.Certificate, files.Key, null, null)));
+            yield return (
+                files.Certificate,
+                Read(
+                    $"{role} certificate {files.Certificate} with key {files.Key}",
+                    new Grpc.TlsFiles(files.Certificate, files.Key, null, null)
+                )
+            );
         if (OrNull(files.TrustedAuthorities) is { } authorities)
-            yield return (authorities, Read($"{role} CA file {authorities}", new Grpc.TlsFiles(null, null, authorities, null)));
+            yield return (
+                authorities,
+                Read($"{role} CA file {authorities}", new Grpc.TlsFiles(null, null, authorities, null))
+            );
     }
 
     private static TlsMaterialSource Read(string what, Grpc.TlsFiles files)
@@ -90,7 +138,14 @@ internal static class TlsSetup
             source.Current();
             return source;
         }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
+        catch (Exception exception)
+            when (exception
+                    is IOException
+                        or UnauthorizedAccessException
+                        or CryptographicException
+                        or InvalidDataException
+                        or ArgumentException
+            )
         {
             throw new StartException($"cannot use the {what}: {exception.Message.ReplaceLineEndings(" ")}", exception);
         }
@@ -102,10 +157,11 @@ internal static class TlsSetup
 /// <summary>Converts etcd's names of TLS versions.</summary>
 internal static class TlsVersions
 {
-    public static SslProtocols Between(string lowest, string highest) => (lowest, highest) switch
-    {
-        ("TLS1.3", _) => SslProtocols.Tls13,
-        (_, "TLS1.2") => SslProtocols.Tls12,
-        _ => SslProtocols.Tls12 | SslProtocols.Tls13,
-    };
+    public static SslProtocols Between(string lowest, string highest) =>
+        (lowest, highest) switch
+        {
+            ("TLS1.3", _) => SslProtocols.Tls13,
+            (_, "TLS1.2") => SslProtocols.Tls12,
+            _ => SslProtocols.Tls12 | SslProtocols.Tls13,
+        };
 }

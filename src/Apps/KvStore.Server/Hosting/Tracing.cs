@@ -16,7 +16,13 @@ internal static class Tracing
     {
         if (settings is null)
             return null;
-        var resource = ResourceBuilder.CreateEmpty().AddService(settings.ServiceName, serviceInstanceId: settings.InstanceId is { Length: > 0 } id ? id : null, autoGenerateServiceInstanceId: false);
+        var resource = ResourceBuilder
+            .CreateEmpty()
+            .AddService(
+                settings.ServiceName,
+                serviceInstanceId: settings.InstanceId is { Length: > 0 } id ? id : null,
+                autoGenerateServiceInstanceId: false
+            );
         return Sdk.CreateTracerProviderBuilder()
             .SetResourceBuilder(resource)
             .AddSource(CallSpans.SourceName)

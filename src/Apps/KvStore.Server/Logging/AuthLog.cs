@@ -30,12 +30,26 @@ internal static class AuthLog
         foreach (var granted in has.Except(had))
         {
             // etcd calls the role a user in this line.
-            logger.Info("granted/updated a permission to a user", ("user-name", role), ("permission-name", granted.PermType.ToString().ToUpperInvariant()),
-                ("key", granted.Key.ToStringUtf8()), ("range-end", granted.RangeEnd.ToStringUtf8()));
+            logger.Info(
+                "granted/updated a permission to a user",
+                ("user-name", role),
+                ("permission-name", granted.PermType.ToString().ToUpperInvariant()),
+                ("key", granted.Key.ToStringUtf8()),
+                ("range-end", granted.RangeEnd.ToStringUtf8())
+            );
         }
 
-        foreach (var revoked in had.ExceptBy(has.Select(static kept => (kept.Key, kept.RangeEnd)), static old => (old.Key, old.RangeEnd)))
-            logger.Info("revoked a permission on range", ("role-name", role), ("key", revoked.Key.ToStringUtf8()), ("range-end", revoked.RangeEnd.ToStringUtf8()));
+        foreach (
+            var revoked in had.ExceptBy(has.Select(static kept => (kept.Key, kept.RangeEnd)), static old =>
+                (old.Key, old.RangeEnd)
+            )
+        )
+            logger.Info(
+                "revoked a permission on range",
+                ("role-name", role),
+                ("key", revoked.Key.ToStringUtf8()),
+                ("range-end", revoked.RangeEnd.ToStringUtf8())
+            );
     }
 
     private static void LogUser(ILogger logger, AuthUser user, AuthTable before, AuthTable after)
@@ -49,9 +63,20 @@ internal static class AuthLog
             logger.Info("changed a password of a user", ("user-name", user.Name), ("user-roles", user.Roles));
         var had = was?.Roles ?? [];
         foreach (var role in user.Roles.Except(had))
-            logger.Info("granted a role to a user", ("user-name", user.Name), ("user-roles", user.Roles), ("added-role-name", role));
+            logger.Info(
+                "granted a role to a user",
+                ("user-name", user.Name),
+                ("user-roles", user.Roles),
+                ("added-role-name", role)
+            );
         // As in etcd, a deleted role gets one line, not one for each of its users.
         foreach (var role in had.Except(user.Roles).Where(role => after.HasRole(role) || !before.HasRole(role)))
-            logger.Info("revoked a role from a user", ("user-name", user.Name), ("old-user-roles", had), ("new-user-roles", user.Roles), ("revoked-role-name", role));
+            logger.Info(
+                "revoked a role from a user",
+                ("user-name", user.Name),
+                ("old-user-roles", had),
+                ("new-user-roles", user.Roles),
+                ("revoked-role-name", role)
+            );
     }
 }

@@ -23,8 +23,11 @@ internal sealed class CatchUpLog(ILogger logger)
                 if (_logged.Remove(report.Member))
                     logger.Info("member has caught up", ("member", report.Member.ToString()), ("took", report.Elapsed));
             }
-            else if (!_logged.TryGetValue(report.Member, out var last) || now - last.At >= RepeatAfter
-                || (last.Report.Stage, last.Report.Problem) != (report.Stage, report.Problem))
+            else if (
+                !_logged.TryGetValue(report.Member, out var last)
+                || now - last.At >= RepeatAfter
+                || (last.Report.Stage, last.Report.Problem) != (report.Stage, report.Problem)
+            )
             {
                 _logged[report.Member] = (report, now);
                 Log(report);
@@ -36,12 +39,22 @@ internal sealed class CatchUpLog(ILogger logger)
     {
         (string, object?)[] fields =
         [
-            ("member", report.Member.ToString()), ("stage", report.StageName), ("received-bytes", report.BytesDone), ("remaining-bytes", report.BytesLeft),
-            ("remaining-entries", report.EntriesLeft), ("bytes-per-second", report.BytesPerSecond),
+            ("member", report.Member.ToString()),
+            ("stage", report.StageName),
+            ("received-bytes", report.BytesDone),
+            ("remaining-bytes", report.BytesLeft),
+            ("remaining-entries", report.EntriesLeft),
+            ("bytes-per-second", report.BytesPerSecond),
         ];
         if (report.Problem != CatchUpProblem.None)
-            logger.Warn("member cannot catch up", [.. fields, ("reason", report.Problem.Name()), ("error", report.Problem.Text())]);
+            logger.Warn(
+                "member cannot catch up",
+                [.. fields, ("reason", report.Problem.Name()), ("error", report.Problem.Text())]
+            );
         else
-            logger.Info("member is catching up", report.TimeLeft is { } left ? [.. fields, ("time-left", left)] : fields);
+            logger.Info(
+                "member is catching up",
+                report.TimeLeft is { } left ? [.. fields, ("time-left", left)] : fields
+            );
     }
 }

@@ -23,14 +23,25 @@ internal sealed class ClusterLog(ILogger logger)
         else
         {
             foreach (var member in facts.Members.Members)
-                LogMember("recovered/added member from store", member, "recovered-remote-peer-id", "recovered-remote-peer-urls");
+                LogMember(
+                    "recovered/added member from store",
+                    member,
+                    "recovered-remote-peer-id",
+                    "recovered-remote-peer-urls"
+                );
         }
 
         var alarms = _last?.Alarms.Alarms ?? [];
         foreach (var alarm in alarms.Except(facts.Alarms.Alarms))
             logger.Warn("alarm disarmed", ("alarm", NameOf(alarm)), ("from", alarm.Member.ToString()));
         foreach (var alarm in facts.Alarms.Alarms.Except(alarms))
-            logger.Warn("alarm raised", ("alarm", NameOf(alarm)), ("from", alarm.Member.ToString()), ("name", facts.Members.Find(alarm.Member)?.Name), ("hint", HintOf(alarm, facts)));
+            logger.Warn(
+                "alarm raised",
+                ("alarm", NameOf(alarm)),
+                ("from", alarm.Member.ToString()),
+                ("name", facts.Members.Find(alarm.Member)?.Name),
+                ("hint", HintOf(alarm, facts))
+            );
         _last = facts;
     }
 
@@ -50,31 +61,57 @@ internal sealed class ClusterLog(ILogger logger)
             if (!was.PeerUrls.SequenceEqual(member.PeerUrls, StringComparer.Ordinal))
                 LogMember("updated member", member, "updated-remote-peer-id", "updated-remote-peer-urls");
             if (member.IsLearner && was.IsReadReplica != member.IsReadReplica)
-                LogMember(member.IsReadReplica ? "a learner is now a read replica" : "a read replica is now a learner", member, "member-id", "peer-urls");
+                LogMember(
+                    member.IsReadReplica ? "a learner is now a read replica" : "a read replica is now a learner",
+                    member,
+                    "member-id",
+                    "peer-urls"
+                );
             if (was.IsLearner && !member.IsLearner)
                 LogMember("promote member", member, "promoted-member-id", "peer-urls");
         }
 
         foreach (var member in before.Members.Where(member => after.Find(member.Id) is null))
-            LogMember("removed member", member, "removed-remote-peer-id", "removed-remote-peer-urls", "removed-remote-peer-is-learner");
+            LogMember(
+                "removed member",
+                member,
+                "removed-remote-peer-id",
+                "removed-remote-peer-urls",
+                "removed-remote-peer-is-learner"
+            );
     }
 
-    private void LogMember(string message, Member member, string idField, string urlsField, string learnerField = "is-learner") =>
-        logger.Info(message, (idField, member.Id.ToString()), ("name", member.Name), (urlsField, member.PeerUrls), (learnerField, member.IsLearner));
+    private void LogMember(
+        string message,
+        Member member,
+        string idField,
+        string urlsField,
+        string learnerField = "is-learner"
+    ) =>
+        logger.Info(
+            message,
+            (idField, member.Id.ToString()),
+            ("name", member.Name),
+            (urlsField, member.PeerUrls),
+            (learnerField, member.IsLearner)
+        );
 
     private static string NameOf(Alarm alarm) => alarm.Kind.ToString().ToUpperInvariant();
 
-    private string HintOf(Alarm alarm, ClusterFacts facts) => alarm.Kind switch
-    {
-        AlarmKind.NoSpace when facts.OutOfMemory?.Contains(alarm.Member) == true =>
-            "the keys do not fit into the named member's memory, so the cluster refuses writes; delete keys and compact, or raise its memory limit, then run `kvctl alarm disarm`",
-        // The store does not keep the cause.
-        AlarmKind.NoSpace when _last is null =>
-            "the named member's quota or memory was full, so the cluster refuses writes; `kvctl doctor` says what to do",
-        AlarmKind.NoSpace => "the quota is full, so the cluster refuses writes; delete keys and compact, or raise --quota-backend-bytes, then run `kvctl alarm disarm`",
-        AlarmKind.Corrupt when alarm.Member.IsNone =>
-            "members have different data, so the cluster refuses requests; start the members that are down, so that a majority can name the one that differs",
-        AlarmKind.Corrupt => "the named member has different data, so the cluster refuses requests; remove that member, run `kvctl alarm disarm`, then add it again with an empty data directory",
-        _ => "run `kvctl alarm disarm`",
-    };
+    private string HintOf(Alarm alarm, ClusterFacts facts) =>
+        alarm.Kind switch
+        {
+            AlarmKind.NoSpace when facts.OutOfMemory?.Contains(alarm.Member) == true =>
+                "the keys do not fit into the named member's memory, so the cluster refuses writes; delete keys and compact, or raise its memory limit, then run `kvctl alarm disarm`",
+            // The store does not keep the cause.
+            AlarmKind.NoSpace when _last is null =>
+                "the named member's quota or memory was full, so the cluster refuses writes; `kvctl doctor` says what to do",
+            AlarmKind.NoSpace =>
+                "the quota is full, so the cluster refuses writes; delete keys and compact, or raise --quota-backend-bytes, then run `kvctl alarm disarm`",
+            AlarmKind.Corrupt when alarm.Member.IsNone =>
+                "members have different data, so the cluster refuses requests; start the members that are down, so that a majority can name the one that differs",
+            AlarmKind.Corrupt =>
+                "the named member has different data, so the cluster refuses requests; remove that member, run `kvctl alarm disarm`, then add it again with an empty data directory",
+            _ => "run `kvctl alarm disarm`",
+        };
 }

@@ -21,7 +21,9 @@ internal sealed class ConsoleLineFormatter : ITextFormatter
             output.Write(' ');
             output.Write(name);
             output.Write('=');
-            output.Write(value.ToString(null, CultureInfo.InvariantCulture).Replace("\n", "\\n", StringComparison.Ordinal));
+            output.Write(
+                value.ToString(null, CultureInfo.InvariantCulture).Replace("\n", "\\n", StringComparison.Ordinal)
+            );
         }
 
         output.WriteLine();

@@ -22,8 +22,14 @@ internal sealed class EtcdJsonFormatter : ITextFormatter
         {
             json.WriteStartObject();
             json.WriteString("level", LevelName(logEvent.Level));
-            json.WriteString("ts", logEvent.Timestamp.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture));
-            if (logEvent.Properties.TryGetValue("SourceContext", out var source) && source is ScalarValue { Value: string caller })
+            json.WriteString(
+                "ts",
+                logEvent.Timestamp.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture)
+            );
+            if (
+                logEvent.Properties.TryGetValue("SourceContext", out var source)
+                && source is ScalarValue { Value: string caller }
+            )
                 json.WriteString("caller", caller);
             json.WriteString("msg", logEvent.RenderMessage(CultureInfo.InvariantCulture));
             foreach (var (name, value) in logEvent.Properties)
@@ -40,14 +46,15 @@ internal sealed class EtcdJsonFormatter : ITextFormatter
         output.WriteLine(Encoding.UTF8.GetString(buffer.GetBuffer(), 0, (int)buffer.Length));
     }
 
-    public static string LevelName(LogEventLevel level) => level switch
-    {
-        LogEventLevel.Verbose or LogEventLevel.Debug => "debug",
-        LogEventLevel.Information => "info",
-        LogEventLevel.Warning => "warn",
-        LogEventLevel.Error => "error",
-        _ => "fatal",
-    };
+    public static string LevelName(LogEventLevel level) =>
+        level switch
+        {
+            LogEventLevel.Verbose or LogEventLevel.Debug => "debug",
+            LogEventLevel.Information => "info",
+            LogEventLevel.Warning => "warn",
+            LogEventLevel.Error => "error",
+            _ => "fatal",
+        };
 
     private static void WriteField(Utf8JsonWriter json, string name, LogEventPropertyValue value)
     {
@@ -68,7 +75,11 @@ internal sealed class EtcdJsonFormatter : ITextFormatter
             case SequenceValue sequence:
                 json.WriteStartArray(name);
                 foreach (var element in sequence.Elements)
-                    json.WriteStringValue(element is ScalarValue scalarElement ? Convert.ToString(scalarElement.Value, CultureInfo.InvariantCulture) : element.ToString());
+                    json.WriteStringValue(
+                        element is ScalarValue scalarElement
+                            ? Convert.ToString(scalarElement.Value, CultureInfo.InvariantCulture)
+                            : element.ToString()
+                    );
                 json.WriteEndArray();
                 break;
             default:

@@ -55,7 +55,13 @@ internal sealed class LogFile : ILogEventSink, IDisposable
     public static FileStreamOptions Private(FileMode mode, FileAccess access)
     {
         // Without a buffer, because on a full disk writing its content would fail again when the process ends.
-        var options = new FileStreamOptions { Mode = mode, Access = access, Share = FileShare.ReadWrite | FileShare.Delete, BufferSize = 0 };
+        var options = new FileStreamOptions
+        {
+            Mode = mode,
+            Access = access,
+            Share = FileShare.ReadWrite | FileShare.Delete,
+            BufferSize = 0,
+        };
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         return options;

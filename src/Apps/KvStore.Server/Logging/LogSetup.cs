@@ -25,14 +25,23 @@ internal static class LogSetup
             // Listeners reports a failed start in one line.
             .MinimumLevel.Override("Microsoft.Extensions.Hosting", LogEventLevel.Fatal);
         foreach (var output in options.LogOutputs)
-            configuration.WriteTo.Async(sink => AddSink(sink, output, formatter, options.LogRotation), WaitingLinesMax, blockWhenFull: false);
+            configuration.WriteTo.Async(
+                sink => AddSink(sink, output, formatter, options.LogRotation),
+                WaitingLinesMax,
+                blockWhenFull: false
+            );
         return configuration.CreateLogger();
     }
 
     public static bool WritesToStandardError(ServerOptions options) =>
         options.LogOutputs.Any(output => !LogOutput.IsFile(output) && output != LogOutput.StandardOutput);
 
-    private static void AddSink(Serilog.Configuration.LoggerSinkConfiguration sink, string output, ITextFormatter formatter, LogRotation? rotation)
+    private static void AddSink(
+        Serilog.Configuration.LoggerSinkConfiguration sink,
+        string output,
+        ITextFormatter formatter,
+        LogRotation? rotation
+    )
     {
         if (LogOutput.IsFile(output))
             sink.Sink(OpenFile(output, formatter, rotation));
@@ -57,12 +66,13 @@ internal static class LogSetup
         }
     }
 
-    private static LogEventLevel Level(string name) => name switch
-    {
-        "debug" => LogEventLevel.Debug,
-        "info" => LogEventLevel.Information,
-        "warn" => LogEventLevel.Warning,
-        "error" => LogEventLevel.Error,
-        _ => LogEventLevel.Fatal,
-    };
+    private static LogEventLevel Level(string name) =>
+        name switch
+        {
+            "debug" => LogEventLevel.Debug,
+            "info" => LogEventLevel.Information,
+            "warn" => LogEventLevel.Warning,
+            "error" => LogEventLevel.Error,
+            _ => LogEventLevel.Fatal,
+        };
 }

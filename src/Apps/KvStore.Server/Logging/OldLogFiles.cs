@@ -16,14 +16,22 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
 
     public Task Tidied { get; private set; } = Task.CompletedTask;
 
-    public string NextName() => Beginning + Now.ToString(TimeFormat, CultureInfo.InvariantCulture) + Path.GetExtension(current);
+    public string NextName() =>
+        Beginning + Now.ToString(TimeFormat, CultureInfo.InvariantCulture) + Path.GetExtension(current);
 
     /// <summary>Works on a thread of its own: compressing takes seconds, in which the log's queue could overflow, and the disk may hang.</summary>
-    public void BeginTidying() => Tidied = Tidied.ContinueWith(_ => Tidy(), CancellationToken.None, TaskContinuationOptions.LongRunning, TaskScheduler.Default);
+    public void BeginTidying() =>
+        Tidied = Tidied.ContinueWith(
+            _ => Tidy(),
+            CancellationToken.None,
+            TaskContinuationOptions.LongRunning,
+            TaskScheduler.Default
+        );
 
     private DateTimeOffset Now => rotation.UsesLocalTime ? clock.GetLocalNow() : clock.GetUtcNow();
 
-    private string Beginning => Path.Combine(Path.GetDirectoryName(current)!, Path.GetFileNameWithoutExtension(current) + "-");
+    private string Beginning =>
+        Path.Combine(Path.GetDirectoryName(current)!, Path.GetFileNameWithoutExtension(current) + "-");
 
     private void Tidy()
     {
@@ -34,7 +42,10 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
             for (var i = 0; i < older.Count; i++)
             {
                 var (path, time) = older[i];
-                if ((rotation.BackupsMax > 0 && i >= rotation.BackupsMax) || (rotation.AgeDaysMax > 0 && now - time > TimeSpan.FromDays(rotation.AgeDaysMax)))
+                if (
+                    (rotation.BackupsMax > 0 && i >= rotation.BackupsMax)
+                    || (rotation.AgeDaysMax > 0 && now - time > TimeSpan.FromDays(rotation.AgeDaysMax))
+                )
                     Remove(path);
                 else if (rotation.Compresses && !path.EndsWith(CompressedEnd, StringComparison.Ordinal))
                     Compress(path);
@@ -52,8 +63,17 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
         foreach (var path in Directory.EnumerateFiles(Path.GetDirectoryName(current)!))
         {
             var plain = path.EndsWith(CompressedEnd, StringComparison.Ordinal) ? path[..^CompressedEnd.Length] : path;
-            if (plain.StartsWith(Beginning, StringComparison.Ordinal) && plain.EndsWith(extension, StringComparison.Ordinal)
-                && DateTime.TryParseExact(plain[Beginning.Length..^extension.Length], TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.None, out var time))
+            if (
+                plain.StartsWith(Beginning, StringComparison.Ordinal)
+                && plain.EndsWith(extension, StringComparison.Ordinal)
+                && DateTime.TryParseExact(
+                    plain[Beginning.Length..^extension.Length],
+                    TimeFormat,
+                    CultureInfo.InvariantCulture,
+                    DateTimeStyles.None,
+                    out var time
+                )
+            )
                 yield return (path, time);
         }
     }

@@ -23,7 +23,13 @@ internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
             throttle = _kinds.Count < KindsMax ? _kinds.GetOrAdd((from, reason), new LogThrottle(time)) : _others;
         if (!throttle.IsToBeTold(out var count))
             return;
-        logger.Warn("rejected connection on peer endpoint", ("remote-addr", remote?.ToString()), ("member", from.ToString()), ("error", reason), ("rejected", count));
+        logger.Warn(
+            "rejected connection on peer endpoint",
+            ("remote-addr", remote?.ToString()),
+            ("member", from.ToString()),
+            ("error", reason),
+            ("rejected", count)
+        );
         // Start scripts wait for this line and for the one on the cluster ID, to find out that the data is of no use.
         if (PeerHandshake.IsFromOtherMember(new GrpcStatus(StatusCode.FailedPrecondition, reason)))
             logger.Warn("ignored streaming request; ID mismatch", ("remote-peer-id-from", from.ToString()));

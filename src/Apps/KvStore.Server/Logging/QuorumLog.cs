@@ -46,16 +46,25 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
     private void Log(NodeStatus status, Instant now, Instant since)
     {
         var voters = status.Members.Where(static member => !member.IsLearner).ToArray();
-        var missing = voters.Where(member => member.Id != status.Self && !IsReachable(member.Id, now))
-            .Select(static member => $"{(member.IsStarted ? member.Name : member.Id.ToString())}={string.Join(',', member.PeerUrls)}").ToArray();
+        var missing = voters
+            .Where(member => member.Id != status.Self && !IsReachable(member.Id, now))
+            .Select(static member =>
+                $"{(member.IsStarted ? member.Name : member.Id.ToString())}={string.Join(',', member.PeerUrls)}"
+            )
+            .ToArray();
         var (reachable, needed) = (voters.Length - missing.Length, (voters.Length / 2) + 1);
         logger.Warn(
             reachable < needed
                 ? "no quorum: this member cannot reach a majority; start the missing members, or check the network"
                 : "no leader, although a majority is connected; check the logs of the other members, and that they can reach this member",
-            ("missing", missing), ("reachable-voters", reachable), ("needed-voters", needed), ("without-leader-for", now - since));
+            ("missing", missing),
+            ("reachable-voters", reachable),
+            ("needed-voters", needed),
+            ("without-leader-for", now - since)
+        );
     }
 
     private bool IsReachable(MemberId member, Instant now) =>
-        connectedFor(member) is { } age && (age < SilenceMax || (_answeredAt.TryGetValue(member, out var answered) && now - answered < SilenceMax));
+        connectedFor(member) is { } age
+        && (age < SilenceMax || (_answeredAt.TryGetValue(member, out var answered) && now - answered < SilenceMax));
 }

@@ -27,14 +27,20 @@ internal static class RequestText
     /// <summary>The command of a log entry. Only commands for keys and leases show their fields.</summary>
     public static string OfCommand(ReadOnlySpan<byte> entry)
     {
-        if (!CommandFields.TryRead(entry, out var command) || Command.Descriptor.FindFieldByNumber((int)command.Kind) is not { } operation)
+        if (
+            !CommandFields.TryRead(entry, out var command)
+            || Command.Descriptor.FindFieldByNumber((int)command.Kind) is not { } operation
+        )
             return "";
         return $"{operation.Name}:<{(command.Kind <= CommandKind.LeaseRevoke ? Of(operation.MessageType, command.Operation) : "")}>";
     }
 
     private static void AppendMessage(StringBuilder text, MessageDescriptor type, ReadOnlySpan<byte> message)
     {
-        while (text.Length <= CharactersMax && Wire.TryReadField(ref message, out var tag, out _, out var number, out var bytes))
+        while (
+            text.Length <= CharactersMax
+            && Wire.TryReadField(ref message, out var tag, out _, out var number, out var bytes)
+        )
         {
             if (type.FindFieldByNumber(tag) is { } field)
                 AppendField(text, field, (long)number, bytes);

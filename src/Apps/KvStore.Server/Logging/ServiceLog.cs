@@ -19,19 +19,29 @@ internal static class ServiceLog
                 if (throttles[failure.Cause].IsToBeTold(out var failures))
                     LogUnhealthy(logger, failure, body, failures);
             },
-            OnKeysFull = (isFull, bytes) => logger.Warn(
-                isFull
-                    ? "the keys do not fit into this member's memory; raising the NOSPACE alarm: compact, delete keys, or raise the memory limit"
-                    : "the keys fit into this member's memory again; run `kvctl alarm disarm` to allow writes",
-                ("key-bytes", bytes)),
+            OnKeysFull = (isFull, bytes) =>
+                logger.Warn(
+                    isFull
+                        ? "the keys do not fit into this member's memory; raising the NOSPACE alarm: compact, delete keys, or raise the memory limit"
+                        : "the keys fit into this member's memory again; run `kvctl alarm disarm` to allow writes",
+                    ("key-bytes", bytes)
+                ),
             OnDefragmentStarted = () => logger.Info("starting defragment"),
             OnSnapshotStarted = bytes => logger.Info("sending database snapshot to client", ("total-bytes", bytes)),
-            OnSnapshotSent = (bytes, took) => logger.Info("successfully sent database snapshot to client", ("total-bytes", bytes), ("took", took)),
+            OnSnapshotSent = (bytes, took) =>
+                logger.Info("successfully sent database snapshot to client", ("total-bytes", bytes), ("took", took)),
         };
     }
 
-    public static LoadRefusals Refusals(ILogger logger, TimeProvider time) => new(time, (overload, count) => logger.Warn(
-        "too many requests; refused or ended a call", ("cause", overload.Cause), ("advice", overload.Advice), ("refusals", count)));
+    public static LoadRefusals Refusals(ILogger logger, TimeProvider time) =>
+        new(time, (overload, count) =>
+            logger.Warn(
+                "too many requests; refused or ended a call",
+                ("cause", overload.Cause),
+                ("advice", overload.Advice),
+                ("refusals", count)
+            )
+        );
 
     private static void LogUnhealthy(ILogger logger, HealthFailure failure, string body, long failures)
     {
@@ -51,6 +61,11 @@ internal static class ServiceLog
                 break;
         }
 
-        logger.Warn("/health error", ("output", body), ("status-code", StatusCodes.Status503ServiceUnavailable), ("failures", failures));
+        logger.Warn(
+            "/health error",
+            ("output", body),
+            ("status-code", StatusCodes.Status503ServiceUnavailable),
+            ("failures", failures)
+        );
     }
 }

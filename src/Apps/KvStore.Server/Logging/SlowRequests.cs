@@ -24,12 +24,25 @@ internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, Time
         if (call.Method.Shape != RpcShape.Unary)
             return;
         if (took > applyLimit && ReadPrefix(call) is { } prefix)
-            WarnOfApply(took, prefix, TextOf(call), string.Create(CultureInfo.InvariantCulture, $"size:{call.AnswerBytes}"));
+            WarnOfApply(
+                took,
+                prefix,
+                TextOf(call),
+                string.Create(CultureInfo.InvariantCulture, $"size:{call.AnswerBytes}")
+            );
         if (callLimit <= TimeSpan.Zero || took < callLimit || call.IsNested)
             return;
-        logger.Warn("request stats", ("start time", time.GetUtcNow() - took), ("time spent", took), ("expected-duration", callLimit),
-            ("remote", call.RemoteEndPoint?.ToString()), ("response type", call.Method.Path), ("response code", status.Code.ToString()),
-            ("response size", call.AnswerBytes), ("request content", TextOf(call)));
+        logger.Warn(
+            "request stats",
+            ("start time", time.GetUtcNow() - took),
+            ("time spent", took),
+            ("expected-duration", callLimit),
+            ("remote", call.RemoteEndPoint?.ToString()),
+            ("response type", call.Method.Path),
+            ("response code", status.Code.ToString()),
+            ("response size", call.AnswerBytes),
+            ("request content", TextOf(call))
+        );
     }
 
     public void OnApplied(TimeSpan took, ReadOnlyMemory<byte> command)
@@ -44,20 +57,32 @@ internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, Time
     private void WarnOfApply(TimeSpan took, string prefix, string request, string response)
     {
         Interlocked.Increment(ref _slowApplies);
-        logger.Warn("apply request took too long", ("took", took), ("expected-duration", applyLimit), ("prefix", prefix), ("request", request), ("response", response));
+        logger.Warn(
+            "apply request took too long",
+            ("took", took),
+            ("expected-duration", applyLimit),
+            ("prefix", prefix),
+            ("request", request),
+            ("response", response)
+        );
     }
 
     /// <summary>etcd's words for a read; null for other calls.</summary>
-    private static string? ReadPrefix(GrpcCall call) => call.Method.Path switch
-    {
-        "/etcdserverpb.KV/Range" => "read-only range ",
-        "/etcdserverpb.KV/Txn" when TxnFields.TryRead(call.Request, out var txn) && TxnClassification.IsReadOnly(txn) => "read-only txn ",
-        _ => null,
-    };
+    private static string? ReadPrefix(GrpcCall call) =>
+        call.Method.Path switch
+        {
+            "/etcdserverpb.KV/Range" => "read-only range ",
+            "/etcdserverpb.KV/Txn"
+                when TxnFields.TryRead(call.Request, out var txn) && TxnClassification.IsReadOnly(txn) =>
+                "read-only txn ",
+            _ => null,
+        };
 
     private static string TextOf(GrpcCall call)
     {
         var kv = RpcReflection.Descriptor.Services.Single(static service => service.Name == "KV");
-        return call.Method.Service == kv.FullName ? RequestText.Of(kv.FindMethodByName(call.Method.Name).InputType, call.Request) : "";
+        return call.Method.Service == kv.FullName
+            ? RequestText.Of(kv.FindMethodByName(call.Method.Name).InputType, call.Request)
+            : "";
     }
 }

@@ -23,7 +23,12 @@ internal sealed class StallLog(ILogger logger)
         }
         else if (stall.Kind != _quiet.Kind || now >= _quiet.Until)
         {
-            logger.Warn("the member is stalled", ("part", stall.Part), ("cause", stall.Cause), ("stalled-for", stall.Duration));
+            logger.Warn(
+                "the member is stalled",
+                ("part", stall.Part),
+                ("cause", stall.Cause),
+                ("stalled-for", stall.Duration)
+            );
             (_logged, _quiet) = (stall, (stall.Kind, now + RepeatAfter));
         }
         else if (_logged is not null)

@@ -48,16 +48,27 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.Warn("leadership transfer failed", ("transferee-member-id", new MemberId(a).ToString()));
                 break;
             case TraceKind.PeerNeedsSnapshot:
-                logger.Info("member is behind the log and needs a snapshot", ("member", new MemberId(a).ToString()), ("next-index", b));
+                logger.Info(
+                    "member is behind the log and needs a snapshot",
+                    ("member", new MemberId(a).ToString()),
+                    ("next-index", b)
+                );
                 break;
             case TraceKind.MembershipChanged:
                 logger.Info("membership changed", ("voters", a), ("learners", b), ("outgoing-voters", traceEvent.C));
                 break;
             case TraceKind.PeerFrameRefused:
-                logger.Warn("rejected a message from another member", ("member", new MemberId(a).ToString()), ("reason", traceEvent.Detail));
+                logger.Warn(
+                    "rejected a message from another member",
+                    ("member", new MemberId(a).ToString()),
+                    ("reason", traceEvent.Detail)
+                );
                 break;
             case TraceKind.WalTailRepaired:
-                logger.Warn("removed an incomplete write from the end of the write-ahead log (normal after a crash)", ("bytes", a));
+                logger.Warn(
+                    "removed an incomplete write from the end of the write-ahead log (normal after a crash)",
+                    ("bytes", a)
+                );
                 break;
             case TraceKind.WalSegmentOpened:
                 logger.Info("created a new WAL segment", ("first-index", a));
@@ -66,7 +77,11 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.Info("removed old segments of the write-ahead log", ("below-index", a), ("segments", b));
                 break;
             case TraceKind.WalGivenUp:
-                logger.Warn("removed log entries that were kept for other members; a member that lacks them gets a snapshot", ("first-index", a), ("reason", traceEvent.Detail));
+                logger.Warn(
+                    "removed log entries that were kept for other members; a member that lacks them gets a snapshot",
+                    ("first-index", a),
+                    ("reason", traceEvent.Detail)
+                );
                 break;
             case TraceKind.StoreFlushed:
                 logger.Info("flushed the store", ("consistent-index", a));
@@ -78,16 +93,36 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.DebugEvent("lease expired", ("lease", new LeaseId((long)a).ToString()), ("keys", b));
                 break;
             case TraceKind.SnapshotSendStarted:
-                logger.Info("sending database snapshot", ("snapshot-index", b), ("remote-peer-id", new MemberId(a).ToString()));
+                logger.Info(
+                    "sending database snapshot",
+                    ("snapshot-index", b),
+                    ("remote-peer-id", new MemberId(a).ToString())
+                );
                 break;
             case TraceKind.SnapshotSendFinished:
-                LogOutcome("sent database snapshot", "failed to send database snapshot", traceEvent.Detail, ("snapshot-index", b), ("remote-peer-id", new MemberId(a).ToString()));
+                LogOutcome(
+                    "sent database snapshot",
+                    "failed to send database snapshot",
+                    traceEvent.Detail,
+                    ("snapshot-index", b),
+                    ("remote-peer-id", new MemberId(a).ToString())
+                );
                 break;
             case TraceKind.SnapshotReceiveStarted:
-                logger.Info("receiving database snapshot", ("remote-snapshot-sender-id", new MemberId(a).ToString()), ("incoming-snapshot-index", b));
+                logger.Info(
+                    "receiving database snapshot",
+                    ("remote-snapshot-sender-id", new MemberId(a).ToString()),
+                    ("incoming-snapshot-index", b)
+                );
                 break;
             case TraceKind.SnapshotReceiveFinished:
-                LogOutcome("received and saved database snapshot", "failed to save incoming database snapshot", traceEvent.Detail, ("incoming-snapshot-index", a), ("incoming-snapshot-size-bytes", b));
+                LogOutcome(
+                    "received and saved database snapshot",
+                    "failed to save incoming database snapshot",
+                    traceEvent.Detail,
+                    ("incoming-snapshot-index", a),
+                    ("incoming-snapshot-size-bytes", b)
+                );
                 break;
             case TraceKind.SnapshotInstalled:
                 logger.Info("installed a snapshot", ("index", a));
@@ -98,7 +133,13 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
         }
     }
 
-    private void LogOutcome(string success, string failure, string? problem, (string, object?) first, (string, object?) second)
+    private void LogOutcome(
+        string success,
+        string failure,
+        string? problem,
+        (string, object?) first,
+        (string, object?) second
+    )
     {
         if (string.IsNullOrEmpty(problem))
             logger.Info(success, first, second);

@@ -127,7 +127,10 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         if (bytes > heapBytes / 2)
             return false;
         var rounds = Volatile.Read(ref _rounds);
-        clients.Close((attempt - 1) * Math.Max(bytes, heapBytes / 32), attempt <= GentleAttemptsMax ? QuietConnectionBytes : 0);
+        clients.Close(
+            (attempt - 1) * Math.Max(bytes, heapBytes / 32),
+            attempt <= GentleAttemptsMax ? QuietConnectionBytes : 0
+        );
         clients.Trim();
         // A collection stops all threads. So callers share one, and the member runs for at least as long before the next.
         lock (_lock)

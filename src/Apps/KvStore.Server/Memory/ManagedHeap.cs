@@ -17,13 +17,16 @@ internal class ManagedHeap
     public virtual long CommittedBytes => GC.GetGCMemoryInfo().TotalCommittedBytes;
 
     /// <summary>Changes when a collection of the whole heap has ended.</summary>
-    public virtual long LastCollection => Math.Max(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetGCMemoryInfo(GCKind.FullBlocking).Index);
+    public virtual long LastCollection =>
+        Math.Max(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetGCMemoryInfo(GCKind.FullBlocking).Index);
 
     /// <summary>Begins a collection while all threads go on, unless one is under way.</summary>
-    public virtual void CollectInBackground() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false, compacting: false);
+    public virtual void CollectInBackground() =>
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false, compacting: false);
 
     /// <summary>Stops all threads.</summary>
-    public virtual void Collect() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
+    public virtual void Collect() =>
+        GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
 
     /// <summary>Stops all threads, and returns for how long. Only this kind also gives up the free space that is kept for small objects.</summary>
     public virtual TimeSpan Compact()

@@ -25,8 +25,13 @@ internal sealed class MemberMemory
         Cache = new BlockCache(budget.BlockCacheBytes);
         Answers = budget.Answers(refusals);
         Requests = budget.Requests(refusals);
-        Clients = new ClientMemory(budget.ClientBytes(keyBytes: 0), TimeProvider.System, closed => logger.Warn(
-            "not enough memory for all clients; closed a connection: raise the memory limit", ("closed", closed), ("memory-bytes", budget.Bytes)))
+        Clients = new ClientMemory(budget.ClientBytes(keyBytes: 0), TimeProvider.System, closed =>
+            logger.Warn(
+                "not enough memory for all clients; closed a connection: raise the memory limit",
+                ("closed", closed),
+                ("memory-bytes", budget.Bytes)
+            )
+        )
         {
             LargeBytes = () => Answers.HeldBytes + Requests.HeldBytes,
             OnGrown = () => _guard?.BeforeAllocation(0),
@@ -40,8 +45,16 @@ internal sealed class MemberMemory
 
         _guard = new HeapGuard(budget.HeapBytes, Clients, new ManagedHeap());
         _own = new OwnMemoryGuard(
-            budget.OwnBytesMax, OwnMemoryGuard.OfProcess, [NativeHeap.Trim, EmptyCache, _guard.GiveBackBorrowed], TimeProvider.System);
-        LargeArrays.Limit = new HeapLimit(budget.BufferBytes(int.MaxValue, share: 64), _guard.BeforeAllocation, _guard.TryMakeRoom);
+            budget.OwnBytesMax,
+            OwnMemoryGuard.OfProcess,
+            [NativeHeap.Trim, EmptyCache, _guard.GiveBackBorrowed],
+            TimeProvider.System
+        );
+        LargeArrays.Limit = new HeapLimit(
+            budget.BufferBytes(int.MaxValue, share: 64),
+            _guard.BeforeAllocation,
+            _guard.TryMakeRoom
+        );
     }
 
     public BlockCache Cache { get; }
@@ -57,7 +70,9 @@ internal sealed class MemberMemory
     /// <summary>Call this before anything large is allocated. Near the limit, the runtime collects more often.</summary>
     public static void LimitHeaps(MemoryBudget budget)
     {
-        NativeHeap.KeepSmall(arenas: (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Environment.ProcessorCount));
+        NativeHeap.KeepSmall(
+            arenas: (int)Math.Clamp(budget.Bytes / MemoryBudget.BytesMin, 1, 2 * Environment.ProcessorCount)
+        );
         if (!budget.IsLimited)
             return;
         AppContext.SetData("GCHeapHardLimit", (ulong)budget.HeapBytesMax);
@@ -94,13 +109,20 @@ internal sealed class MemberMemory
     private void LimitEntries(PeerNetwork peers, NodeStatus status)
     {
         var before = (Entries.TxnBytesMax, Entries.DeletionBytesMax);
-        var budgets = peers.MemoryBudgets.Where(peer => !status.Members.Any(member => member.Id == peer.Member && member.IsLearner)).ToArray();
+        var budgets = peers
+            .MemoryBudgets.Where(peer => !status.Members.Any(member => member.Id == peer.Member && member.IsLearner))
+            .ToArray();
         _budget.Limit(Entries, budgets.Select(static peer => peer.Bytes));
         if (before == (Entries.TxnBytesMax, Entries.DeletionBytesMax))
             return;
-        var told = budgets.OrderBy(static peer => peer.Bytes).Select(static peer => FormattableString.Invariant($"{peer.Member}={peer.Bytes}"));
+        var told = budgets
+            .OrderBy(static peer => peer.Bytes)
+            .Select(static peer => FormattableString.Invariant($"{peer.Member}={peer.Bytes}"));
         _logger.Info(
-            "the memory budgets of other members changed the limits", ("peer-memory-bytes", string.Join(',', told)),
-            ("txn-bytes-max", Entries.TxnBytesMax), ("deletion-bytes-max", Entries.DeletionBytesMax));
+            "the memory budgets of other members changed the limits",
+            ("peer-memory-bytes", string.Join(',', told)),
+            ("txn-bytes-max", Entries.TxnBytesMax),
+            ("deletion-bytes-max", Entries.DeletionBytesMax)
+        );
     }
 }

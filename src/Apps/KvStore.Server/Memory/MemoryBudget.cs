@@ -42,7 +42,11 @@ internal sealed record MemoryBudget
     /// <summary>For each of the store's memory tables.</summary>
     public long WriteBufferBytes => Math.Min(Bytes / 32, Store.WriteBufferBytes);
 
-    public long HeapBytes => Bytes - CacheShareBytes - (WriteBufferBytes * Store.WriteBuffersMax) - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
+    public long HeapBytes =>
+        Bytes
+        - CacheShareBytes
+        - (WriteBufferBytes * Store.WriteBuffersMax)
+        - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
 
     /// <summary>
     /// The runtime's limit. Closed connections free their memory late, and a flood goes on meanwhile. So the heap may borrow from the
@@ -84,6 +88,10 @@ internal sealed record MemoryBudget
         if (flagBytes is not 0 and < BytesMin)
             throw new ConfigurationException($"--memory-bytes must be 0 or at least {BytesMin} (set to {flagBytes})");
         var limit = flagBytes == 0 ? containerBytes : Math.Min(flagBytes, containerBytes ?? flagBytes);
-        return new MemoryBudget { Bytes = Math.Max(limit ?? machineBytes, BytesMin / 2), IsLimited = limit is not null };
+        return new MemoryBudget
+        {
+            Bytes = Math.Max(limit ?? machineBytes, BytesMin / 2),
+            IsLimited = limit is not null,
+        };
     }
 }

@@ -30,7 +30,14 @@ internal static class MemoryShares
             WaitingTablesMax = Math.Max(Part(int.MaxValue, budget.Bytes / (32 * Mebi)), 6),
         };
         // Few tables may wait, so their merge must be short. It rewrites the first level.
-        return budget.IsSmall ? store with { BuffersScans = false, TableFileBytes = 16 * Mebi, LevelBaseBytes = 32 * Mebi } : store;
+        return budget.IsSmall
+            ? store with
+            {
+                BuffersScans = false,
+                TableFileBytes = 16 * Mebi,
+                LevelBaseBytes = 32 * Mebi,
+            }
+            : store;
     }
 
     public static NodeOptions Limit(this MemoryBudget budget, NodeOptions node, EntryLimits entries)
@@ -57,7 +64,10 @@ internal static class MemoryShares
                 // Raft would free more at once, and the collector would keep it until the heap has grown.
                 LoadedBytesMax = Math.Min(node.LoadedLogBytesMax, work / 3),
             },
-            Applier = node.Applier with { ResponseBytesMax = Math.Min(node.Applier.ResponseBytesMax, budget.ResponseBytes()) },
+            Applier = node.Applier with
+            {
+                ResponseBytesMax = Math.Min(node.Applier.ResponseBytesMax, budget.ResponseBytes()),
+            },
             Mvcc = node.Mvcc with { FrequentPairsMax = Part(node.Mvcc.FrequentPairsMax, work / 32 / 1024) },
             Watch = node.Watch with
             {
@@ -71,32 +81,37 @@ internal static class MemoryShares
     }
 
     /// <summary>At least one request of etcd's largest size fits. The archive's other buffers take half as much again, and more only for a backlog or a large change.</summary>
-    public static int ArchiveQueueBytes(this MemoryBudget budget) => (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
+    public static int ArchiveQueueBytes(this MemoryBudget budget) =>
+        (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
 
-    public static PeerTransportOptions Limit(this MemoryBudget budget, PeerTransportOptions peers) => peers with
-    {
-        MemoryBytes = budget.Bytes,
-        // Raft's window, and the proposals of a follower. Each follower that is slow fills its queue, because heartbeats open the window.
-        LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 10),
-    };
-
-    public static ApiOptions Limit(this MemoryBudget budget, ApiOptions api, EntryLimits entries) => api with
-    {
-        PausedRefusalBytesMax = Math.Min(api.PausedRefusalBytesMax, budget.WorkBytes / 8),
-        Memory = new MemoryOptions
+    public static PeerTransportOptions Limit(this MemoryBudget budget, PeerTransportOptions peers) =>
+        peers with
         {
-            KeyBytesMax = budget.KeyBytes,
-            DeletionBytesMax = budget.DeletionBytes(),
-            // For a larger budget, a reserve for deleting all keys at once would cost millions of keys.
-            WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
-            Entries = entries,
-            // A power of two, as pooled arrays are. About 80 lists can be sent at once with 128 MiB, and at least 250 from 512 MiB on.
-            PieceBytes = 1 << BitOperations.Log2((ulong)Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
-            BuiltResponseBytesMax = budget.ResponseBytes(),
-            ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),
-            SnapshotsMax = budget.Snapshots(),
-        },
-    };
+            MemoryBytes = budget.Bytes,
+            // Raft's window, and the proposals of a follower. Each follower that is slow fills its queue, because heartbeats open the window.
+            LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 10),
+        };
+
+    public static ApiOptions Limit(this MemoryBudget budget, ApiOptions api, EntryLimits entries) =>
+        api with
+        {
+            PausedRefusalBytesMax = Math.Min(api.PausedRefusalBytesMax, budget.WorkBytes / 8),
+            Memory = new MemoryOptions
+            {
+                KeyBytesMax = budget.KeyBytes,
+                DeletionBytesMax = budget.DeletionBytes(),
+                // For a larger budget, a reserve for deleting all keys at once would cost millions of keys.
+                WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
+                Entries = entries,
+                // A power of two, as pooled arrays are. About 80 lists can be sent at once with 128 MiB, and at least 250 from 512 MiB on.
+                PieceBytes =
+                    1
+                    << BitOperations.Log2((ulong)Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
+                BuiltResponseBytesMax = budget.ResponseBytes(),
+                ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),
+                SnapshotsMax = budget.Snapshots(),
+            },
+        };
 
     /// <summary>Lowers or raises the limits to what this budget and those of the peers allow. A larger budget may allow less.</summary>
     public static void Limit(this MemoryBudget budget, EntryLimits entries, IEnumerable<long> peerBytes)
@@ -115,29 +130,38 @@ internal static class MemoryShares
     }
 
     /// <summary>A waiting request holds its stream's window.</summary>
-    public static GrpcKestrelOptions Limit(this MemoryBudget budget, GrpcKestrelOptions clients) => clients with
-    {
-        StreamWindowBytes = (int)Math.Clamp(budget.Bytes / 4096, 64 << 10, clients.StreamWindowBytes),
-        // A fixed buffer limits what a connection receives in each round trip. Only small containers need that.
-        ReceiveBufferBytes = budget is { IsLimited: true, IsSmall: true } ? 64 << 10 : null,
-    };
+    public static GrpcKestrelOptions Limit(this MemoryBudget budget, GrpcKestrelOptions clients) =>
+        clients with
+        {
+            StreamWindowBytes = (int)Math.Clamp(budget.Bytes / 4096, 64 << 10, clients.StreamWindowBytes),
+            // A fixed buffer limits what a connection receives in each round trip. Only small containers need that.
+            ReceiveBufferBytes = budget is { IsLimited: true, IsSmall: true } ? 64 << 10 : null,
+        };
 
     /// <summary>Connections also get most of what the keys do not use yet.</summary>
     public static long ClientBytes(this MemoryBudget budget, long keyBytes) =>
         (budget.WorkBytes / 2) + (Math.Max(budget.KeyBytes - keyBytes, 0) / 4 * 3);
 
-    public static AnswerBudget Answers(this MemoryBudget budget, LoadRefusals refusals) => new(budget.WorkBytes / 4, TimeProvider.System)
-    {
-        OnRefused = () => refusals.Count(Overload.Responses),
-        OnEnded = () => refusals.Count(Overload.SlowClient),
-    };
+    public static AnswerBudget Answers(this MemoryBudget budget, LoadRefusals refusals) =>
+        new(budget.WorkBytes / 4, TimeProvider.System)
+        {
+            OnRefused = () => refusals.Count(Overload.Responses),
+            OnEnded = () => refusals.Count(Overload.SlowClient),
+        };
 
-    public static RequestBudget Requests(this MemoryBudget budget, LoadRefusals refusals) => new(
-        budget.WorkBytes / 4, budget.HeapBytes / 10, budget.Limit(new GrpcKestrelOptions()), TimeProvider.System,
-        onRefused: () => refusals.Count(Overload.Requests), onEnded: () => refusals.Count(Overload.SlowClient));
+    public static RequestBudget Requests(this MemoryBudget budget, LoadRefusals refusals) =>
+        new(
+            budget.WorkBytes / 4,
+            budget.HeapBytes / 10,
+            budget.Limit(new GrpcKestrelOptions()),
+            TimeProvider.System,
+            onRefused: () => refusals.Count(Overload.Requests),
+            onEnded: () => refusals.Count(Overload.SlowClient)
+        );
 
     /// <summary>For the buffers of `kvctl top` and of the audit log, unless a flag sets them.</summary>
-    public static int BufferBytes(this MemoryBudget budget, int usual, int share) => Part(usual, Math.Max(budget.WorkBytes / share, Mebi));
+    public static int BufferBytes(this MemoryBudget budget, int usual, int share) =>
+        Part(usual, Math.Max(budget.WorkBytes / share, Mebi));
 
     /// <summary>With long keys, nearly all of a deletion is in the heap. Small budgets are protected by the reserve for all keys.</summary>
     private static long DeletionBytes(this MemoryBudget budget) =>

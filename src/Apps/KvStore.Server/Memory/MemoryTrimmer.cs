@@ -74,7 +74,12 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         else
             _heap.CollectInBackground();
         NativeHeap.Trim();
-        logger.Info(message, ("connections", clients.Open), ("bytes", before - Environment.WorkingSet), ("took", Stopwatch.GetElapsedTime(started)));
+        logger.Info(
+            message,
+            ("connections", clients.Open),
+            ("bytes", before - Environment.WorkingSet),
+            ("took", Stopwatch.GetElapsedTime(started))
+        );
     }
 }
 

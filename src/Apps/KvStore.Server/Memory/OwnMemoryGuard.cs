@@ -11,7 +11,12 @@ namespace KvStore.Server;
 /// <param name="ownBytes">Measures the process.</param>
 /// <param name="remedies">Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough. The first also runs after much growth.</param>
 /// <param name="time">Measures the remedies.</param>
-internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IReadOnlyList<Action> remedies, TimeProvider time)
+internal sealed class OwnMemoryGuard(
+    long ownBytesMax,
+    Func<long> ownBytes,
+    IReadOnlyList<Action> remedies,
+    TimeProvider time
+)
 {
     /// <summary>One thread frees the blocks of the cache, and another takes new ones from another arena. So a member can grow although its need does not.</summary>
     private const long GrowthBytesMax = 64L << 20;
@@ -27,7 +32,10 @@ internal sealed class OwnMemoryGuard(long ownBytesMax, Func<long> ownBytes, IRea
         try
         {
             var pages = File.ReadAllText("/proc/self/statm").Split(' ');
-            return (long.Parse(pages[1], CultureInfo.InvariantCulture) - long.Parse(pages[2], CultureInfo.InvariantCulture)) * Environment.SystemPageSize;
+            return (
+                    long.Parse(pages[1], CultureInfo.InvariantCulture)
+                    - long.Parse(pages[2], CultureInfo.InvariantCulture)
+                ) * Environment.SystemPageSize;
         }
         catch (Exception unknown) when (unknown is IOException or UnauthorizedAccessException or OutOfMemoryException)
         {

@@ -23,7 +23,13 @@ internal sealed class ApplyTimes(TimeProvider time)
         var now = time.GetTimestamp();
         var took = time.GetElapsedTime(_last, now);
         if (kind != CommandKind.None)
-            _times.GetOrAdd((kind, isDone), static key => new Histogram(Family, Seconds, $"op=\"{NameOf(key.Kind)}\",success=\"{(key.Done ? "true" : "false")}\",version=\"v3\"")).Observe(took);
+            _times
+                .GetOrAdd((kind, isDone), static key => new Histogram(
+                    Family,
+                    Seconds,
+                    $"op=\"{NameOf(key.Kind)}\",success=\"{(key.Done ? "true" : "false")}\",version=\"v3\""
+                ))
+                .Observe(took);
         _last = now;
         return took;
     }
@@ -36,25 +42,35 @@ internal sealed class ApplyTimes(TimeProvider time)
     }
 
     /// <summary>The name of the operation in etcd's metrics.</summary>
-    private static string NameOf(CommandKind kind) => kind switch
-    {
-        CommandKind.MemberAttributes => "ClusterMemberAttrSet",
-        CommandKind.ClusterVersion => "ClusterVersionSet",
-        CommandKind.Downgrade => "DowngradeInfoSet",
-        >= CommandKind.UserAdd and <= CommandKind.RoleRevokePermission => "Auth" + kind,
-        _ => kind.ToString(),
-    };
+    private static string NameOf(CommandKind kind) =>
+        kind switch
+        {
+            CommandKind.MemberAttributes => "ClusterMemberAttrSet",
+            CommandKind.ClusterVersion => "ClusterVersionSet",
+            CommandKind.Downgrade => "DowngradeInfoSet",
+            >= CommandKind.UserAdd and <= CommandKind.RoleRevokePermission => "Auth" + kind,
+            _ => kind.ToString(),
+        };
 }
 
 /// <summary>Measures how long compactions and their steps take. Written by the Apply lane, read by any thread.</summary>
 internal sealed class CompactionTimes(TimeProvider time)
 {
     // In milliseconds, as in etcd.
-    private readonly Histogram _total = new("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds", Histogram.Exponential(100, 2, 14));
-    private readonly Histogram _pauses = new("etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds", Histogram.Exponential(1, 2, 13));
+    private readonly Histogram _total = new(
+        "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
+        Histogram.Exponential(100, 2, 14)
+    );
+    private readonly Histogram _pauses = new(
+        "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
+        Histogram.Exponential(1, 2, 13)
+    );
 
     /// <summary>Each step changes both the store and the index, so both metrics get its time.</summary>
-    private readonly Histogram _indexPauses = new("etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds", Histogram.Exponential(0.5, 2, 14));
+    private readonly Histogram _indexPauses = new(
+        "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
+        Histogram.Exponential(0.5, 2, 14)
+    );
 
     private long _began;
     private long _stepBegan;

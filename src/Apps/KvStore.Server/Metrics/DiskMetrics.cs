@@ -9,7 +9,13 @@ internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directo
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
 
-    private readonly BackgroundRead<Dictionary<string, DiskSpace>> _disks = new(_ => Measure(files, directories), Patience) { Last = [] };
+    private readonly BackgroundRead<Dictionary<string, DiskSpace>> _disks = new(
+        _ => Measure(files, directories),
+        Patience
+    )
+    {
+        Last = [],
+    };
 
     public Task RefreshAsync() => _disks.RefreshAsync(CancellationToken.None).AsTask();
 

@@ -18,24 +18,32 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     private readonly Histogram _walSync = new("etcd_disk_wal_fsync_duration_seconds", MilliSeconds);
     private readonly Histogram _walWrite = new("etcd_disk_wal_write_duration_seconds", MilliSeconds);
     private readonly Histogram _backendCommit = new("etcd_disk_backend_commit_duration_seconds", MilliSeconds);
-    private readonly Histogram _backendWrite = new("etcd_debugging_disk_backend_commit_write_duration_seconds", MilliSeconds);
+    private readonly Histogram _backendWrite = new(
+        "etcd_debugging_disk_backend_commit_write_duration_seconds",
+        MilliSeconds
+    );
 
     /// <summary>etcd's metrics of snapshot files. In KvStore, they show flushes of the store, after which old log entries can be deleted too.</summary>
     private readonly Histogram[] _flushes =
     [
-        new("etcd_snap_fsync_duration_seconds", MilliSeconds), new("etcd_snap_db_fsync_duration_seconds", MilliSeconds),
+        new("etcd_snap_fsync_duration_seconds", MilliSeconds),
+        new("etcd_snap_db_fsync_duration_seconds", MilliSeconds),
         new("etcd_debugging_snap_save_total_duration_seconds", MilliSeconds),
     ];
 
     /// <summary>Metrics of things that KvStore does not have. They always show 0, so that queries for etcd get a result.</summary>
     private readonly Histogram[] _never =
     [
-        new("etcd_debugging_disk_backend_commit_rebalance_duration_seconds", MilliSeconds), new("etcd_debugging_disk_backend_commit_spill_duration_seconds", MilliSeconds),
+        new("etcd_debugging_disk_backend_commit_rebalance_duration_seconds", MilliSeconds),
+        new("etcd_debugging_disk_backend_commit_spill_duration_seconds", MilliSeconds),
         new("etcd_debugging_snap_save_marshalling_duration_seconds", MilliSeconds),
     ];
 
     private readonly ScrapeCounts _scrapes = new();
-    private readonly DiskMetrics _disks = new(new OsFileSystem(), options.WalDirectory is [_, ..] log ? [options.DataDirectory, log] : [options.DataDirectory]);
+    private readonly DiskMetrics _disks = new(
+        new OsFileSystem(),
+        options.WalDirectory is [_, ..] log ? [options.DataDirectory, log] : [options.DataDirectory]
+    );
 
     public SlowRequests Slow => slow;
 
@@ -89,21 +97,45 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// <param name="calls">The metrics of client calls.</param>
     /// <param name="middleware">The middleware that receives the calls.</param>
     /// <param name="status">The node's status.</param>
-    public async Task<string> WriteAsync(EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status)
+    public async Task<string> WriteAsync(
+        EtcdServices services,
+        CallMetrics calls,
+        GrpcMiddleware middleware,
+        NodeStatus status
+    )
     {
-        await Task.WhenAll(services.Metrics.RefreshAsync(), _disks.RefreshAsync(), Certificates?.RefreshAsync() ?? Task.CompletedTask);
+        await Task.WhenAll(
+            services.Metrics.RefreshAsync(),
+            _disks.RefreshAsync(),
+            Certificates?.RefreshAsync() ?? Task.CompletedTask
+        );
         return _scrapes.Answer(text => WriteTo(text, services, calls, middleware, status));
     }
 
-    private void WriteTo(PrometheusText text, EtcdServices services, CallMetrics calls, GrpcMiddleware middleware, NodeStatus status)
+    private void WriteTo(
+        PrometheusText text,
+        EtcdServices services,
+        CallMetrics calls,
+        GrpcMiddleware middleware,
+        NodeStatus status
+    )
     {
         services.Metrics.WriteTo(text);
         Memory?.WriteTo(text, services.Keys);
         calls.WriteTo(text, middleware);
         services.PrefixMetrics.WriteTo(text);
-        foreach (var histogram in (Histogram[])[_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never])
+        foreach (
+            var histogram in (Histogram[])[_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never]
+        )
             histogram.WriteFamilyTo(text);
-        foreach (var name in new[] { "etcd_debugging_store_expires_total", "etcd_debugging_store_watch_requests_total", "etcd_debugging_store_watchers" })
+        foreach (
+            var name in new[]
+            {
+                "etcd_debugging_store_expires_total",
+                "etcd_debugging_store_watch_requests_total",
+                "etcd_debugging_store_watchers",
+            }
+        )
             text.Only(name, 0);
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);
@@ -113,11 +145,19 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         Peers.WriteTo(text, status, Network?.Counters ?? []);
         text.Family("etcd_server_feature_enabled");
         foreach (var gate in FeatureGates.All)
-            text.Sample("etcd_server_feature_enabled", $"name=\"{gate.Name}\",stage=\"{(gate.IsBeta ? "BETA" : "ALPHA")}\"", options.Gates.IsEnabled(gate.Name) ? 1 : 0);
+            text.Sample(
+                "etcd_server_feature_enabled",
+                $"name=\"{gate.Name}\",stage=\"{(gate.IsBeta ? "BETA" : "ALPHA")}\"",
+                options.Gates.IsEnabled(gate.Name) ? 1 : 0
+            );
         text.Only("etcd_server_slow_apply_total", slow.SlowApplies);
         text.Only("etcd_server_quota_backend_bytes", options.QuotaBytes);
         text.Only("etcd_server_version", 1, $"server_version=\"{HelpText.ApiVersion}\"");
-        text.Only("etcd_server_go_version", 1, PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription));
+        text.Only(
+            "etcd_server_go_version",
+            1,
+            PrometheusText.Label("server_go_version", RuntimeInformation.FrameworkDescription)
+        );
         text.Only("kvstore_build_info", 1, PrometheusText.Label("release", HelpText.Release));
         text.Only("kvstore_client_connections", clients.Open).Only("kvstore_client_connections_max", clients.Max);
         ProcessFacts.WriteTo(text);

@@ -25,7 +25,13 @@ internal sealed class PeerMetrics
     }
 
     public void OnRoundTrip(MemberId peer, TimeSpan time) =>
-        _roundTrips.GetOrAdd(peer, static peer => new Histogram("etcd_network_peer_round_trip_time_seconds", RoundTripSeconds, $"To=\"{peer}\"")).Observe(time);
+        _roundTrips
+            .GetOrAdd(peer, static peer => new Histogram(
+                "etcd_network_peer_round_trip_time_seconds",
+                RoundTripSeconds,
+                $"To=\"{peer}\""
+            ))
+            .Observe(time);
 
     public void WriteTo(PrometheusText text, NodeStatus status, IEnumerable<PeerCounters> counters)
     {
@@ -39,7 +45,11 @@ internal sealed class PeerMetrics
             text.Sample("etcd_network_known_peers", Pair(removed), 0);
         text.Family("etcd_network_active_peers");
         foreach (var peer in others)
-            text.Sample("etcd_network_active_peers", Pair(peer), _connected.Keys.Any(connection => connection.Peer == peer) ? 1 : 0);
+            text.Sample(
+                "etcd_network_active_peers",
+                Pair(peer),
+                _connected.Keys.Any(connection => connection.Peer == peer) ? 1 : 0
+            );
         text.Family("etcd_network_disconnected_peers_total");
         // Only the dictionary's own ToArray is atomic. OrderBy alone throws if an entry is added while it copies.
         foreach (var (peer, count) in _disconnections.ToArray().OrderBy(entry => entry.Key.Value))

@@ -7,7 +7,8 @@ namespace KvStore.Server;
 /// <summary>Facts about this process from the operating system.</summary>
 internal static class ProcessFacts
 {
-    public static double OpenDescriptors => Directory.Exists("/proc/self/fd") ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
+    public static double OpenDescriptors =>
+        Directory.Exists("/proc/self/fd") ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
 
     /// <summary>The soft limit of open files. Zero: unknown or unlimited.</summary>
     public static double DescriptorLimit => SoftLimit("Max open files") ?? 0;
@@ -23,7 +24,10 @@ internal static class ProcessFacts
         text.Only("process_network_receive_bytes_total", Column(traffic, "InOctets"));
         text.Only("process_network_transmit_bytes_total", Column(traffic, "OutOctets"));
         text.Only("process_cpu_seconds_total", process.TotalProcessorTime.TotalSeconds);
-        text.Only("process_start_time_seconds", new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0);
+        text.Only(
+            "process_start_time_seconds",
+            new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0
+        );
         var (used, limit) = (OpenDescriptors, DescriptorLimit);
         text.Only("process_open_fds", used);
         text.Only("process_max_fds", limit);
@@ -32,7 +36,8 @@ internal static class ProcessFacts
     }
 
     /// <summary>Null: unknown or unlimited.</summary>
-    private static double? SoftLimit(string name) => Rows("/proc/self/limits", name) is [[var soft, ..], ..] ? Number(soft) : null;
+    private static double? SoftLimit(string name) =>
+        Rows("/proc/self/limits", name) is [[var soft, ..], ..] ? Number(soft) : null;
 
     /// <summary>The first row has the names, and the second one the values. Zero: unknown.</summary>
     private static double Column(string[][] rows, string name) =>
@@ -43,14 +48,20 @@ internal static class ProcessFacts
     {
         try
         {
-            return [.. File.ReadLines(path).Where(line => line.StartsWith(title, StringComparison.Ordinal))
-                .Select(line => line[title.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries))];
+            return
+            [
+                .. File.ReadLines(path)
+                    .Where(line => line.StartsWith(title, StringComparison.Ordinal))
+                    .Select(line => line[title.Length..].Split(' ', StringSplitOptions.RemoveEmptyEntries)),
+            ];
         }
-        catch (Exception hidden) when (hidden is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException)
+        catch (Exception hidden)
+            when (hidden is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException)
         {
             return [];
         }
     }
 
-    private static double? Number(string? text) => double.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
+    private static double? Number(string? text) =>
+        double.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null;
 }

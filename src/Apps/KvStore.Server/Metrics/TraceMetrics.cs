@@ -119,8 +119,16 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
         Interlocked.Exchange(ref _snapshotsToInstall, 1);
     }
 
-    private static Transfers Of(ConcurrentDictionary<MemberId, Transfers> transfers, string way, string label, MemberId peer) =>
-        transfers.GetOrAdd(peer, member => new Transfers($"etcd_network_snapshot_{way}_total_duration_seconds", $"{label}=\"{member}\""));
+    private static Transfers Of(
+        ConcurrentDictionary<MemberId, Transfers> transfers,
+        string way,
+        string label,
+        MemberId peer
+    ) =>
+        transfers.GetOrAdd(peer, member => new Transfers(
+            $"etcd_network_snapshot_{way}_total_duration_seconds",
+            $"{label}=\"{member}\""
+        ));
 
     private static void Write(PrometheusText text, string name, ConcurrentDictionary<MemberId, Transfers> all)
     {

@@ -31,17 +31,24 @@ internal sealed class GatewayCommand : IProxyCommand
         var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, caFile, logger, stop);
         if (targets.Find(static target => target.Endpoint.SocketPath is not null) is { } unix)
             throw new StartException($"the endpoint {unix.Endpoint.Text} is a unix socket; give a host and a port");
-        var gateway = new TcpGateway(new TcpGatewayOptions
-        {
-            Targets = targets,
-            RetryDelay = _line.Get(RetryDelay),
-            ConnectionsMax = DescriptorBudget.Of(logger).Clients.Max / 2,
-            OnDeactivated = (target, error) => logger.Warn("deactivated endpoint", ("address", target.Endpoint.Text), ("error", error)),
-            OnActivated = target => logger.Info("activated", ("address", target.Endpoint.Text)),
-            OnRefused = reason => logger.Warn("closing new connections", ("error", reason)),
-        });
+        var gateway = new TcpGateway(
+            new TcpGatewayOptions
+            {
+                Targets = targets,
+                RetryDelay = _line.Get(RetryDelay),
+                ConnectionsMax = DescriptorBudget.Of(logger).Clients.Max / 2,
+                OnDeactivated = (target, error) =>
+                    logger.Warn("deactivated endpoint", ("address", target.Endpoint.Text), ("error", error)),
+                OnActivated = target => logger.Info("activated", ("address", target.Endpoint.Text)),
+                OnRefused = reason => logger.Warn("closing new connections", ("error", reason)),
+            }
+        );
         using var listener = Listen(_addresses.Listen, new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger));
-        logger.Info("ready to proxy client requests", ("address", listener.LocalEndPoint!.ToString()), ("endpoints", string.Join(',', targets.Select(static target => target.Endpoint.Text))));
+        logger.Info(
+            "ready to proxy client requests",
+            ("address", listener.LocalEndPoint!.ToString()),
+            ("endpoints", string.Join(',', targets.Select(static target => target.Endpoint.Text)))
+        );
         onReady();
         await gateway.RunAsync(listener, stop);
     }

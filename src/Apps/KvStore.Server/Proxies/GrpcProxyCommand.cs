@@ -38,14 +38,23 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     /// <summary>Finds the endpoints and reads the certificates.</summary>
     public async Task<GrpcProxyOptions> PrepareAsync(ILogger logger, CancellationToken stop)
     {
-        var targets = await _addresses.FindTargetsAsync(DnsServiceLookup.OfThisMachine, _line.FileOf(CaCert), logger, stop);
+        var targets = await _addresses.FindTargetsAsync(
+            DnsServiceLookup.OfThisMachine,
+            _line.FileOf(CaCert),
+            logger,
+            stop
+        );
         try
         {
             SelfSignedCertificates.Prepare(Hosting, logger, TimeProvider.System);
         }
-        catch (Exception failure) when (failure is StorageException or IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception failure)
+            when (failure is StorageException or IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new StartException($"--auto-tls: cannot use {Hosting.ClientTls.Certificate}: {failure.Message}", failure);
+            throw new StartException(
+                $"--auto-tls: cannot use {Hosting.ClientTls.Certificate}: {failure.Message}",
+                failure
+            );
         }
 
         TlsSetup.Check(Hosting, logger);
@@ -55,7 +64,10 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     public async Task ServeAsync(GrpcProxyOptions options, ILogger logger, Action onReady, CancellationToken stop)
     {
         var descriptors = DescriptorBudget.Of(logger);
-        using var sockets = new ListenSockets(sharesPorts: false, new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger));
+        using var sockets = new ListenSockets(
+            sharesPorts: false,
+            new AnyAddress(_line.Get(Addresses.ListenIpv4Only), logger)
+        );
         sockets.Bind(Addresses.ListenAddr.Name, Hosting.ListenClient);
         sockets.Bind(MetricsAddr.Name, Hosting.ListenMetrics);
         var proxy = new GrpcProxy(options);
@@ -64,18 +76,40 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         var open = new List<WebApplication>();
         try
         {
-            open.Add(await Listeners.StartAsync(
-                sockets, Hosting.ListenClient, Addresses.ListenAddr.Name, Limits(options), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger), logger,
-                pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync), descriptors.Clients));
+            open.Add(
+                await Listeners.StartAsync(
+                    sockets,
+                    Hosting.ListenClient,
+                    Addresses.ListenAddr.Name,
+                    Limits(options),
+                    _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger),
+                    logger,
+                    pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync),
+                    descriptors.Clients
+                )
+            );
             if (Hosting.ListenMetrics.Count > 0)
             {
-                open.Add(await Listeners.StartAsync(
-                    sockets, Hosting.ListenMetrics, MetricsAddr.Name, new GrpcKestrelOptions(), _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "metrics", logger), logger,
-                    pipeline => pipeline.Run(pages.AnswerAsync), descriptors.Metrics));
+                open.Add(
+                    await Listeners.StartAsync(
+                        sockets,
+                        Hosting.ListenMetrics,
+                        MetricsAddr.Name,
+                        new GrpcKestrelOptions(),
+                        _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "metrics", logger),
+                        logger,
+                        pipeline => pipeline.Run(pages.AnswerAsync),
+                        descriptors.Metrics
+                    )
+                );
             }
 
             proxy.Start();
-            logger.Info("started gRPC proxy", ("address", _addresses.Listen.ToString()), ("endpoints", string.Join(',', options.Endpoints.Select(static endpoint => endpoint.Text))));
+            logger.Info(
+                "started gRPC proxy",
+                ("address", _addresses.Listen.ToString()),
+                ("endpoints", string.Join(',', options.Endpoints.Select(static endpoint => endpoint.Text)))
+            );
             onReady();
             await Task.Delay(Timeout.Infinite, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -102,23 +136,37 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         }
     }
 
-    private GrpcKestrelOptions Limits(GrpcProxyOptions options) => new()
-    {
-        CloseTime = options.CloseTime,
-        ClientPingTimeMin = Hosting.ClientPingTimeMin,
-        KeepAliveInterval = Hosting.KeepAliveInterval,
-        KeepAliveTimeout = Hosting.KeepAliveTimeout,
-        StreamsPerConnectionMax = (int)Math.Min(Hosting.ConcurrentStreamsMax, new GrpcKestrelOptions().StreamsPerConnectionMax),
-    };
+    private GrpcKestrelOptions Limits(GrpcProxyOptions options) =>
+        new()
+        {
+            CloseTime = options.CloseTime,
+            ClientPingTimeMin = Hosting.ClientPingTimeMin,
+            KeepAliveInterval = Hosting.KeepAliveInterval,
+            KeepAliveTimeout = Hosting.KeepAliveTimeout,
+            StreamsPerConnectionMax = (int)
+                Math.Min(Hosting.ConcurrentStreamsMax, new GrpcKestrelOptions().StreamsPerConnectionMax),
+        };
 
-    private GrpcMiddlewareOptions CallRules(GrpcProxy proxy, GrpcProxyOptions options, ILogger logger) => new()
-    {
-        ReceiveBytesMax = Math.Max(options.Channel.SendBytesMax, ReceiveBytesMin),
-        Stopping = proxy.Stopping,
-        Admit = _ => proxy.Stopping.IsCancellationRequested ? new GrpcStatus(StatusCode.Unavailable, EtcdErrors.Stopped.Text) : GrpcStatus.OK,
-        OnFinished = _line.Get(LogCalls)
-            ? (call, status) => logger.Info("finished call", ("method", call.Method.Path), ("remote-addr", call.RemoteEndPoint?.ToString()), ("code", status.Code.ToString()), ("took", call.Elapsed))
-            : null,
-        OnUnhandledException = (call, exception) => logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
-    };
+    private GrpcMiddlewareOptions CallRules(GrpcProxy proxy, GrpcProxyOptions options, ILogger logger) =>
+        new()
+        {
+            ReceiveBytesMax = Math.Max(options.Channel.SendBytesMax, ReceiveBytesMin),
+            Stopping = proxy.Stopping,
+            Admit = _ =>
+                proxy.Stopping.IsCancellationRequested
+                    ? new GrpcStatus(StatusCode.Unavailable, EtcdErrors.Stopped.Text)
+                    : GrpcStatus.OK,
+            OnFinished = _line.Get(LogCalls)
+                ? (call, status) =>
+                    logger.Info(
+                        "finished call",
+                        ("method", call.Method.Path),
+                        ("remote-addr", call.RemoteEndPoint?.ToString()),
+                        ("code", status.Code.ToString()),
+                        ("took", call.Elapsed)
+                    )
+                : null,
+            OnUnhandledException = (call, exception) =>
+                logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
+        };
 }

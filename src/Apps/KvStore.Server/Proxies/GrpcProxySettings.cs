@@ -24,7 +24,9 @@ internal static class GrpcProxySettings
     {
         var registers = line.Get(ResolverPrefix).Length > 0;
         if (registers && line.Get(ResolverTtl) < 1)
-            throw new ConfigurationException($"invalid resolver-ttl {line.Get(ResolverTtl)}; --resolver-prefix needs --resolver-ttl of 1 second or more");
+            throw new ConfigurationException(
+                $"invalid resolver-ttl {line.Get(ResolverTtl)}; --resolver-prefix needs --resolver-ttl of 1 second or more"
+            );
         if (!registers && line.Get(ResolverTtl) > 0)
             throw new ConfigurationException("invalid resolver-prefix \"\"");
         if (registers && line.Get(AdvertiseClientUrl).Length == 0)
@@ -32,8 +34,14 @@ internal static class GrpcProxySettings
         if (line.FileOf(Cert) is null != line.FileOf(Key) is null)
             throw new ConfigurationException("--cert and --key must both be present or both absent");
         if (line.Get(SkipVerify))
-            line.Warnings.Add("--insecure-skip-tls-verify: the certificates of members are not verified; use it only for tests");
-        line.WarnUnless(line.Get(DialKeepaliveTime) > TimeSpan.Zero, "without --dial-keepalive-time", DialKeepaliveTimeout);
+            line.Warnings.Add(
+                "--insecure-skip-tls-verify: the certificates of members are not verified; use it only for tests"
+            );
+        line.WarnUnless(
+            line.Get(DialKeepaliveTime) > TimeSpan.Zero,
+            "without --dial-keepalive-time",
+            DialKeepaliveTimeout
+        );
     }
 
     public static ServerOptions ReadHosting(ProxyCommandLine line, IPEndPoint listen)
@@ -50,46 +58,71 @@ internal static class GrpcProxySettings
         line.WarnUnless(usesTls && !hasFiles, "without a self-signed certificate", DataDir, SelfSignedValidity);
         line.WarnUnless(line.FileOf(TrustedCaFile) is not null, "without --trusted-ca-file", ClientCrlFile);
 
-        var values = Clients.Flags.Where(flag => line.IsSet(flag) || flag == DataDir).ToDictionary(static flag => flag == ListenCipherSuites ? "cipher-suites" : flag.Name, line.TextOf);
+        var values = Clients
+            .Flags.Where(flag => line.IsSet(flag) || flag == DataDir)
+            .ToDictionary(static flag => flag == ListenCipherSuites ? "cipher-suites" : flag.Name, line.TextOf);
         if (!usesTls)
             values.Remove("cipher-suites");
-        values["listen-client-urls"] = values["advertise-client-urls"] = ProxyAddresses.UrlOf(usesTls ? "https" : "http", listen.ToString());
+        values["listen-client-urls"] = values["advertise-client-urls"] = ProxyAddresses.UrlOf(
+            usesTls ? "https" : "http",
+            listen.ToString()
+        );
         values["log-level"] = line.Get(Debug) ? "debug" : "info";
         var hosting = ProxyProcess.ReadAsMember(values);
-        line.Warnings.AddRange(hosting.Warnings.Where(static warning => warning.StartsWith("--cipher-suites", StringComparison.Ordinal)));
+        line.Warnings.AddRange(
+            hosting.Warnings.Where(static warning => warning.StartsWith("--cipher-suites", StringComparison.Ordinal))
+        );
         var folder = Path.Combine(hosting.DataDirectory, "fixtures", "proxy");
         return hosting with
         {
             ListenMetrics = metrics is null ? [] : [metrics],
-            ClientTls = hosting.ClientTls.IsSelfSigned ? hosting.ClientTls with { Certificate = Path.Combine(folder, "cert.pem"), Key = Path.Combine(folder, "key.pem") } : hosting.ClientTls,
+            ClientTls = hosting.ClientTls.IsSelfSigned
+                ? hosting.ClientTls with
+                {
+                    Certificate = Path.Combine(folder, "cert.pem"),
+                    Key = Path.Combine(folder, "key.pem"),
+                }
+                : hosting.ClientTls,
         };
     }
 
-    public static bool DialsWithTls(ProxyCommandLine line) => (line.FileOf(CaCert) ?? line.FileOf(Cert)) is not null || line.Get(SkipVerify);
+    public static bool DialsWithTls(ProxyCommandLine line) =>
+        (line.FileOf(CaCert) ?? line.FileOf(Cert)) is not null || line.Get(SkipVerify);
 
     /// <exception cref="StartException">The certificate cannot be used.</exception>
-    public static GrpcProxyOptions ReadProxy(ProxyCommandLine line, IReadOnlyList<EndpointName> endpoints, ILogger logger) => new()
-    {
-        Endpoints = endpoints,
-        Channel = new GrpcChannelOptions
+    public static GrpcProxyOptions ReadProxy(
+        ProxyCommandLine line,
+        IReadOnlyList<EndpointName> endpoints,
+        ILogger logger
+    ) =>
+        new()
         {
-            Tls = DialsWithTls(line) ? ReadTls(line, endpoints, logger) : null,
-            SendBytesMax = SizeOr(line.Get(MaxSendBytes), SendBytesDefault),
-            ReceiveBytesMax = SizeOr(line.Get(MaxRecvBytes), int.MaxValue),
-            KeepAliveTime = line.Get(DialKeepaliveTime) is { Ticks: > 0 } silence ? (silence > _pingTimeMin ? silence : _pingTimeMin) : null,
-            KeepAliveTimeout = line.Get(DialKeepaliveTimeout) is { Ticks: > 0 } timeout ? timeout : new GrpcChannelOptions().KeepAliveTimeout,
-            SilenceTimeout = _silenceTimeout,
-            OnDialed = WarnOfFailures(logger),
-            OnTrace = line.Get(Debug) ? trace => logger.DebugEvent("connection to members", ("event", trace)) : null,
-        },
-        OnWarning = (message, error) => logger.Warn(message, ("error", error)),
-        Namespace = line.Get(Namespace),
-        AdvertisedUrl = line.Get(AdvertiseClientUrl),
-        ResolverPrefix = line.Get(ResolverPrefix),
-        ResolverTtlSeconds = Math.Clamp(line.Get(ResolverTtl), 0, TtlSecondsMax),
-        SyncInterval = line.Get(SyncInterval),
-        OrdersReads = line.Get(Ordering),
-    };
+            Endpoints = endpoints,
+            Channel = new GrpcChannelOptions
+            {
+                Tls = DialsWithTls(line) ? ReadTls(line, endpoints, logger) : null,
+                SendBytesMax = SizeOr(line.Get(MaxSendBytes), SendBytesDefault),
+                ReceiveBytesMax = SizeOr(line.Get(MaxRecvBytes), int.MaxValue),
+                KeepAliveTime = line.Get(DialKeepaliveTime) is { Ticks: > 0 } silence
+                    ? (silence > _pingTimeMin ? silence : _pingTimeMin)
+                    : null,
+                KeepAliveTimeout = line.Get(DialKeepaliveTimeout) is { Ticks: > 0 } timeout
+                    ? timeout
+                    : new GrpcChannelOptions().KeepAliveTimeout,
+                SilenceTimeout = _silenceTimeout,
+                OnDialed = WarnOfFailures(logger),
+                OnTrace = line.Get(Debug)
+                    ? trace => logger.DebugEvent("connection to members", ("event", trace))
+                    : null,
+            },
+            OnWarning = (message, error) => logger.Warn(message, ("error", error)),
+            Namespace = line.Get(Namespace),
+            AdvertisedUrl = line.Get(AdvertiseClientUrl),
+            ResolverPrefix = line.Get(ResolverPrefix),
+            ResolverTtlSeconds = Math.Clamp(line.Get(ResolverTtl), 0, TtlSecondsMax),
+            SyncInterval = line.Get(SyncInterval),
+            OrdersReads = line.Get(Ordering),
+        };
 
     private static Action<EndpointName, ConnectionFailure?> WarnOfFailures(ILogger logger)
     {
@@ -97,11 +130,20 @@ internal static class GrpcProxySettings
         return (_, failure) =>
         {
             if (failure is not null && throttle.IsToBeTold(out var count))
-                logger.Warn("cannot connect to a member", ("endpoint", failure.Endpoint), ("error", failure.Reason), ("failures", count));
+                logger.Warn(
+                    "cannot connect to a member",
+                    ("endpoint", failure.Endpoint),
+                    ("error", failure.Reason),
+                    ("failures", count)
+                );
         };
     }
 
-    private static TlsClientOptions ReadTls(ProxyCommandLine line, IReadOnlyList<EndpointName> endpoints, ILogger logger)
+    private static TlsClientOptions ReadTls(
+        ProxyCommandLine line,
+        IReadOnlyList<EndpointName> endpoints,
+        ILogger logger
+    )
     {
         var tls = new TlsClientOptions
         {
@@ -109,13 +151,19 @@ internal static class GrpcProxySettings
             CertificateFile = line.FileOf(Cert),
             KeyFile = line.FileOf(Key),
             InsecureSkipVerify = line.Get(SkipVerify),
-            OnUnreadable = exception => logger.Warn("cannot load the new certificate files; still using the old ones", ("error", exception.Message)),
+            OnUnreadable = exception =>
+                logger.Warn(
+                    "cannot load the new certificate files; still using the old ones",
+                    ("error", exception.Message)
+                ),
         };
         foreach (var clear in endpoints.Where(static endpoint => !endpoint.IsTls))
             logger.Warn("the endpoint has no TLS; --cacert and --cert have no effect on it", ("endpoint", clear.Text));
         ProxyAddresses.ReadCertificates(new Grpc.TlsFiles(tls.CertificateFile, tls.KeyFile, null, null));
         return new OwnCertificate(tls).Name() is { Length: > 0 } name
-            ? throw new StartException($"cert has non empty Common Name ({name}): {tls.CertificateFile}; every client would be that user, so use a certificate without a common name")
+            ? throw new StartException(
+                $"cert has non empty Common Name ({name}): {tls.CertificateFile}; every client would be that user, so use a certificate without a common name"
+            )
             : tls;
     }
 

@@ -17,7 +17,11 @@ namespace KvStore.Server;
 internal sealed class ProxyAddresses
 {
     private static readonly TimeSpan _handshakeTimeMax = TimeSpan.FromSeconds(5);
-    private static readonly (string Scheme, string Service)[] _services = [("https", "etcd-client-ssl"), ("http", "etcd-client")];
+    private static readonly (string Scheme, string Service)[] _services =
+    [
+        ("https", "etcd-client-ssl"),
+        ("http", "etcd-client"),
+    ];
 
     private readonly ProxyCommandLine _line;
     private readonly AddressFlags _flags;
@@ -31,7 +35,8 @@ internal sealed class ProxyAddresses
         (_line, _flags) = (line, flags);
         if (!MemberUrl.TryReadOwn(UrlOf("http", line.Get(flags.ListenAddr)), out var url, out _))
             throw line.Invalid(flags.ListenAddr, "use the form host:port");
-        var address = url.Host.Length == 0 ? IPAddress.IPv6Any : Resolve(url.Host).MinBy(static found => found.AddressFamily);
+        var address =
+            url.Host.Length == 0 ? IPAddress.IPv6Any : Resolve(url.Host).MinBy(static found => found.AddressFamily);
         Listen = new IPEndPoint(address ?? throw line.Invalid(flags.ListenAddr, "no such host"), url.Port);
         _given = [.. line.Get(flags.Endpoints).Select(text => new ProxyTarget(ReadEndpoint(text, usesTls)))];
         line.WarnUnless(UsesDns, "without --discovery-srv", flags.DiscoverySrvName, flags.InsecureDiscovery);
@@ -42,7 +47,8 @@ internal sealed class ProxyAddresses
     public bool UsesDns => _line.Get(_flags.DiscoverySrv).Length > 0;
 
     /// <summary>A URL escapes the percent sign before the zone of an IPv6 address.</summary>
-    public static string UrlOf(string scheme, string hostAndPort) => $"{scheme}://{hostAndPort.Replace("%", "%25", StringComparison.Ordinal)}";
+    public static string UrlOf(string scheme, string hostAndPort) =>
+        $"{scheme}://{hostAndPort.Replace("%", "%25", StringComparison.Ordinal)}";
 
     /// <exception cref="StartException">The files cannot be used.</exception>
     public static TlsMaterial ReadCertificates(TlsFiles files)
@@ -51,21 +57,38 @@ internal sealed class ProxyAddresses
         {
             return new TlsMaterialSource(files).Current();
         }
-        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
+        catch (Exception unreadable)
+            when (unreadable
+                    is IOException
+                        or UnauthorizedAccessException
+                        or CryptographicException
+                        or InvalidDataException
+                        or ArgumentException
+            )
         {
-            throw new StartException($"cannot use {files.CaFile ?? $"{files.CertificateFile} with {files.KeyFile}"}: {unreadable.Message.ReplaceLineEndings(" ")}", unreadable);
+            throw new StartException(
+                $"cannot use {files.CaFile ?? $"{files.CertificateFile} with {files.KeyFile}"}: {unreadable.Message.ReplaceLineEndings(" ")}",
+                unreadable
+            );
         }
     }
 
     /// <exception cref="StartException">There is no endpoint, or one is the proxy itself.</exception>
-    public async Task<List<ProxyTarget>> FindTargetsAsync(Func<DnsServiceLookup> names, string? caFile, ILogger logger, CancellationToken stop)
+    public async Task<List<ProxyTarget>> FindTargetsAsync(
+        Func<DnsServiceLookup> names,
+        string? caFile,
+        ILogger logger,
+        CancellationToken stop
+    )
     {
         var trusted = ReadCertificates(new TlsFiles(null, null, caFile, null));
         var targets = UsesDns ? await DiscoverAsync(names(), trusted, logger, stop) : _given;
         if (targets.Count == 0 && _line.IsSet(_flags.Endpoints))
             targets = _given;
         if (targets.Find(target => IsOwn(target.Endpoint)) is { } own)
-            throw new StartException($"the endpoint {own.Endpoint.Text} is the proxy's own address; give the addresses of members");
+            throw new StartException(
+                $"the endpoint {own.Endpoint.Text} is the proxy's own address; give the addresses of members"
+            );
         return targets.Count > 0 ? targets : throw new StartException("no endpoints found");
     }
 
@@ -74,7 +97,9 @@ internal sealed class ProxyAddresses
         try
         {
             var endpoint = EndpointName.Parse(text);
-            return usesTls && endpoint.SocketPath is null && !text.Contains("://", StringComparison.Ordinal) ? EndpointName.Parse("https://" + text) : endpoint;
+            return usesTls && endpoint.SocketPath is null && !text.Contains("://", StringComparison.Ordinal)
+                ? EndpointName.Parse("https://" + text)
+                : endpoint;
         }
         catch (ArgumentException invalid)
         {
@@ -82,12 +107,20 @@ internal sealed class ProxyAddresses
         }
     }
 
-    private bool IsOwn(EndpointName endpoint) => endpoint.SocketPath is null && endpoint.Port == Listen.Port
-        && Resolve(endpoint.Host).Any(address => address.Equals(Listen.Address) || (IsAny(Listen.Address) && IsOfThisMachine(address)) || (IsAny(address) && IPAddress.IsLoopback(Listen.Address)));
+    private bool IsOwn(EndpointName endpoint) =>
+        endpoint.SocketPath is null
+        && endpoint.Port == Listen.Port
+        && Resolve(endpoint.Host)
+            .Any(address =>
+                address.Equals(Listen.Address)
+                || (IsAny(Listen.Address) && IsOfThisMachine(address))
+                || (IsAny(address) && IPAddress.IsLoopback(Listen.Address))
+            );
 
     private static bool IsAny(IPAddress address) => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
 
-    private static bool IsOfThisMachine(IPAddress address) => IPAddress.IsLoopback(address) || IsAny(address) || Resolve(Dns.GetHostName()).Contains(address);
+    private static bool IsOfThisMachine(IPAddress address) =>
+        IPAddress.IsLoopback(address) || IsAny(address) || Resolve(Dns.GetHostName()).Contains(address);
 
     private static IPAddress[] Resolve(string host)
     {
@@ -101,7 +134,12 @@ internal sealed class ProxyAddresses
         }
     }
 
-    private async Task<List<ProxyTarget>> DiscoverAsync(DnsServiceLookup names, TlsMaterial trusted, ILogger logger, CancellationToken stop)
+    private async Task<List<ProxyTarget>> DiscoverAsync(
+        DnsServiceLookup names,
+        TlsMaterial trusted,
+        ILogger logger,
+        CancellationToken stop
+    )
     {
         var domain = new SrvDomain(_line.Get(_flags.DiscoverySrv), _line.Get(_flags.DiscoverySrvName));
         var targets = new List<ProxyTarget>();
@@ -111,8 +149,15 @@ internal sealed class ProxyAddresses
             {
                 foreach (var record in await names.FindAsync($"_{service}{domain.Suffix}._tcp.{domain.Name}", stop))
                 {
-                    var endpoint = EndpointName.OfMember(string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}"));
-                    var problem = endpoint.Problem ?? (_line.Get(_flags.InsecureDiscovery) ? null : await VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, stop));
+                    var endpoint = EndpointName.OfMember(
+                        string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}")
+                    );
+                    var problem = endpoint.Problem
+                        ?? (
+                            _line.Get(_flags.InsecureDiscovery)
+                                ? null
+                                : await VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, stop)
+                        );
                     if (problem is null)
                         targets.Add(new ProxyTarget(endpoint, record.Priority, record.Weight));
                     else
@@ -122,7 +167,11 @@ internal sealed class ProxyAddresses
             // Records of one of the two services are enough.
             catch (Exception unanswered) when (unanswered is IOException or InvalidDataException)
             {
-                logger.Warn("failed to resolve during SRV discovery", ("domain", domain.Name), ("error", unanswered.Message));
+                logger.Warn(
+                    "failed to resolve during SRV discovery",
+                    ("domain", domain.Name),
+                    ("error", unanswered.Message)
+                );
             }
         }
 
@@ -130,7 +179,12 @@ internal sealed class ProxyAddresses
     }
 
     /// <summary>Answers of DNS can be forged, so an endpoint must show a certificate for the domain itself. Returns the problem, or null.</summary>
-    private static async Task<string?> VerifyAsync(EndpointName endpoint, string domain, TlsMaterial trusted, CancellationToken stop)
+    private static async Task<string?> VerifyAsync(
+        EndpointName endpoint,
+        string domain,
+        TlsMaterial trusted,
+        CancellationToken stop
+    )
     {
         if (!endpoint.IsTls)
             return "it has no TLS; --insecure-discovery allows that";
@@ -142,17 +196,29 @@ internal sealed class ProxyAddresses
             using var connection = new TcpClient();
             await connection.ConnectAsync(endpoint.Host, endpoint.Port, ending.Token);
             using var tls = new SslStream(connection.GetStream());
-            await tls.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
-            {
-                TargetHost = domain,
-                AllowTlsResume = false,
-                CertificateChainPolicy = HandshakePolicy.Create(),
-                RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
-                    certificate is X509Certificate2 leaf && (refusal = CertificateCheck.Verify(leaf, chain, trusted, CertificateRole.Server, domain)) is null,
-            }, ending.Token);
+            await tls.AuthenticateAsClientAsync(
+                new SslClientAuthenticationOptions
+                {
+                    TargetHost = domain,
+                    AllowTlsResume = false,
+                    CertificateChainPolicy = HandshakePolicy.Create(),
+                    RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
+                        certificate is X509Certificate2 leaf
+                        && (refusal = CertificateCheck.Verify(leaf, chain, trusted, CertificateRole.Server, domain))
+                            is null,
+                },
+                ending.Token
+            );
             return null;
         }
-        catch (Exception failure) when (failure is SocketException or IOException or AuthenticationException or ArgumentException or OperationCanceledException)
+        catch (Exception failure)
+            when (failure
+                    is SocketException
+                        or IOException
+                        or AuthenticationException
+                        or ArgumentException
+                        or OperationCanceledException
+            )
         {
             stop.ThrowIfCancellationRequested();
             return refusal ?? failure.Message;

@@ -35,19 +35,37 @@ internal sealed class ProxyCommandLine
             var flag = flags.All.FirstOrDefault(known => known.Option.Name == parts[0])
                 ?? throw new ConfigurationException($"unknown flag: {parts[0]}");
             // etcd ignores the word, so "--insecure-skip-tls-verify false" would turn the check off.
-            if (parts.Length == 1 && flag is ServerFlag<bool> && words.TryPeek(out var stray) && (stray is "0" or "1" || bool.TryParse(stray, out _)))
+            if (
+                parts.Length == 1
+                && flag is ServerFlag<bool>
+                && words.TryPeek(out var stray)
+                && (stray is "0" or "1" || bool.TryParse(stray, out _))
+            )
                 throw new ConfigurationException($"unexpected argument \"{stray}\"; write {word}={stray}");
-            var value = parts.Length == 2 ? parts[1]
+            var value =
+                parts.Length == 2 ? parts[1]
                 : flag is ServerFlag<bool> ? "true"
-                : words.TryDequeue(out var next) ? next : throw new ConfigurationException($"flag needs an argument: {word}");
+                : words.TryDequeue(out var next) ? next
+                : throw new ConfigurationException($"flag needs an argument: {word}");
             _values[flag.Name] = flag is ServerFlag<string[]> && IsSet(flag) ? $"{TextOf(flag)},{value}" : value;
             if (flags.Parse([new(flag.Name, value)]).Errors.Count > 0)
                 throw Invalid(flag, FlagValue.NoValue);
         }
 
         _parsed = flags.Parse(_values);
-        Warnings = [.. Given.Where(static flag => flag.Effect == FlagEffect.Inert).Select(static flag => $"--{flag.Name} has no effect: {flag.Note}")];
-        Warnings.AddRange(Words.Skip(1).Select(static word => $"ignoring the argument \"{word}\"; write a value as --flag=value, and a list with commas"));
+        Warnings =
+        [
+            .. Given
+                .Where(static flag => flag.Effect == FlagEffect.Inert)
+                .Select(static flag => $"--{flag.Name} has no effect: {flag.Note}"),
+        ];
+        Warnings.AddRange(
+            Words
+                .Skip(1)
+                .Select(static word =>
+                    $"ignoring the argument \"{word}\"; write a value as --flag=value, and a list with commas"
+                )
+        );
     }
 
     /// <summary>The words that are not flags. The first is the command, which may stand anywhere among the flags.</summary>
@@ -66,7 +84,8 @@ internal sealed class ProxyCommandLine
     /// <summary>Null for an empty value.</summary>
     public string? FileOf(ServerFlag<string> flag) => Get(flag) is { Length: > 0 } path ? path : null;
 
-    public ConfigurationException Invalid(ServerFlag flag, string reason) => new($"invalid argument \"{TextOf(flag)}\" for \"--{flag.Name}\" flag: {reason}");
+    public ConfigurationException Invalid(ServerFlag flag, string reason) =>
+        new($"invalid argument \"{TextOf(flag)}\" for \"--{flag.Name}\" flag: {reason}");
 
     /// <summary>Warns of flags that need another flag.</summary>
     public void WarnUnless(bool isMet, string condition, params ServerFlag[] flags)

@@ -3,14 +3,17 @@ namespace KvStore.Server;
 /// <summary>The output of `gateway --help` and `grpc-proxy --help`.</summary>
 internal static class ProxyHelp
 {
-    public static bool IsAskedFor(string[] words) => words is [] or ["help", ..] || words.Contains("--help") || words.Contains("-h");
+    public static bool IsAskedFor(string[] words) =>
+        words is [] or ["help", ..] || words.Contains("--help") || words.Contains("-h");
 
     public static void WriteUsage(string name, TextWriter output)
     {
         output.WriteLine($"  kvstore {name} start [flags]");
-        output.WriteLine(name == ProxyProcess.Gateway
-            ? "    Forward TCP connections to the members of a cluster."
-            : "    Start a proxy that combines watches and keep-alives, and caches serializable reads.");
+        output.WriteLine(
+            name == ProxyProcess.Gateway
+                ? "    Forward TCP connections to the members of a cluster."
+                : "    Start a proxy that combines watches and keep-alives, and caches serializable reads."
+        );
     }
 
     public static void Write(string name, TextWriter output)

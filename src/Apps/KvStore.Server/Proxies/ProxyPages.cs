@@ -16,8 +16,16 @@ internal sealed class ProxyPages(GrpcProxy proxy)
     {
         (http.Response.StatusCode, http.Response.ContentType, var body) = http.Request.Path.Value switch
         {
-            not ("/health" or "/proxy/health" or "/metrics" or "/proxy/metrics") => (StatusCodes.Status404NotFound, Text, "404 page not found\n"),
-            _ when !HttpMethods.IsGet(http.Request.Method) => (StatusCodes.Status405MethodNotAllowed, Text, "Method Not Allowed\n"),
+            not ("/health" or "/proxy/health" or "/metrics" or "/proxy/metrics") => (
+                StatusCodes.Status404NotFound,
+                Text,
+                "404 page not found\n"
+            ),
+            _ when !HttpMethods.IsGet(http.Request.Method) => (
+                StatusCodes.Status405MethodNotAllowed,
+                Text,
+                "Method Not Allowed\n"
+            ),
             "/proxy/metrics" => (StatusCodes.Status200OK, Metrics, OwnMetrics()),
             "/metrics" => await proxy.Monitoring.ReadMemberMetricsAsync(http.RequestAborted) is { } page
                 ? (StatusCodes.Status200OK, Metrics, page)
@@ -27,22 +35,36 @@ internal sealed class ProxyPages(GrpcProxy proxy)
         await http.Response.WriteAsync(body, http.RequestAborted);
     }
 
-    private static (int Status, string Type, string Body) Health(string? problem) => (
-        problem is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable,
-        "application/json",
-        new JsonObject { ["health"] = problem is null ? "true" : "false", ["reason"] = problem ?? "" }.ToJsonString());
+    private static (int Status, string Type, string Body) Health(string? problem) =>
+        (
+            problem is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable,
+            "application/json",
+            new JsonObject
+            {
+                ["health"] = problem is null ? "true" : "false",
+                ["reason"] = problem ?? "",
+            }.ToJsonString()
+        );
 
     private string OwnMetrics()
     {
-        const string Started = "grpc_server_started_total", Handled = "grpc_server_handled_total";
+        const string Started = "grpc_server_started_total",
+            Handled = "grpc_server_handled_total";
         var text = new PrometheusText().Family(Started);
         foreach (var counters in proxy.Table.Counters)
             text.Sample(Started, CallMetrics.Labels(counters.Method), counters.Started);
         text.Family(Handled);
         foreach (var counters in proxy.Table.Counters)
         {
-            foreach (var code in Enum.GetValues<StatusCode>().Where(code => code == StatusCode.OK || counters.Handled(code) > 0))
-                text.Sample(Handled, $"grpc_code=\"{code}\",{CallMetrics.Labels(counters.Method)}", counters.Handled(code));
+            foreach (
+                var code in Enum.GetValues<StatusCode>()
+                    .Where(code => code == StatusCode.OK || counters.Handled(code) > 0)
+            )
+                text.Sample(
+                    Handled,
+                    $"grpc_code=\"{code}\",{CallMetrics.Labels(counters.Method)}",
+                    counters.Handled(code)
+                );
         }
 
         ProcessFacts.WriteTo(text);

@@ -25,7 +25,9 @@ internal static class ProxyProcess
     {
         var line = new ProxyCommandLine(FlagsOf(name), words);
         if (line.Words is not ["start", ..])
-            throw new ConfigurationException($"{(line.Words is [var other, ..] ? $"unknown command \"{other}\"" : "the command is missing")}; run `kvstore {name} start`");
+            throw new ConfigurationException(
+                $"{(line.Words is [var other, ..] ? $"unknown command \"{other}\"" : "the command is missing")}; run `kvstore {name} start`"
+            );
         IProxyCommand command = name == Gateway ? new GatewayCommand(line) : new GrpcProxyCommand(line);
         var logger = stop.OpenLog(command.Hosting);
         foreach (var warning in line.Warnings)
@@ -51,5 +53,7 @@ internal static class ProxyProcess
 
     /// <summary>Reads values as the flags of a member, so that both have the same rules and errors.</summary>
     public static ServerOptions ReadAsMember(Dictionary<string, string> values) =>
-        ServerOptionsReader.Read(Settings.Join(new CommandLineResult(CommandLineAction.Serve, values, []), new Dictionary<string, string>()));
+        ServerOptionsReader.Read(
+            Settings.Join(new CommandLineResult(CommandLineAction.Serve, values, []), new Dictionary<string, string>())
+        );
 }

@@ -17,9 +17,14 @@ internal readonly record struct CacheEntry(bool Slides, long DeadlineTicks, Read
     private static ReadOnlySpan<byte> Mark => "kvc\u0001"u8;
 
     /// <summary>Null if the cache did not write these bytes.</summary>
-    public static CacheEntry? Decode(KvBytes stored) => stored.Length >= ValueAt && stored.Span.StartsWith(Mark)
-        ? new CacheEntry(stored.Span[SlidesAt] == 1, BinaryPrimitives.ReadInt64LittleEndian(stored.Span[DeadlineAt..]), new ReadOnlySequence<byte>(stored.Memory[ValueAt..]))
-        : null;
+    public static CacheEntry? Decode(KvBytes stored) =>
+        stored.Length >= ValueAt && stored.Span.StartsWith(Mark)
+            ? new CacheEntry(
+                stored.Span[SlidesAt] == 1,
+                BinaryPrimitives.ReadInt64LittleEndian(stored.Span[DeadlineAt..]),
+                new ReadOnlySequence<byte>(stored.Memory[ValueAt..])
+            )
+            : null;
 
     public KvBytes Encode()
     {

@@ -16,14 +16,22 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
     private static readonly TimeSpan LeaseMax = TimeSpan.FromSeconds(9_000_000_000);
 
     /// <summary>The default encoding replaces invalid characters, so two different keys could share an entry.</summary>
-    private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding StrictUtf8 = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     // A mock of the client may have no options.
     private readonly CleanUps _cleanUps = new(client.Options ?? new KvClientOptions { Endpoints = [] });
 
-    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default) => (await ReadAsync(key, token).ConfigureAwait(false))?.Value.ToArray();
+    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default) =>
+        (await ReadAsync(key, token).ConfigureAwait(false))?.Value.ToArray();
 
-    public async ValueTask<bool> TryGetAsync(string key, IBufferWriter<byte> destination, CancellationToken token = default)
+    public async ValueTask<bool> TryGetAsync(
+        string key,
+        IBufferWriter<byte> destination,
+        CancellationToken token = default
+    )
     {
         if (await ReadAsync(key, token).ConfigureAwait(false) is not { } entry)
             return false;
@@ -33,13 +41,23 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
 
     public Task RefreshAsync(string key, CancellationToken token = default) => ReadAsync(key, token);
 
-    public Task SetAsync(string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    public Task SetAsync(
+        string key,
+        byte[] value,
+        DistributedCacheEntryOptions options,
+        CancellationToken token = default
+    )
     {
         ArgumentNullException.ThrowIfNull(value);
         return SetAsync(key, new ReadOnlySequence<byte>(value), options, token).AsTask();
     }
 
-    public async ValueTask SetAsync(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    public async ValueTask SetAsync(
+        string key,
+        ReadOnlySequence<byte> value,
+        DistributedCacheEntryOptions options,
+        CancellationToken token = default
+    )
     {
         var name = Encode(key);
         var (entry, timeToLive) = Plan(value, options);
@@ -55,20 +73,27 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
 
-    public bool TryGet(string key, IBufferWriter<byte> destination) => TryGetAsync(key, destination).AsTask().GetAwaiter().GetResult();
+    public bool TryGet(string key, IBufferWriter<byte> destination) =>
+        TryGetAsync(key, destination).AsTask().GetAwaiter().GetResult();
 
     public void Refresh(string key) => RefreshAsync(key).GetAwaiter().GetResult();
 
-    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).GetAwaiter().GetResult();
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
+        SetAsync(key, value, options).GetAwaiter().GetResult();
 
-    public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) => SetAsync(key, value, options).AsTask().GetAwaiter().GetResult();
+    public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) =>
+        SetAsync(key, value, options).AsTask().GetAwaiter().GetResult();
 
     public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
 
     private async Task<CacheEntry?> ReadAsync(string key, CancellationToken token)
     {
         var stored = await client.Kv.GetAsync(Encode(key), cancellationToken: token).ConfigureAwait(false);
-        if (stored is null || CacheEntry.Decode(stored.Value) is not { } entry || entry.DeadlineTicks <= time.GetUtcNow().UtcTicks)
+        if (
+            stored is null
+            || CacheEntry.Decode(stored.Value) is not { } entry
+            || entry.DeadlineTicks <= time.GetUtcNow().UtcTicks
+        )
             return null;
         try
         {
@@ -84,16 +109,26 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
     }
 
     /// <summary>If both kinds of absolute expiration are set, the relative one applies, as in Microsoft's distributed caches.</summary>
-    private (CacheEntry Entry, TimeSpan? TimeToLive) Plan(ReadOnlySequence<byte> value, DistributedCacheEntryOptions options)
+    private (CacheEntry Entry, TimeSpan? TimeToLive) Plan(
+        ReadOnlySequence<byte> value,
+        DistributedCacheEntryOptions options
+    )
     {
         ArgumentNullException.ThrowIfNull(options);
         var now = time.GetUtcNow();
         var absolute = Capped(options.AbsoluteExpirationRelativeToNow ?? options.AbsoluteExpiration - now);
         if (absolute <= TimeSpan.Zero)
-            throw new ArgumentOutOfRangeException(nameof(options), options.AbsoluteExpiration, "the absolute expiration must be in the future");
+            throw new ArgumentOutOfRangeException(
+                nameof(options),
+                options.AbsoluteExpiration,
+                "the absolute expiration must be in the future"
+            );
         var sliding = Capped(options.SlidingExpiration);
         var slides = sliding < (absolute ?? TimeSpan.MaxValue);
-        return (new CacheEntry(slides, (now.UtcTicks + absolute?.Ticks) ?? CacheEntry.NoDeadline, value), slides ? sliding : absolute);
+        return (
+            new CacheEntry(slides, (now.UtcTicks + absolute?.Ticks) ?? CacheEntry.NoDeadline, value),
+            slides ? sliding : absolute
+        );
     }
 
     // These two go on after a cancellation, because only their answers name the lease that has become empty.
@@ -103,7 +138,9 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         try
         {
             var options = new PutOptions { Lease = lease, WithPrevious = true };
-            var put = await _cleanUps.LingerAsync(ending => client.Kv.PutAsync(name, entry.Encode(), options, ending), token).ConfigureAwait(false);
+            var put = await _cleanUps
+                .LingerAsync(ending => client.Kv.PutAsync(name, entry.Encode(), options, ending), token)
+                .ConfigureAwait(false);
             await RevokeAsync(LeaseOf(put.Previous), token).ConfigureAwait(false);
         }
         catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
@@ -122,16 +159,21 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
 
     private async Task DeleteAsync(KvBytes name, CancellationToken token)
     {
-        var deleted = await _cleanUps.LingerAsync(ending => client.Kv.DeleteAsync(name, withPrevious: true, ending), token).ConfigureAwait(false);
+        var deleted = await _cleanUps
+            .LingerAsync(ending => client.Kv.DeleteAsync(name, withPrevious: true, ending), token)
+            .ConfigureAwait(false);
         await RevokeAsync(LeaseOf(deleted.Previous.SingleOrDefault()), token).ConfigureAwait(false);
     }
 
     /// <summary>Without this, a key that is written often would leave many empty leases in the members' memory. The token ends only the wait.</summary>
     private Task RevokeAsync(LeaseId lease, CancellationToken token) =>
-        lease.IsNone ? Task.CompletedTask : _cleanUps.WaitAsync(_cleanUps.RevokeAsync(client.Lease, lease), lease, token);
+        lease.IsNone
+            ? Task.CompletedTask
+            : _cleanUps.WaitAsync(_cleanUps.RevokeAsync(client.Lease, lease), lease, token);
 
     /// <summary>The lease of a value that another program wrote may have other keys, so it is left alone.</summary>
-    private static LeaseId LeaseOf(KvEntry? stored) => stored is not null && CacheEntry.Decode(stored.Value) is not null ? stored.Lease : default;
+    private static LeaseId LeaseOf(KvEntry? stored) =>
+        stored is not null && CacheEntry.Decode(stored.Value) is not null ? stored.Lease : default;
 
     private static TimeSpan? Capped(TimeSpan? life) => life > LeaseMax ? LeaseMax : life;
 

@@ -15,10 +15,17 @@ public static class KvStoreCacheServices
     /// <param name="services">The services.</param>
     /// <param name="prefix">The prefix of the cache's keys. It must not be empty, so that a cache key cannot name other data.</param>
     /// <param name="clientKey">The key of a keyed client. Null: the client without a key.</param>
-    public static IServiceCollection AddKvStoreCache(this IServiceCollection services, string prefix = "cache/", object? clientKey = null)
+    public static IServiceCollection AddKvStoreCache(
+        this IServiceCollection services,
+        string prefix = "cache/",
+        object? clientKey = null
+    )
     {
         ArgumentException.ThrowIfNullOrEmpty(prefix);
         return services.AddSingleton<IDistributedCache>(provider => new KvStoreCache(
-            provider.GetRequiredKeyedService<IKvClient>(clientKey), prefix, provider.GetService<TimeProvider>() ?? TimeProvider.System));
+            provider.GetRequiredKeyedService<IKvClient>(clientKey),
+            prefix,
+            provider.GetService<TimeProvider>() ?? TimeProvider.System
+        ));
     }
 }

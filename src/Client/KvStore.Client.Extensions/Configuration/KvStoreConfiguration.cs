@@ -11,10 +11,15 @@ public static class KvStoreConfiguration
     /// <param name="builder">The application's configuration.</param>
     /// <param name="client">The client options for the cluster.</param>
     /// <param name="prefix">The prefix of the keys. It is removed, and `/` becomes `:`.</param>
-    public static IConfigurationBuilder AddKvStore(this IConfigurationBuilder builder, KvClientOptions client, string prefix) =>
-        builder.AddKvStore(new KvStoreConfigurationOptions { Client = client, Prefix = prefix });
+    public static IConfigurationBuilder AddKvStore(
+        this IConfigurationBuilder builder,
+        KvClientOptions client,
+        string prefix
+    ) => builder.AddKvStore(new KvStoreConfigurationOptions { Client = client, Prefix = prefix });
 
     /// <summary>Adds the keys of the options.</summary>
-    public static IConfigurationBuilder AddKvStore(this IConfigurationBuilder builder, KvStoreConfigurationOptions options) =>
-        builder.Add(new KvStoreConfigurationSource(options));
+    public static IConfigurationBuilder AddKvStore(
+        this IConfigurationBuilder builder,
+        KvStoreConfigurationOptions options
+    ) => builder.Add(new KvStoreConfigurationSource(options));
 }

@@ -20,7 +20,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private readonly CancellationTokenSource _closing = new();
 
     // Several keys may have one path, such as Name and name. The last in the order of their bytes wins, so all of them are kept.
-    private readonly SortedDictionary<KvBytes, (string Path, string Value)> _keys = new(Comparer<KvBytes>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span)));
+    private readonly SortedDictionary<KvBytes, (string Path, string Value)> _keys = new(
+        Comparer<KvBytes>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span))
+    );
 
     // Guards the changes of the keys, Data, LastFailure and the follower, which is the task that watches the keys. A cancelled follower changes nothing.
     private readonly Lock _gate = new();
@@ -123,16 +125,28 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
         catch (Exception thrown)
         {
-            _log?.LogWarning(thrown, "OnFailure of the configuration with the prefix {Prefix} threw an exception", _options.Prefix);
+            _log?.LogWarning(
+                thrown,
+                "OnFailure of the configuration with the prefix {Prefix} threw an exception",
+                _options.Prefix
+            );
         }
     }
 
     private void Warn(Exception failed)
     {
         if (failed is CompactedException)
-            _log?.LogWarning("Loading the configuration with the prefix {Prefix} again: {Reason}", _options.Prefix, failed.Message);
+            _log?.LogWarning(
+                "Loading the configuration with the prefix {Prefix} again: {Reason}",
+                _options.Prefix,
+                failed.Message
+            );
         else
-            _log?.LogWarning("Cannot load the configuration with the prefix {Prefix}: {Reason}", _options.Prefix, failed.Message);
+            _log?.LogWarning(
+                "Cannot load the configuration with the prefix {Prefix}: {Reason}",
+                _options.Prefix,
+                failed.Message
+            );
     }
 
     private async Task<RangeResult> ReadInTimeAsync()
@@ -146,7 +160,13 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         catch (OperationCanceledException late) when (limit.IsCancellationRequested)
         {
             var call = late.InnerException as GrpcException;
-            throw new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, $"the configuration was not read within {_options.LoadTimeout}"), inner: late)
+            throw new GrpcException(
+                new GrpcStatus(
+                    StatusCode.DeadlineExceeded,
+                    $"the configuration was not read within {_options.LoadTimeout}"
+                ),
+                inner: late
+            )
             {
                 NeverSent = call is { NeverSent: true },
                 Endpoint = call?.Endpoint,
@@ -234,7 +254,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private async Task WatchAsync(Revision revision, CancellationToken stop)
     {
         var options = new WatchOptions { From = revision.Next, OutageTimeout = OutageTimeout };
-        await foreach (var batch in _client.Watch.WatchAsync(KeyRange.Prefix(_options.Prefix), options, stop).ConfigureAwait(false))
+        await foreach (
+            var batch in _client.Watch.WatchAsync(KeyRange.Prefix(_options.Prefix), options, stop).ConfigureAwait(false)
+        )
         {
             if (batch.IsProgress)
                 continue;
@@ -257,7 +279,11 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         catch (AggregateException refused)
         {
             // A listener of the application threw, for example because a value is invalid. Reading the same keys again would not help.
-            _log?.LogWarning(refused, "The application did not accept the new configuration with the prefix {Prefix}", _options.Prefix);
+            _log?.LogWarning(
+                refused,
+                "The application did not accept the new configuration with the prefix {Prefix}",
+                _options.Prefix
+            );
             CallOnFailure(refused);
         }
     }
@@ -276,7 +302,10 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
 
         _seen = batch.Revision;
-        Data = Settings(Data.Where(setting => !changed.Contains(setting.Key)), _keys.Values.Where(key => changed.Contains(key.Path)));
+        Data = Settings(
+            Data.Where(setting => !changed.Contains(setting.Key)),
+            _keys.Values.Where(key => changed.Contains(key.Path))
+        );
     }
 
     private void Keep(KvEntry entry) => _keys[entry.Key] = (PathOf(entry.Key), entry.Value.ToString());
@@ -306,7 +335,10 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private string PathOf(KvBytes key) => key.ToString()[_options.Prefix.Length..].Trim('/').Replace('/', ':');
 
     // Readers may still use the old dictionary, so it is replaced and never changed.
-    private static Dictionary<string, string?> Settings(IEnumerable<KeyValuePair<string, string?>> kept, IEnumerable<(string Path, string Value)> keys)
+    private static Dictionary<string, string?> Settings(
+        IEnumerable<KeyValuePair<string, string?>> kept,
+        IEnumerable<(string Path, string Value)> keys
+    )
     {
         var data = new Dictionary<string, string?>(kept, StringComparer.OrdinalIgnoreCase);
         foreach (var (path, value) in keys)

@@ -10,7 +10,8 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Binds options to keys of a cluster.</summary>
 public static class KvStoreOptionsBinding
 {
-    private const string UsesReflection = "Binds by reflection. In a trimmed program, use AddKvStore on the configuration and bind a section.";
+    private const string UsesReflection =
+        "Binds by reflection. In a trimmed program, use AddKvStore on the configuration and bind a section.";
 
     /// <summary>
     /// Binds the options to the keys with a prefix, through the registered client. <see cref="IOptionsMonitor{TOptions}"/> follows their changes, each
@@ -22,7 +23,12 @@ public static class KvStoreOptionsBinding
     /// <param name="clientKey">The key of the client, if it is a keyed service.</param>
     [RequiresUnreferencedCode(UsesReflection)]
     [RequiresDynamicCode(UsesReflection)]
-    public static OptionsBuilder<T> BindKvStore<T>(this OptionsBuilder<T> builder, string prefix, bool isOptional = false, object? clientKey = null)
+    public static OptionsBuilder<T> BindKvStore<T>(
+        this OptionsBuilder<T> builder,
+        string prefix,
+        bool isOptional = false,
+        object? clientKey = null
+    )
         where T : class
     {
         ArgumentNullException.ThrowIfNull(prefix);
@@ -30,17 +36,30 @@ public static class KvStoreOptionsBinding
         builder.Services.AddKeyedSingleton(key, (services, _) =>
         {
             var client = KvClientServices.Resolve(services, clientKey);
-            var keys = new KvStoreConfigurationProvider(new KvStoreConfigurationOptions { Client = client.Options, Prefix = prefix, IsOptional = isOptional }, client);
+            var keys = new KvStoreConfigurationProvider(
+                new KvStoreConfigurationOptions
+                {
+                    Client = client.Options,
+                    Prefix = prefix,
+                    IsOptional = isOptional,
+                },
+                client
+            );
             keys.Load();
             return keys;
         });
-        builder.Services.AddSingleton<IOptionsChangeTokenSource<T>>(services => new Changes<T>(builder.Name, services.GetRequiredKeyedService<KvStoreConfigurationProvider>(key)));
-        return builder.Configure<IServiceProvider>((options, services) =>
-        {
-            // The binder reads key by key, so it gets a copy that no transaction changes meanwhile.
-            var keys = services.GetRequiredKeyedService<KvStoreConfigurationProvider>(key).Snapshot;
-            new ConfigurationBuilder().AddInMemoryCollection(keys).Build().Bind(options);
-        });
+        builder.Services.AddSingleton<IOptionsChangeTokenSource<T>>(services => new Changes<T>(
+            builder.Name,
+            services.GetRequiredKeyedService<KvStoreConfigurationProvider>(key)
+        ));
+        return builder.Configure<IServiceProvider>(
+            (options, services) =>
+            {
+                // The binder reads key by key, so it gets a copy that no transaction changes meanwhile.
+                var keys = services.GetRequiredKeyedService<KvStoreConfigurationProvider>(key).Snapshot;
+                new ConfigurationBuilder().AddInMemoryCollection(keys).Build().Bind(options);
+            }
+        );
     }
 
     private sealed class Changes<T>(string name, KvStoreConfigurationProvider keys) : IOptionsChangeTokenSource<T>

@@ -17,8 +17,12 @@ public static class KvClientServices
         services.AddKvClient(_ => options);
 
     /// <summary>Registers a client with options that depend on other services.</summary>
-    public static IServiceCollection AddKvClient(this IServiceCollection services, Func<IServiceProvider, KvClientOptions> options) =>
-        services.AddSingleton(provider => Create(options(provider), provider))
+    public static IServiceCollection AddKvClient(
+        this IServiceCollection services,
+        Func<IServiceProvider, KvClientOptions> options
+    ) =>
+        services
+            .AddSingleton(provider => Create(options(provider), provider))
             .AddHostedService<ConfigurationLog>()
             .AddSingleton<IKvClient>(static provider => provider.GetRequiredService<KvClient>());
 
@@ -34,14 +38,24 @@ public static class KvClientServices
 #if NET9_0_OR_GREATER
     [System.Runtime.CompilerServices.OverloadResolutionPriority(1)] // so that `new() { … }` as the argument is not ambiguous
 #endif
-    public static IServiceCollection AddKeyedKvClient(this IServiceCollection services, object key, KvClientOptions options) =>
-        services.AddKeyedKvClient(key, _ => options);
+    public static IServiceCollection AddKeyedKvClient(
+        this IServiceCollection services,
+        object key,
+        KvClientOptions options
+    ) => services.AddKeyedKvClient(key, _ => options);
 
     /// <summary>Registers a client as a keyed service, with options that depend on other services.</summary>
-    public static IServiceCollection AddKeyedKvClient(this IServiceCollection services, object key, Func<IServiceProvider, KvClientOptions> options) =>
-        services.AddKeyedSingleton(key, (provider, _) => Create(options(provider), provider))
+    public static IServiceCollection AddKeyedKvClient(
+        this IServiceCollection services,
+        object key,
+        Func<IServiceProvider, KvClientOptions> options
+    ) =>
+        services
+            .AddKeyedSingleton(key, (provider, _) => Create(options(provider), provider))
             .AddHostedService<ConfigurationLog>()
-            .AddKeyedSingleton<IKvClient>(key, static (provider, asked) => provider.GetRequiredKeyedService<KvClient>(asked));
+            .AddKeyedSingleton<IKvClient>(key, static (provider, asked) =>
+                provider.GetRequiredKeyedService<KvClient>(asked)
+            );
 
     /// <summary>Reads client options from a configuration section, as <see cref="AddKvClient(IServiceCollection, IConfiguration)"/> does.</summary>
     /// <exception cref="InvalidOperationException">The section has no endpoint.</exception>
@@ -50,17 +64,23 @@ public static class KvClientServices
         var options = section.Get<KvClientOptions>();
         return options?.Endpoints is { Count: > 0 }
             ? options
-            : throw new InvalidOperationException($"configuration section '{(section as IConfigurationSection)?.Path}' has no endpoint; set Endpoints:0");
+            : throw new InvalidOperationException(
+                $"configuration section '{(section as IConfigurationSection)?.Path}' has no endpoint; set Endpoints:0"
+            );
     }
 
     /// <summary>Also finds a client that the application registered itself, only as <see cref="KvClient"/>.</summary>
-    internal static IKvClient Resolve(IServiceProvider services, object? key) => key is null
-        ? services.GetService<IKvClient>() ?? services.GetRequiredService<KvClient>()
-        : services.GetKeyedService<IKvClient>(key) ?? services.GetRequiredKeyedService<KvClient>(key);
+    internal static IKvClient Resolve(IServiceProvider services, object? key) =>
+        key is null
+            ? services.GetService<IKvClient>() ?? services.GetRequiredService<KvClient>()
+            : services.GetKeyedService<IKvClient>(key) ?? services.GetRequiredKeyedService<KvClient>(key);
 
-    private static KvClient Create(KvClientOptions options, IServiceProvider services) => new(options with
-    {
-        LoggerFactory = options.LoggerFactory ?? services.GetService<ILoggerFactory>(),
-        MeterFactory = options.MeterFactory ?? services.GetService<IMeterFactory>(),
-    });
+    private static KvClient Create(KvClientOptions options, IServiceProvider services) =>
+        new(
+            options with
+            {
+                LoggerFactory = options.LoggerFactory ?? services.GetService<ILoggerFactory>(),
+                MeterFactory = options.MeterFactory ?? services.GetService<IMeterFactory>(),
+            }
+        );
 }

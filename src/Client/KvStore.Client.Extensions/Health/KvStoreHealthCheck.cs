@@ -13,7 +13,10 @@ internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
     /// <summary>The key that `etcdctl endpoint health` reads. It does not have to exist, and the client needs no permission to read it.</summary>
     private const string Probe = "health";
 
-    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    public async Task<HealthCheckResult> CheckHealthAsync(
+        HealthCheckContext context,
+        CancellationToken cancellationToken = default
+    )
     {
         try
         {
@@ -47,7 +50,12 @@ internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
         try
         {
             var answer = await client.Maintenance.AlarmsAsync(cancellationToken).ConfigureAwait(false);
-            return [.. answer.Alarms.Where(static alarm => alarm.Alarm != AlarmType.None).Select(static alarm => $"{alarm.Alarm} on member {alarm.MemberID:x}")];
+            return
+            [
+                .. answer
+                    .Alarms.Where(static alarm => alarm.Alarm != AlarmType.None)
+                    .Select(static alarm => $"{alarm.Alarm} on member {alarm.MemberID:x}"),
+            ];
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.PermissionDenied)
         {

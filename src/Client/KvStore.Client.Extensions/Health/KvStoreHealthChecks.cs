@@ -26,11 +26,15 @@ public static class KvStoreHealthChecks
         HealthStatus? failureStatus = null,
         IEnumerable<string>? tags = null,
         TimeSpan? timeout = null,
-        object? clientKey = null) =>
-        builder.Add(new HealthCheckRegistration(
-            name,
-            provider => new KvStoreHealthCheck(KvClientServices.Resolve(provider, clientKey)),
-            failureStatus,
-            tags,
-            timeout ?? TimeoutDefault));
+        object? clientKey = null
+    ) =>
+        builder.Add(
+            new HealthCheckRegistration(
+                name,
+                provider => new KvStoreHealthCheck(KvClientServices.Resolve(provider, clientKey)),
+                failureStatus,
+                tags,
+                timeout ?? TimeoutDefault
+            )
+        );
 }

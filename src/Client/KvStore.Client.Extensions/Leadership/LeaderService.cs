@@ -82,7 +82,8 @@ public abstract class LeaderService : BackgroundService
         {
             await LeadAsync(leadership, term.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (term.IsCancellationRequested || leadership.Lost.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (term.IsCancellationRequested || leadership.Lost.IsCancellationRequested)
         {
             // The work has stopped as it should.
         }
@@ -110,7 +111,8 @@ public abstract class LeaderService : BackgroundService
             while (await TryAwaitChangeAsync(leadership, term.Token).ConfigureAwait(false))
                 term.Token.ThrowIfCancellationRequested();
         }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && term.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is OperationCanceledException or GrpcException && term.IsCancellationRequested)
         {
             // The term has ended for another reason.
         }
@@ -125,11 +127,15 @@ public abstract class LeaderService : BackgroundService
     {
         try
         {
-            var read = await _client.Kv.GetRangeAsync(leadership.Key, cancellationToken: cancellationToken).ConfigureAwait(false);
+            var read = await _client
+                .Kv.GetRangeAsync(leadership.Key, cancellationToken: cancellationToken)
+                .ConfigureAwait(false);
             if (read.Entries is not [var key] || key.CreateRevision != leadership.Fence)
                 return false;
             var later = new WatchOptions { From = read.Revision.Next };
-            await foreach (var batch in _client.Watch.WatchAsync(leadership.Key, later, cancellationToken).ConfigureAwait(false))
+            await foreach (
+                var batch in _client.Watch.WatchAsync(leadership.Key, later, cancellationToken).ConfigureAwait(false)
+            )
             {
                 if (!batch.IsProgress)
                     break;

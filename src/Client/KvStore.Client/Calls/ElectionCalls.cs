@@ -21,11 +21,16 @@ public sealed class ElectionCalls
     }
 
     /// <summary>Waits without a time limit until this client is elected. To repeat it, use a new lease, as with <see cref="LockCalls.LockAsync"/>.</summary>
-    public async Task<CampaignResponse> CampaignAsync(CampaignRequest request, CancellationToken cancellationToken = default)
+    public async Task<CampaignResponse> CampaignAsync(
+        CampaignRequest request,
+        CancellationToken cancellationToken = default
+    )
     {
         var own = request.Clone();
         own.Name = _prefix.Add(own.Name);
-        var answer = await _sender.WaitAsync(Service + "Campaign", own, CampaignResponse.Parser, cancellationToken).ConfigureAwait(false);
+        var answer = await _sender
+            .WaitAsync(Service + "Campaign", own, CampaignResponse.Parser, cancellationToken)
+            .ConfigureAwait(false);
         answer.Leader.Name = _prefix.Strip(answer.Leader.Name);
         answer.Leader.Key = _prefix.Strip(answer.Leader.Key);
         return answer;
@@ -43,7 +48,9 @@ public sealed class ElectionCalls
     public async Task<LeaderResponse> LeaderAsync(LeaderRequest request, CancellationToken cancellationToken = default)
     {
         var own = new LeaderRequest { Name = _prefix.Add(request.Name) };
-        var answer = await _sender.ReadAsync(Service + "Leader", own, LeaderResponse.Parser, cancellationToken).ConfigureAwait(false);
+        var answer = await _sender
+            .ReadAsync(Service + "Leader", own, LeaderResponse.Parser, cancellationToken)
+            .ConfigureAwait(false);
         _prefix.Strip(answer.Kv);
         return answer;
     }
@@ -60,12 +67,17 @@ public sealed class ElectionCalls
     /// Returns each new leader and its value, until the token is cancelled. A broken stream is opened again. It starts with the current leader, so the same leader
     /// may be returned twice.
     /// </summary>
-    public async IAsyncEnumerable<LeaderResponse> ObserveAsync(LeaderRequest request, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    public async IAsyncEnumerable<LeaderResponse> ObserveAsync(
+        LeaderRequest request,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         var own = new LeaderRequest { Name = _prefix.Add(request.Name) };
         for (var pauses = 0; ; pauses++)
         {
-            var answers = _sender.StreamAsync(Service + "Observe", own, LeaderResponse.Parser, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            var answers = _sender
+                .StreamAsync(Service + "Observe", own, LeaderResponse.Parser, cancellationToken)
+                .GetAsyncEnumerator(cancellationToken);
             await using var ended = answers.ConfigureAwait(false);
             while (true)
             {

@@ -24,22 +24,40 @@ public sealed class KvCalls : IKvCalls
     }
 
     /// <inheritdoc />
-    public async Task<KvEntry?> GetAsync(KvBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<KvEntry?> GetAsync(
+        KvBytes key,
+        ReadOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
-        var request = new RangeRequest { Key = key.ToByteString(), Revision = options?.AtRevision.Value ?? 0, Serializable = options?.IsSerializable ?? false };
+        var request = new RangeRequest
+        {
+            Key = key.ToByteString(),
+            Revision = options?.AtRevision.Value ?? 0,
+            Serializable = options?.IsSerializable ?? false,
+        };
         var answer = Received(await SendAsync(request, cancellationToken).ConfigureAwait(false));
         return answer.Kvs.Count == 0 ? null : KvEntry.Of(answer.Kvs[0]);
     }
 
     /// <inheritdoc />
-    public async Task<RangeResult> GetRangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<RangeResult> GetRangeAsync(
+        KeyRange range,
+        RangeOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
-        var answer = await RangeAsync((options ?? new RangeOptions()).ToRequest(range), cancellationToken).ConfigureAwait(false);
+        var answer = await RangeAsync((options ?? new RangeOptions()).ToRequest(range), cancellationToken)
+            .ConfigureAwait(false);
         return RangeResult.Of(answer, new Revision(answer.Header.Revision));
     }
 
     /// <inheritdoc />
-    public async Task<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<long> CountAsync(
+        KeyRange range,
+        ReadOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         var request = new RangeRequest
         {
@@ -54,11 +72,19 @@ public sealed class KvCalls : IKvCalls
 
     /// <inheritdoc />
     public async IAsyncEnumerable<KvEntry> ReadAllAsync(
-        KeyRange range, ReadOptions? options = null, int pageEntries = PageEntriesDefault, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        KeyRange range,
+        ReadOptions? options = null,
+        int pageEntries = PageEntriesDefault,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(pageEntries, 1);
-        var page = new RangeOptions { AtRevision = options?.AtRevision ?? Revision.Zero, IsSerializable = options?.IsSerializable ?? false, EntriesMax = pageEntries }
-            .ToRequest(range);
+        var page = new RangeOptions
+        {
+            AtRevision = options?.AtRevision ?? Revision.Zero,
+            IsSerializable = options?.IsSerializable ?? false,
+            EntriesMax = pageEntries,
+        }.ToRequest(range);
         while (true)
         {
             var answer = await RangeAsync(page, cancellationToken).ConfigureAwait(false);
@@ -73,16 +99,32 @@ public sealed class KvCalls : IKvCalls
     }
 
     /// <inheritdoc />
-    public async Task<PutResult> PutAsync(KvBytes key, KvBytes value, PutOptions? options = null, CancellationToken cancellationToken = default)
+    public async Task<PutResult> PutAsync(
+        KvBytes key,
+        KvBytes value,
+        PutOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
-        var answer = _prefix.Strip(await SendAsync(PutOptions.Request(key, value, options), cancellationToken).ConfigureAwait(false));
+        var answer = _prefix.Strip(
+            await SendAsync(PutOptions.Request(key, value, options), cancellationToken).ConfigureAwait(false)
+        );
         return new PutResult(new Revision(answer.Header.Revision), KvEntry.OrNone(answer.PrevKv));
     }
 
     /// <inheritdoc />
-    public async Task<DeleteResult> DeleteAsync(KeyRange range, bool withPrevious = false, CancellationToken cancellationToken = default)
+    public async Task<DeleteResult> DeleteAsync(
+        KeyRange range,
+        bool withPrevious = false,
+        CancellationToken cancellationToken = default
+    )
     {
-        var request = new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End, PrevKv = withPrevious };
+        var request = new DeleteRangeRequest
+        {
+            Key = range.Key,
+            RangeEnd = range.End,
+            PrevKv = withPrevious,
+        };
         var answer = await DeleteRangeAsync(request, cancellationToken).ConfigureAwait(false);
         return new DeleteResult(new Revision(answer.Header.Revision), answer.Deleted, KvEntry.All(answer.PrevKvs));
     }
@@ -91,24 +133,42 @@ public sealed class KvCalls : IKvCalls
     public Transaction Transaction() => new(this);
 
     /// <inheritdoc />
-    public async Task<TransactionOutcome> CommitAsync(Transaction transaction, CancellationToken cancellationToken = default)
+    public async Task<TransactionOutcome> CommitAsync(
+        Transaction transaction,
+        CancellationToken cancellationToken = default
+    )
     {
         var answer = await TxnAsync(transaction.ToRequest(), cancellationToken).ConfigureAwait(false);
-        return new TransactionOutcome(answer.Succeeded, new Revision(answer.Header.Revision), OperationResult.All(answer));
+        return new TransactionOutcome(
+            answer.Succeeded,
+            new Revision(answer.Header.Revision),
+            OperationResult.All(answer)
+        );
     }
 
     /// <inheritdoc />
-    public Task CompactAsync(Revision revision, bool isPhysical = false, CancellationToken cancellationToken = default) =>
-        CompactAsync(new CompactionRequest { Revision = revision.Value, Physical = isPhysical }, cancellationToken);
+    public Task CompactAsync(
+        Revision revision,
+        bool isPhysical = false,
+        CancellationToken cancellationToken = default
+    ) => CompactAsync(new CompactionRequest { Revision = revision.Value, Physical = isPhysical }, cancellationToken);
 
     /// <inheritdoc />
     public async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken = default) =>
         Received(await SendAsync(request, cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc />
-    public async IAsyncEnumerable<RangeResponse> RangeStreamAsync(RangeRequest request, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    public async IAsyncEnumerable<RangeResponse> RangeStreamAsync(
+        RangeRequest request,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
-        var answers = _sender.StreamAsync(Service + "RangeStream", _prefix.Add(request), RangeStreamResponse.Parser, cancellationToken);
+        var answers = _sender.StreamAsync(
+            Service + "RangeStream",
+            _prefix.Add(request),
+            RangeStreamResponse.Parser,
+            cancellationToken
+        );
         await foreach (var answer in answers.ConfigureAwait(false))
         {
             if (answer.RangeResponse is { } piece)
@@ -121,8 +181,20 @@ public sealed class KvCalls : IKvCalls
         _prefix.Strip(await SendAsync(request, cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc />
-    public async Task<DeleteRangeResponse> DeleteRangeAsync(DeleteRangeRequest request, CancellationToken cancellationToken = default) =>
-        _prefix.Strip(await _sender.WriteAsync(Service + "DeleteRange", _prefix.Add(request), DeleteRangeResponse.Parser, cancellationToken).ConfigureAwait(false));
+    public async Task<DeleteRangeResponse> DeleteRangeAsync(
+        DeleteRangeRequest request,
+        CancellationToken cancellationToken = default
+    ) =>
+        _prefix.Strip(
+            await _sender
+                .WriteAsync(
+                    Service + "DeleteRange",
+                    _prefix.Add(request),
+                    DeleteRangeResponse.Parser,
+                    cancellationToken
+                )
+                .ConfigureAwait(false)
+        );
 
     /// <inheritdoc />
     public async Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellationToken = default)
@@ -135,14 +207,30 @@ public sealed class KvCalls : IKvCalls
     }
 
     /// <inheritdoc />
-    public Task<CompactionResponse> CompactAsync(CompactionRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "Compact", request, CompactionResponse.Parser, cancellationToken);
+    public Task<CompactionResponse> CompactAsync(
+        CompactionRequest request,
+        CancellationToken cancellationToken = default
+    ) => _sender.WriteAsync(Service + "Compact", request, CompactionResponse.Parser, cancellationToken);
 
     internal static bool IsReadOnly(TxnRequest request) => request.Success.Concat(request.Failure).All(IsReadOnly);
 
     /// <summary>Sends a transaction that may be applied twice without harm, as <see cref="CallSender.WriteIdempotentAsync"/> does.</summary>
-    internal async Task<TxnResponse> TxnIdempotentAsync(TxnRequest request, Action? onDoubt, CancellationToken cancellationToken) => _prefix.Strip(
-        await _sender.WriteIdempotentAsync(Service + "Txn", _prefix.Add(request), TxnResponse.Parser, onDoubt, cancellationToken).ConfigureAwait(false));
+    internal async Task<TxnResponse> TxnIdempotentAsync(
+        TxnRequest request,
+        Action? onDoubt,
+        CancellationToken cancellationToken
+    ) =>
+        _prefix.Strip(
+            await _sender
+                .WriteIdempotentAsync(
+                    Service + "Txn",
+                    _prefix.Add(request),
+                    TxnResponse.Parser,
+                    onDoubt,
+                    cancellationToken
+                )
+                .ConfigureAwait(false)
+        );
 
     private RangeResponse Received(RangeResponse answer)
     {
@@ -156,10 +244,11 @@ public sealed class KvCalls : IKvCalls
     private Task<PutResponse> SendAsync(PutRequest request, CancellationToken cancellationToken) =>
         _sender.WriteAsync(Service + "Put", _prefix.Add(request), PutResponse.Parser, cancellationToken);
 
-    private static bool IsReadOnly(RequestOp operation) => operation.RequestCase switch
-    {
-        RequestOp.RequestOneofCase.RequestRange => true,
-        RequestOp.RequestOneofCase.RequestTxn => IsReadOnly(operation.RequestTxn),
-        _ => false,
-    };
+    private static bool IsReadOnly(RequestOp operation) =>
+        operation.RequestCase switch
+        {
+            RequestOp.RequestOneofCase.RequestRange => true,
+            RequestOp.RequestOneofCase.RequestTxn => IsReadOnly(operation.RequestTxn),
+            _ => false,
+        };
 }

@@ -47,22 +47,32 @@ public sealed class LeaseCalls : ILeaseCalls
     /// <inheritdoc />
     public async Task<TimeSpan?> TimeToLiveAsync(LeaseId lease, CancellationToken cancellationToken = default)
     {
-        var answer = await TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.Value }, cancellationToken).ConfigureAwait(false);
+        var answer = await TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease.Value }, cancellationToken)
+            .ConfigureAwait(false);
         return answer.TTL < 0 ? null : TimeSpan.FromSeconds(answer.TTL);
     }
 
     /// <inheritdoc />
-    public Task<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "LeaseGrant", request, LeaseGrantResponse.Parser, cancellationToken);
+    public Task<LeaseGrantResponse> GrantAsync(
+        LeaseGrantRequest request,
+        CancellationToken cancellationToken = default
+    ) => _sender.WriteAsync(Service + "LeaseGrant", request, LeaseGrantResponse.Parser, cancellationToken);
 
     /// <inheritdoc />
-    public Task<LeaseRevokeResponse> RevokeAsync(LeaseRevokeRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "LeaseRevoke", request, LeaseRevokeResponse.Parser, cancellationToken);
+    public Task<LeaseRevokeResponse> RevokeAsync(
+        LeaseRevokeRequest request,
+        CancellationToken cancellationToken = default
+    ) => _sender.WriteAsync(Service + "LeaseRevoke", request, LeaseRevokeResponse.Parser, cancellationToken);
 
     /// <inheritdoc />
-    public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellationToken = default)
+    public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(
+        LeaseTimeToLiveRequest request,
+        CancellationToken cancellationToken = default
+    )
     {
-        var answer = await _sender.ReadAsync(Service + "LeaseTimeToLive", request, LeaseTimeToLiveResponse.Parser, cancellationToken).ConfigureAwait(false);
+        var answer = await _sender
+            .ReadAsync(Service + "LeaseTimeToLive", request, LeaseTimeToLiveResponse.Parser, cancellationToken)
+            .ConfigureAwait(false);
         for (var i = 0; i < answer.Keys.Count; i++)
             answer.Keys[i] = _prefix.Strip(answer.Keys[i]);
         return answer;
@@ -70,12 +80,19 @@ public sealed class LeaseCalls : ILeaseCalls
 
     /// <inheritdoc />
     public Task<LeaseLeasesResponse> ListAsync(CancellationToken cancellationToken = default) =>
-        _sender.ReadAsync(Service + "LeaseLeases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser, cancellationToken);
+        _sender.ReadAsync(
+            Service + "LeaseLeases",
+            new LeaseLeasesRequest(),
+            LeaseLeasesResponse.Parser,
+            cancellationToken
+        );
 
     /// <inheritdoc />
     public async Task<LeaseKeepAliveResponse> KeepAliveOnceAsync(long id, CancellationToken cancellationToken = default)
     {
-        using var timer = _sender.Options.CallTimeout is { } timeout ? new CancellationTokenSource(LongTimes.Limit(timeout), _sender.Options.Time) : null;
+        using var timer = _sender.Options.CallTimeout is { } timeout
+            ? new CancellationTokenSource(LongTimes.Limit(timeout), _sender.Options.Time)
+            : null;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timer?.Token ?? default);
         var refusals = 0;
         try
@@ -95,25 +112,39 @@ public sealed class LeaseCalls : ILeaseCalls
                 await _sender.PauseAsync(refusals > 0 ? 0 : pauses, limit.Token).ConfigureAwait(false);
             }
         }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException { Code: StatusCode.Canceled } && !cancellationToken.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is OperationCanceledException or GrpcException { Code: StatusCode.Canceled }
+                && !cancellationToken.IsCancellationRequested
+            )
         {
             throw _sender.Reachability.TimedOut(last: null, neverSent: false);
         }
     }
 
     /// <inheritdoc />
-    public async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAliveAsync(long id, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    public async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAliveAsync(
+        long id,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
-        await foreach (var renewal in _sender.UntilDisposedAsync(RenewalsAsync(id, CancellationToken.None), cancellationToken).ConfigureAwait(false))
+        await foreach (
+            var renewal in _sender
+                .UntilDisposedAsync(RenewalsAsync(id, CancellationToken.None), cancellationToken)
+                .ConfigureAwait(false)
+        )
             yield return renewal;
     }
 
-    private async IAsyncEnumerable<LeaseKeepAliveResponse> RenewalsAsync(long id, [EnumeratorCancellation] CancellationToken cancellationToken)
+    private async IAsyncEnumerable<LeaseKeepAliveResponse> RenewalsAsync(
+        long id,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
     {
-        var token = await TokenAsync(() => _sender.Token.CurrentAsync(cancellationToken).AsTask(), cancellationToken).ConfigureAwait(false);
+        var token = await TokenAsync(() => _sender.Token.CurrentAsync(cancellationToken).AsTask(), cancellationToken)
+            .ConfigureAwait(false);
         var (refusals, pauses) = (0, 0);
         var period = Timeout.InfiniteTimeSpan;
-        for (var isRefused = false; ;)
+        for (var isRefused = false; ; )
         {
             using var stream = Open(token, cancellationToken);
             while (true)
@@ -129,7 +160,11 @@ public sealed class LeaseCalls : ILeaseCalls
                 {
                     // The token is replaced only once.
                     isRefused = true;
-                    token = await TokenAsync(() => _sender.Token.RenewAsync(token, cancellationToken), cancellationToken).ConfigureAwait(false);
+                    token = await TokenAsync(
+                            () => _sender.Token.RenewAsync(token, cancellationToken),
+                            cancellationToken
+                        )
+                        .ConfigureAwait(false);
                     break;
                 }
                 catch (GrpcException refused) when (_sender.MayTryNext(refused, ref refusals))
@@ -160,7 +195,10 @@ public sealed class LeaseCalls : ILeaseCalls
     {
         var request = new LeaseGrantRequest { TTL = seconds, ID = NewId() };
         var isInDoubt = false;
-        var granting = _sender.CleanUps.LingerAsync(ending => GrantOnceAsync(request, () => isInDoubt = true, ending), cancellationToken);
+        var granting = _sender.CleanUps.LingerAsync(
+            ending => GrantOnceAsync(request, () => isInDoubt = true, ending),
+            cancellationToken
+        );
         try
         {
             await CleanUps.UntilCanceledAsync(granting, cancellationToken).ConfigureAwait(false);
@@ -185,8 +223,15 @@ public sealed class LeaseCalls : ILeaseCalls
     {
         try
         {
-            await _sender.WriteIdempotentAsync(
-                Service + "LeaseRevoke", new LeaseRevokeRequest { ID = lease.Value }, LeaseRevokeResponse.Parser, onDoubt: null, default).ConfigureAwait(false);
+            await _sender
+                .WriteIdempotentAsync(
+                    Service + "LeaseRevoke",
+                    new LeaseRevokeRequest { ID = lease.Value },
+                    LeaseRevokeResponse.Parser,
+                    onDoubt: null,
+                    default
+                )
+                .ConfigureAwait(false);
         }
         catch (GrpcException gone) when (gone.Status.Message == NotFound)
         {
@@ -205,25 +250,41 @@ public sealed class LeaseCalls : ILeaseCalls
         }
         catch (GrpcException refused) when (_sender.Token.Mends(refused.Message, token))
         {
-            using var stream = Open(await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false), cancellationToken);
+            using var stream = Open(
+                await _sender.Token.RenewAsync(token, cancellationToken).ConfigureAwait(false),
+                cancellationToken
+            );
             return await RenewAsync(stream, id, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>Not from <see cref="Random"/>, whose state is copied with a process: two clones of a machine would draw the same IDs.</summary>
-    private static long NewId() => Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
+    private static long NewId() =>
+        Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
-    private async Task<LeaseGrantResponse> GrantOnceAsync(LeaseGrantRequest request, Action onDoubt, CancellationToken cancellationToken)
+    private async Task<LeaseGrantResponse> GrantOnceAsync(
+        LeaseGrantRequest request,
+        Action onDoubt,
+        CancellationToken cancellationToken
+    )
     {
         for (var ids = 1; ; ids++, request.ID = NewId())
         {
             var mayBeOwn = false;
             try
             {
-                return await _sender.WriteIdempotentAsync(
-                    Service + "LeaseGrant", request, LeaseGrantResponse.Parser, onDoubt + (() => mayBeOwn = true), cancellationToken).ConfigureAwait(false);
+                return await _sender
+                    .WriteIdempotentAsync(
+                        Service + "LeaseGrant",
+                        request,
+                        LeaseGrantResponse.Parser,
+                        onDoubt + (() => mayBeOwn = true),
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false);
             }
-            catch (GrpcException exists) when (exists.Status.Message == EtcdErrors.LeaseExists.Text && (mayBeOwn || ids < IdsMax))
+            catch (GrpcException exists)
+                when (exists.Status.Message == EtcdErrors.LeaseExists.Text && (mayBeOwn || ids < IdsMax))
             {
                 if (!mayBeOwn)
                     continue;
@@ -233,7 +294,12 @@ public sealed class LeaseCalls : ILeaseCalls
             try
             {
                 var renewed = await KeepAliveOnceAsync(request.ID, cancellationToken).ConfigureAwait(false);
-                return new LeaseGrantResponse { Header = renewed.Header, ID = request.ID, TTL = renewed.TTL };
+                return new LeaseGrantResponse
+                {
+                    Header = renewed.Header,
+                    ID = request.ID,
+                    TTL = renewed.TTL,
+                };
             }
             catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
             {
@@ -244,7 +310,11 @@ public sealed class LeaseCalls : ILeaseCalls
 
     /// <summary>Null also if the answer does not come in time, so that the lease can still be renewed at another member.</summary>
     private async Task<LeaseKeepAliveResponse?> RenewWithinAsync(
-        DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, long id, TimeSpan limit, CancellationToken cancellationToken)
+        DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
+        long id,
+        TimeSpan limit,
+        CancellationToken cancellationToken
+    )
     {
         using var late = new CancellationTokenSource(limit, _sender.Options.Time);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellationToken);
@@ -261,7 +331,12 @@ public sealed class LeaseCalls : ILeaseCalls
     /// <summary>Repeats a log-in while it reaches no member.</summary>
     private async Task<string?> TokenAsync(Func<Task<string?>> logIn, CancellationToken cancellationToken)
     {
-        var repeats = new CallRepeats(_sender, RepeatRule.Never, _sender.Options.CallTimeout, _sender.Options.Time.GetTimestamp());
+        var repeats = new CallRepeats(
+            _sender,
+            RepeatRule.Never,
+            _sender.Options.CallTimeout,
+            _sender.Options.Time.GetTimestamp()
+        );
         while (true)
         {
             try
@@ -270,17 +345,30 @@ public sealed class LeaseCalls : ILeaseCalls
             }
             catch (GrpcException unreached) when (unreached.NeverSent)
             {
-                await repeats.PauseOrThrowAsync(Service + "LeaseKeepAlive", unreached, token: null, cancellationToken).ConfigureAwait(false);
+                await repeats
+                    .PauseOrThrowAsync(Service + "LeaseKeepAlive", unreached, token: null, cancellationToken)
+                    .ConfigureAwait(false);
             }
         }
     }
 
-    private DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> Open(string? token, CancellationToken cancellationToken) =>
+    private DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> Open(
+        string? token,
+        CancellationToken cancellationToken
+    ) =>
         _sender.Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            Service + "LeaseKeepAlive", LeaseKeepAliveResponse.Parser, token, requireLeader: false, cancellationToken);
+            Service + "LeaseKeepAlive",
+            LeaseKeepAliveResponse.Parser,
+            token,
+            requireLeader: false,
+            cancellationToken
+        );
 
     private static async Task<LeaseKeepAliveResponse?> RenewAsync(
-        DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, long id, CancellationToken cancellationToken)
+        DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
+        long id,
+        CancellationToken cancellationToken
+    )
     {
         try
         {

@@ -22,23 +22,35 @@ public sealed class LimitCalls
     {
         try
         {
-            var answer = await _sender.WriteAsync(Service + "LimitSet", request, LimitSetResponse.Parser, cancellationToken).ConfigureAwait(false);
-            return request.BytesPerSecond > 0 && answer.Use.Limit.BytesPerSecond == 0 ? throw ByteRateIgnored("it has set only the other figures") : answer;
+            var answer = await _sender
+                .WriteAsync(Service + "LimitSet", request, LimitSetResponse.Parser, cancellationToken)
+                .ConfigureAwait(false);
+            return request.BytesPerSecond > 0 && answer.Use.Limit.BytesPerSecond == 0
+                ? throw ByteRateIgnored("it has set only the other figures")
+                : answer;
         }
-        catch (GrpcException refused) when (request.BytesPerSecond > 0 && refused.Status.Message.Contains("would all be unlimited", StringComparison.Ordinal))
+        catch (GrpcException refused)
+            when (request.BytesPerSecond > 0
+                && refused.Status.Message.Contains("would all be unlimited", StringComparison.Ordinal)
+            )
         {
             throw ByteRateIgnored("it has changed nothing");
         }
     }
 
     /// <summary>Removes the limit of exactly this prefix. Fails with NotFound if the prefix has no limit.</summary>
-    public Task<LimitRemoveResponse> RemoveAsync(LimitRemoveRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "LimitRemove", request, LimitRemoveResponse.Parser, cancellationToken);
+    public Task<LimitRemoveResponse> RemoveAsync(
+        LimitRemoveRequest request,
+        CancellationToken cancellationToken = default
+    ) => _sender.WriteAsync(Service + "LimitRemove", request, LimitRemoveResponse.Parser, cancellationToken);
 
     /// <summary>Lists all limits, with the keys and bytes that each prefix holds.</summary>
     public Task<LimitListResponse> ListAsync(CancellationToken cancellationToken = default) =>
         _sender.ReadAsync(Service + "LimitList", new LimitListRequest(), LimitListResponse.Parser, cancellationToken);
 
     private static GrpcException ByteRateIgnored(string effect) =>
-        new(StatusCode.FailedPrecondition, $"kvstore: the member runs a release without limits of bytes per second, so {effect}; upgrade all members first");
+        new(
+            StatusCode.FailedPrecondition,
+            $"kvstore: the member runs a release without limits of bytes per second, so {effect}; upgrade all members first"
+        );
 }

@@ -25,12 +25,19 @@ public sealed class LockCalls
     public async Task<LockResponse> LockAsync(LockRequest request, CancellationToken cancellationToken = default)
     {
         var own = new LockRequest { Name = _prefix.Add(request.Name), Lease = request.Lease };
-        var answer = await _sender.WaitAsync(Service + "Lock", own, LockResponse.Parser, cancellationToken).ConfigureAwait(false);
+        var answer = await _sender
+            .WaitAsync(Service + "Lock", own, LockResponse.Parser, cancellationToken)
+            .ConfigureAwait(false);
         answer.Key = _prefix.Strip(answer.Key);
         return answer;
     }
 
     /// <summary>Releases a lock, by its key.</summary>
     public Task<UnlockResponse> UnlockAsync(UnlockRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "Unlock", new UnlockRequest { Key = _prefix.Add(request.Key) }, UnlockResponse.Parser, cancellationToken);
+        _sender.WriteAsync(
+            Service + "Unlock",
+            new UnlockRequest { Key = _prefix.Add(request.Key) },
+            UnlockResponse.Parser,
+            cancellationToken
+        );
 }

@@ -21,31 +21,52 @@ public sealed class MaintenanceCalls : IMaintenanceCalls
 
     /// <inheritdoc />
     public Task<AlarmResponse> AlarmsAsync(CancellationToken cancellationToken = default) =>
-        _sender.ReadAsync(Service + "Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get }, AlarmResponse.Parser, cancellationToken);
+        _sender.ReadAsync(
+            Service + "Alarm",
+            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Get },
+            AlarmResponse.Parser,
+            cancellationToken
+        );
 
     /// <inheritdoc />
     public Task<AlarmResponse> DisarmAsync(AlarmMember alarm, CancellationToken cancellationToken = default) =>
         _sender.WriteIdempotentAsync(
             Service + "Alarm",
-            new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm },
+            new AlarmRequest
+            {
+                Action = AlarmRequest.Types.AlarmAction.Deactivate,
+                MemberID = alarm.MemberID,
+                Alarm = alarm.Alarm,
+            },
             AlarmResponse.Parser,
             onDoubt: null,
-            cancellationToken);
+            cancellationToken
+        );
 
     /// <inheritdoc />
     public Task<DefragmentResponse> DefragmentAsync(CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "Defragment", new DefragmentRequest(), DefragmentResponse.Parser, cancellationToken);
+        _sender.WriteAsync(
+            Service + "Defragment",
+            new DefragmentRequest(),
+            DefragmentResponse.Parser,
+            cancellationToken
+        );
 
     /// <inheritdoc />
-    public Task<MoveLeaderResponse> MoveLeaderAsync(MoveLeaderRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "MoveLeader", request, MoveLeaderResponse.Parser, cancellationToken);
+    public Task<MoveLeaderResponse> MoveLeaderAsync(
+        MoveLeaderRequest request,
+        CancellationToken cancellationToken = default
+    ) => _sender.WriteAsync(Service + "MoveLeader", request, MoveLeaderResponse.Parser, cancellationToken);
 
     /// <inheritdoc />
-    public Task<DowngradeResponse> DowngradeAsync(DowngradeRequest request, CancellationToken cancellationToken = default) =>
-        _sender.WriteAsync(Service + "Downgrade", request, DowngradeResponse.Parser, cancellationToken);
+    public Task<DowngradeResponse> DowngradeAsync(
+        DowngradeRequest request,
+        CancellationToken cancellationToken = default
+    ) => _sender.WriteAsync(Service + "Downgrade", request, DowngradeResponse.Parser, cancellationToken);
 
     /// <inheritdoc />
-    public Task<string> MetricsAsync(CancellationToken cancellationToken = default) => _sender.GetTextAsync("/metrics", cancellationToken);
+    public Task<string> MetricsAsync(CancellationToken cancellationToken = default) =>
+        _sender.GetTextAsync("/metrics", cancellationToken);
 
     /// <summary>Reports what one member stores and does, by prefix, user and client. Needs the root role. etcd answers "unimplemented".</summary>
     public Task<TopResponse> TopAsync(TopRequest request, CancellationToken cancellationToken = default) =>

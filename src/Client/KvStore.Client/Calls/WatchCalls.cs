@@ -16,12 +16,18 @@ public sealed class WatchCalls : IWatchCalls
     }
 
     /// <inheritdoc cref="IWatchCalls.StartAsync" />
-    public Task<KeyWatch> StartAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default) =>
-        KeyWatch.StartAsync(Open(range, options), cancellationToken);
+    public Task<KeyWatch> StartAsync(
+        KeyRange range,
+        WatchOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => KeyWatch.StartAsync(Open(range, options), cancellationToken);
 
     /// <inheritdoc />
     public async IAsyncEnumerable<WatchBatch> WatchAsync(
-        KeyRange range, WatchOptions? options = null, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        KeyRange range,
+        WatchOptions? options = null,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         // Cancelling ends this watch, so it needs no KeyWatch, which makes two tasks for each batch to outlive a cancelled read.
         var isConfirmed = false;
@@ -39,10 +45,14 @@ public sealed class WatchCalls : IWatchCalls
     /// <summary>Creates a watch from a message of etcd's API. The watch starts with the first read.</summary>
     /// <param name="request">What to watch.</param>
     /// <param name="requiresLeader">True: continue at another member if this one has no leader.</param>
-    public Watcher Open(WatchCreateRequest request, bool requiresLeader = false) => new(_sender, _prefix, request, requiresLeader, outageTimeout: null);
+    public Watcher Open(WatchCreateRequest request, bool requiresLeader = false) =>
+        new(_sender, _prefix, request, requiresLeader, outageTimeout: null);
 
-    async Task<IKeyWatch> IWatchCalls.StartAsync(KeyRange range, WatchOptions? options, CancellationToken cancellationToken) =>
-        await StartAsync(range, options, cancellationToken).ConfigureAwait(false);
+    async Task<IKeyWatch> IWatchCalls.StartAsync(
+        KeyRange range,
+        WatchOptions? options,
+        CancellationToken cancellationToken
+    ) => await StartAsync(range, options, cancellationToken).ConfigureAwait(false);
 
     private Watcher Open(KeyRange range, WatchOptions? options)
     {

@@ -16,7 +16,12 @@ public static class Elections
     /// <exception cref="PlaceLostException">The session was lost while waiting.</exception>
     /// <exception cref="InvalidOperationException">The session is already a candidate.</exception>
     /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
-    public static async Task<Leadership> CampaignAsync(this Session session, KvBytes election, KvBytes value, CancellationToken cancellationToken = default)
+    public static async Task<Leadership> CampaignAsync(
+        this Session session,
+        KvBytes election,
+        KvBytes value,
+        CancellationToken cancellationToken = default
+    )
     {
         var queue = new SessionQueue(session, election, ownsSession: false);
         var entry = await queue.WaitAsync(value, cancellationToken).ConfigureAwait(false);
@@ -25,8 +30,11 @@ public static class Elections
 
     /// <summary>The key of the current leader, with the value that it proclaims. Null if there is no leader.</summary>
     /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
-    public static async Task<KvEntry?> LeaderAsync(this KvClient client, KvBytes election, CancellationToken cancellationToken = default) =>
-        (await LookAsync(client, election, cancellationToken).ConfigureAwait(false)).Leader;
+    public static async Task<KvEntry?> LeaderAsync(
+        this KvClient client,
+        KvBytes election,
+        CancellationToken cancellationToken = default
+    ) => (await LookAsync(client, election, cancellationToken).ConfigureAwait(false)).Leader;
 
     /// <summary>
     /// Returns the current leader, and then each new leader or value, until the token is cancelled. If several changes follow quickly, only the last one may be
@@ -34,7 +42,10 @@ public static class Elections
     /// </summary>
     /// <exception cref="Grpc.GrpcException">The server refused the call.</exception>
     public static async IAsyncEnumerable<KvEntry?> ObserveLeaderAsync(
-        this KvClient client, KvBytes election, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        this KvClient client,
+        KvBytes election,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         Revision? told = null;
         while (true)
@@ -48,19 +59,34 @@ public static class Elections
         }
     }
 
-    private static async Task<(KvEntry? Leader, Revision Seen)> LookAsync(KvClient client, KvBytes election, CancellationToken cancellationToken)
+    private static async Task<(KvEntry? Leader, Revision Seen)> LookAsync(
+        KvClient client,
+        KvBytes election,
+        CancellationToken cancellationToken
+    )
     {
         var first = new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 };
-        var answer = await client.Kv.GetRangeAsync(KeyRange.Prefix(SessionQueue.PrefixOf(election)), first, cancellationToken).ConfigureAwait(false);
+        var answer = await client
+            .Kv.GetRangeAsync(KeyRange.Prefix(SessionQueue.PrefixOf(election)), first, cancellationToken)
+            .ConfigureAwait(false);
         return (answer.Entries is [var leader, ..] ? leader : null, answer.Revision);
     }
 
-    private static async Task UntilChangedAsync(KvClient client, KvBytes election, Revision seen, CancellationToken cancellationToken)
+    private static async Task UntilChangedAsync(
+        KvClient client,
+        KvBytes election,
+        Revision seen,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
             var options = new WatchOptions { From = seen.Next };
-            await foreach (var batch in client.Watch.WatchAsync(KeyRange.Prefix(SessionQueue.PrefixOf(election)), options, cancellationToken).ConfigureAwait(false))
+            await foreach (
+                var batch in client
+                    .Watch.WatchAsync(KeyRange.Prefix(SessionQueue.PrefixOf(election)), options, cancellationToken)
+                    .ConfigureAwait(false)
+            )
             {
                 if (!batch.IsProgress)
                     return;

@@ -14,7 +14,12 @@ public static class Locks
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PlaceLostException">The session was lost while waiting.</exception>
     /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
-    public static async Task<HeldLock> LockAsync(this KvClient client, KvBytes name, TimeSpan timeToLive, CancellationToken cancellationToken = default)
+    public static async Task<HeldLock> LockAsync(
+        this KvClient client,
+        KvBytes name,
+        TimeSpan timeToLive,
+        CancellationToken cancellationToken = default
+    )
     {
         var session = await Session.OpenAsync(client, timeToLive, cancellationToken).ConfigureAwait(false);
         try
@@ -35,12 +40,19 @@ public static class Locks
     /// <exception cref="PlaceLostException">The session was lost while waiting.</exception>
     /// <exception cref="InvalidOperationException">The session already holds this lock or waits for it.</exception>
     /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
-    public static Task<HeldLock> LockAsync(this Session session, KvBytes name, CancellationToken cancellationToken = default) =>
-        WaitAsync(session, name, ownsSession: false, cancellationToken);
+    public static Task<HeldLock> LockAsync(
+        this Session session,
+        KvBytes name,
+        CancellationToken cancellationToken = default
+    ) => WaitAsync(session, name, ownsSession: false, cancellationToken);
 
     /// <summary>Acquires a lock without waiting. Null if another session holds it.</summary>
     /// <inheritdoc cref="LockAsync(Session, KvBytes, CancellationToken)" />
-    public static async Task<HeldLock?> TryLockAsync(this Session session, KvBytes name, CancellationToken cancellationToken = default)
+    public static async Task<HeldLock?> TryLockAsync(
+        this Session session,
+        KvBytes name,
+        CancellationToken cancellationToken = default
+    )
     {
         var queue = new SessionQueue(session, name, ownsSession: false);
         return await queue.TryAsync(KvBytes.Empty, cancellationToken).ConfigureAwait(false) is { } entry
@@ -48,7 +60,12 @@ public static class Locks
             : null;
     }
 
-    private static async Task<HeldLock> WaitAsync(Session session, KvBytes name, bool ownsSession, CancellationToken cancellationToken)
+    private static async Task<HeldLock> WaitAsync(
+        Session session,
+        KvBytes name,
+        bool ownsSession,
+        CancellationToken cancellationToken
+    )
     {
         var queue = new SessionQueue(session, name, ownsSession);
         var entry = await queue.WaitAsync(KvBytes.Empty, cancellationToken).ConfigureAwait(false);

@@ -49,10 +49,16 @@ public sealed class Session : IKvSession
     /// <param name="timeToLive">How long the lease exists without a renewal, rounded up to whole seconds.</param>
     /// <param name="cancellationToken">Cancels the opening, but not an open session.</param>
     /// <exception cref="GrpcException">The lease was refused, or no member answered in time.</exception>
-    public static async Task<Session> OpenAsync(KvClient client, TimeSpan timeToLive, CancellationToken cancellationToken = default)
+    public static async Task<Session> OpenAsync(
+        KvClient client,
+        TimeSpan timeToLive,
+        CancellationToken cancellationToken = default
+    )
     {
         var sentAt = client.Options.Time.GetTimestamp();
-        var granted = await client.Lease.GrantOwnedAsync(LeaseCalls.Seconds(timeToLive), cancellationToken).ConfigureAwait(false);
+        var granted = await client
+            .Lease.GrantOwnedAsync(LeaseCalls.Seconds(timeToLive), cancellationToken)
+            .ConfigureAwait(false);
         if (client.Options.Time.GetElapsedTime(sentAt).TotalSeconds >= granted.TTL * 2.0 / 3)
         {
             // The grant waited for the end of an outage. Counted from its start, the session would be lost before its first renewal.
@@ -101,8 +107,11 @@ public sealed class Session : IKvSession
     async Task<IHeldLock?> IKvSession.TryLockAsync(KvBytes name, CancellationToken cancellationToken) =>
         await Locks.TryLockAsync(this, name, cancellationToken).ConfigureAwait(false);
 
-    async Task<ILeadership> IKvSession.CampaignAsync(KvBytes election, KvBytes value, CancellationToken cancellationToken) =>
-        await Elections.CampaignAsync(this, election, value, cancellationToken).ConfigureAwait(false);
+    async Task<ILeadership> IKvSession.CampaignAsync(
+        KvBytes election,
+        KvBytes value,
+        CancellationToken cancellationToken
+    ) => await Elections.CampaignAsync(this, election, value, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Marks the session as being in a queue. Null if it already is, because a session has only one place in each queue.</summary>
     internal QueuePlace? TryEnter(KvBytes line)
@@ -127,7 +136,9 @@ public sealed class Session : IKvSession
 
     /// <summary>Waits for a clean-up. After a loss it does not, because the outage has lasted long already.</summary>
     internal Task WaitForAsync(Task cleanUp) =>
-        Ended is { IsCompletedSuccessfully: true, Result: SessionEnd.NotRenewed } ? Task.CompletedTask : _client.Sender.CleanUps.WaitAsync(cleanUp, Lease);
+        Ended is { IsCompletedSuccessfully: true, Result: SessionEnd.NotRenewed }
+            ? Task.CompletedTask
+            : _client.Sender.CleanUps.WaitAsync(cleanUp, Lease);
 
     private async Task StopAsync()
     {
@@ -160,7 +171,8 @@ public sealed class Session : IKvSession
         while (true)
         {
             // A replaced store may lack the lease, so that ends the wait early.
-            await _client.Sender.Watches.NextReplacement.WaitAsync(LongTimes.Pause(wait), time, stop.Token)
+            await _client
+                .Sender.Watches.NextReplacement.WaitAsync(LongTimes.Pause(wait), time, stop.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (stop.IsCancellationRequested)
                 return _closing.IsCancellationRequested ? SessionEnd.Closed : SessionEnd.NotRenewed;
@@ -169,7 +181,11 @@ public sealed class Session : IKvSession
             if (left <= TimeSpan.Zero)
                 return SessionEnd.NotRenewed;
             var sendingAt = time.GetTimestamp();
-            if (await TryRenewAsync(TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3)), stop.Token).ConfigureAwait(false) is not { } renewed)
+            if (
+                await TryRenewAsync(TimeSpan.FromTicks(Math.Min(left.Ticks, timeToLive.Ticks / 3)), stop.Token)
+                    .ConfigureAwait(false)
+                is not { } renewed
+            )
             {
                 // Try again soon. The attempt took time, and the pause must not outlast the lease.
                 left = timeToLive - time.GetElapsedTime(sentAt);

@@ -28,8 +28,11 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     private long _created;
     private long _modified;
 
-    private ByteString Key { get; } = ByteString.CopyFrom(
-        [.. PrefixOf(name).Span, .. Encoding.ASCII.GetBytes(session.Lease.Value.ToString("x", CultureInfo.InvariantCulture))]);
+    private ByteString Key { get; } =
+        ByteString.CopyFrom([
+            .. PrefixOf(name).Span,
+            .. Encoding.ASCII.GetBytes(session.Lease.Value.ToString("x", CultureInfo.InvariantCulture)),
+        ]);
 
     /// <summary>The prefix of all keys in a queue.</summary>
     public static KvBytes PrefixOf(KvBytes name) => KvBytes.FromBytes([.. name.Span, (byte)'/']);
@@ -43,7 +46,12 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             var (entry, _) = await EnterAsync(value, waiting.Token).ConfigureAwait(false);
             while (await BeforeAsync(entry, waiting.Token).ConfigureAwait(false) is var (predecessor, revision))
-                await UntilChangedAsync(predecessor, new WatchOptions { From = revision.Next, IgnoresPuts = true }, waiting.Token).ConfigureAwait(false);
+                await UntilChangedAsync(
+                        predecessor,
+                        new WatchOptions { From = revision.Next, IgnoresPuts = true },
+                        waiting.Token
+                    )
+                    .ConfigureAwait(false);
             // The key may have been deleted while waiting. Then another session is the first.
             return await IsThereAsync(entry, waiting.Token).ConfigureAwait(false) ? entry : throw Gone();
         }
@@ -85,7 +93,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             var request = new TxnRequest
             {
-                Compare = { Condition.ModRevision(KeyRange.One(Key)).Is(new Revision(Volatile.Read(ref _modified))).Compare },
+                Compare =
+                {
+                    Condition.ModRevision(KeyRange.One(Key)).Is(new Revision(Volatile.Read(ref _modified))).Compare,
+                },
                 Success = { Put(value) },
                 Failure = { Operation.Get(Key).Request },
             };
@@ -103,17 +114,28 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     public Task LeaveAsync() => session.WaitForAsync(DeleteAsync());
 
     public PlaceLostException Gone(Exception? inner = null) =>
-        new($"lost the place in the queue of {name}: its key was deleted, or its session ({session.Lease}) has ended", inner);
+        new(
+            $"lost the place in the queue of {name}: its key was deleted, or its session ({session.Lease}) has ended",
+            inner
+        );
 
     private void TakePlace(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        _place = session.TryEnter(name) ?? throw new InvalidOperationException($"the session is already in the queue of {name}; use another session");
+        _place = session.TryEnter(name)
+            ?? throw new InvalidOperationException(
+                $"the session is already in the queue of {name}; use another session"
+            );
     }
 
-    private async Task<(SessionQueueEntry Entry, bool IsFirst)> EnterAsync(KvBytes value, CancellationToken cancellationToken)
+    private async Task<(SessionQueueEntry Entry, bool IsFirst)> EnterAsync(
+        KvBytes value,
+        CancellationToken cancellationToken
+    )
     {
-        var first = Operation.GetRange(_line, new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 }).Request;
+        var first = Operation
+            .GetRange(_line, new RangeOptions { OrderBy = KeyOrder.CreateRevision, EntriesMax = 1 })
+            .Request;
         var request = new TxnRequest
         {
             Compare = { Condition.Missing(Key).Compare },
@@ -125,7 +147,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         {
             var answer = await WriteAsync(request, OnEntryInDoubt, cancellationToken).ConfigureAwait(false);
             var found = answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs[0];
-            (_created, _modified) = (found?.CreateRevision ?? answer.Header.Revision, found?.ModRevision ?? answer.Header.Revision);
+            (_created, _modified) = (
+                found?.CreateRevision ?? answer.Header.Revision,
+                found?.ModRevision ?? answer.Header.Revision
+            );
             if (found is not null && _place.IsCondemned(_created))
             {
                 await DeleteIfAsync(_created, cancellationToken).ConfigureAwait(false);
@@ -133,10 +158,17 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             }
 
             // A late attempt of an earlier campaign has its own value.
-            if (found is not null && found.Value != value.ToByteString() && !await TryChangeAsync(value, cancellationToken).ConfigureAwait(false))
+            if (
+                found is not null
+                && found.Value != value.ToByteString()
+                && !await TryChangeAsync(value, cancellationToken).ConfigureAwait(false)
+            )
                 continue;
             var head = answer.Responses[1].ResponseRange.Kvs;
-            return (new SessionQueueEntry(Key, new Revision(_created)), head.Count == 0 || head[0].CreateRevision >= _created);
+            return (
+                new SessionQueueEntry(Key, new Revision(_created)),
+                head.Count == 0 || head[0].CreateRevision >= _created
+            );
         }
     }
 
@@ -159,7 +191,8 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
                 var later = new WatchOptions { From = new Revision(read.Header.Revision).Next, IgnoresDeletes = true };
                 await UntilChangedAsync(Key, later, session.Lost).ConfigureAwait(false);
             }
-            catch (Exception failed) when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
+            catch (Exception failed)
+                when (failed is GrpcException or OperationCanceledException or ObjectDisposedException)
             {
                 await PauseAsync(pauses, session.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -176,7 +209,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         if (_created != 0 || _place.IsGuarded)
         {
             // Even a refusal is repeated while the session lives, because nothing else would end the key.
-            await session.Client.Sender.CleanUps.RepeatAsync(session.Lease, AttemptAsync, _ => !session.Lost.IsCancellationRequested)
+            await session
+                .Client.Sender.CleanUps.RepeatAsync(session.Lease, AttemptAsync, _ =>
+                    !session.Lost.IsCancellationRequested
+                )
                 .ConfigureAwait(false);
         }
 
@@ -186,7 +222,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         async Task AttemptAsync()
         {
             var created = _created;
-            while (await DeleteIfAsync(created, CancellationToken.None).ConfigureAwait(false) is { } other && _place.TryCondemn(other))
+            while (
+                await DeleteIfAsync(created, CancellationToken.None).ConfigureAwait(false) is { } other
+                && _place.TryCondemn(other)
+            )
                 created = other;
         }
     }
@@ -210,7 +249,11 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     private RequestOp Put(KvBytes value) => Operation.Put(Key, value, new PutOptions { Lease = session.Lease }).Request;
 
     private Task<TxnResponse> WriteAsync(TxnRequest request, Action? onDoubt, CancellationToken cancellationToken) =>
-        RepeatAsync(() => _kv.TxnIdempotentAsync(request, onDoubt, cancellationToken), outlastsTimeout: false, cancellationToken);
+        RepeatAsync(
+            () => _kv.TxnIdempotentAsync(request, onDoubt, cancellationToken),
+            outlastsTimeout: false,
+            cancellationToken
+        );
 
     /// <summary>A session that has a place keeps waiting for as long as it lives.</summary>
     private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellationToken) =>
@@ -224,9 +267,16 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
             {
                 return await act().ConfigureAwait(false);
             }
-            catch (GrpcException away) when (away.IsPassing() && (outlastsTimeout || away.Code != StatusCode.DeadlineExceeded))
+            catch (GrpcException away)
+                when (away.IsPassing() && (outlastsTimeout || away.Code != StatusCode.DeadlineExceeded))
             {
-                if ((WriteOutcomes.MayLast(away) || away.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded)) && ++lasting > LastingRepeatsMax)
+                if (
+                    (
+                        WriteOutcomes.MayLast(away)
+                        || away.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded)
+                    )
+                    && ++lasting > LastingRepeatsMax
+                )
                     throw;
                 await PauseAsync(pauses, cancellationToken).ConfigureAwait(false);
             }
@@ -234,9 +284,16 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     }
 
     private Task PauseAsync(int pauses, CancellationToken cancellationToken) =>
-        Task.Delay(BackOff.After(pauses, session.Client.Options.ResumePause), session.Client.Options.Time, cancellationToken);
+        Task.Delay(
+            BackOff.After(pauses, session.Client.Options.ResumePause),
+            session.Client.Options.Time,
+            cancellationToken
+        );
 
-    private async Task<(ByteString Key, Revision Seen)?> BeforeAsync(SessionQueueEntry entry, CancellationToken cancellationToken)
+    private async Task<(ByteString Key, Revision Seen)?> BeforeAsync(
+        SessionQueueEntry entry,
+        CancellationToken cancellationToken
+    )
     {
         var request = new RangeRequest
         {
@@ -255,7 +312,11 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     {
         try
         {
-            await foreach (var batch in session.Client.Watch.WatchAsync(KeyRange.One(key), options, cancellationToken).ConfigureAwait(false))
+            await foreach (
+                var batch in session
+                    .Client.Watch.WatchAsync(KeyRange.One(key), options, cancellationToken)
+                    .ConfigureAwait(false)
+            )
             {
                 if (!batch.IsProgress)
                     return;
@@ -288,7 +349,5 @@ public sealed class PlaceLostException : Exception
     /// <param name="message">The message.</param>
     /// <param name="inner">The cause, or null.</param>
     public PlaceLostException(string message, Exception? inner = null)
-        : base(message, inner)
-    {
-    }
+        : base(message, inner) { }
 }

@@ -18,22 +18,42 @@ internal static partial class ClientLog
     [LoggerMessage(EventId = 4, Message = "{Method} failed: {Reason}")]
     public static partial void CallFailed(this ILogger log, LogLevel level, string method, string reason);
 
-    [LoggerMessage(5, LogLevel.Information, "A watch was interrupted and will continue at revision {Revision}: {Reason}")]
+    [LoggerMessage(
+        5,
+        LogLevel.Information,
+        "A watch was interrupted and will continue at revision {Revision}: {Reason}"
+    )]
     public static partial void WatchInterrupted(this ILogger log, long revision, string reason);
 
-    [LoggerMessage(6, LogLevel.Warning, "The session with lease {Lease} was lost, with its locks and leaderships: {Reason}")]
+    [LoggerMessage(
+        6,
+        LogLevel.Warning,
+        "The session with lease {Lease} was lost, with its locks and leaderships: {Reason}"
+    )]
     public static partial void SessionLost(this ILogger log, LeaseId lease, SessionEnd reason);
 
     [LoggerMessage(7, LogLevel.Warning, "Cannot load the new certificate files; still using the old ones")]
     public static partial void CertificatesUnreadable(this ILogger log, Exception failure);
 
-    [LoggerMessage(8, LogLevel.Warning, "Tls is set, but no endpoint uses it, so calls to {Endpoints} are not encrypted; begin the endpoints with https://")]
+    [LoggerMessage(
+        8,
+        LogLevel.Warning,
+        "Tls is set, but no endpoint uses it, so calls to {Endpoints} are not encrypted; begin the endpoints with https://"
+    )]
     public static partial void TlsUnused(this ILogger log, string endpoints);
 
-    [LoggerMessage(9, LogLevel.Warning, "The lease {Lease}, or one of its locks, is not released yet; trying again in the background")]
+    [LoggerMessage(
+        9,
+        LogLevel.Warning,
+        "The lease {Lease}, or one of its locks, is not released yet; trying again in the background"
+    )]
     public static partial void CleanUpDelayed(this ILogger log, LeaseId lease);
 
-    [LoggerMessage(10, LogLevel.Warning, "Cannot release the lease {Lease}, or one of its locks; it stays until the lease expires: {Reason}")]
+    [LoggerMessage(
+        10,
+        LogLevel.Warning,
+        "Cannot release the lease {Lease}, or one of its locks; it stays until the lease expires: {Reason}"
+    )]
     public static partial void CleanUpFailed(this ILogger log, LeaseId lease, string reason);
 
     [LoggerMessage(11, LogLevel.Warning, "Ending the watches: {Reason}")]

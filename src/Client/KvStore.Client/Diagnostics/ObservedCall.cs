@@ -27,7 +27,13 @@ internal sealed class ObservedCall
             _operation,
             ActivityKind.Client,
             default(ActivityContext),
-            [new("db.system.name", DatabaseSystem), new("db.operation.name", _operation), new("rpc.system.name", "grpc"), new("rpc.method", _method)]);
+            [
+                new("db.system.name", DatabaseSystem),
+                new("db.operation.name", _operation),
+                new("rpc.system.name", "grpc"),
+                new("rpc.method", _method),
+            ]
+        );
     }
 
     /// <summary>The header that makes the member's span a child of this one (W3C Trace Context).</summary>
@@ -89,10 +95,11 @@ internal sealed class ObservedCall
     }
 
     /// <summary>The code's name in the gRPC specification.</summary>
-    private static string NameOf(StatusCode code) => code switch
-    {
-        StatusCode.OK => "OK",
-        StatusCode.Canceled => "CANCELLED",
-        _ => JsonNamingPolicy.SnakeCaseUpper.ConvertName(code.ToString()),
-    };
+    private static string NameOf(StatusCode code) =>
+        code switch
+        {
+            StatusCode.OK => "OK",
+            StatusCode.Canceled => "CANCELLED",
+            _ => JsonNamingPolicy.SnakeCaseUpper.ConvertName(code.ToString()),
+        };
 }

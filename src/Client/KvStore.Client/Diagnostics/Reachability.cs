@@ -11,7 +11,9 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     /// <summary>How often the same failure is a warning again, so that a long outage neither floods the log nor disappears from it.</summary>
     private static readonly TimeSpan WarningPeriod = TimeSpan.FromSeconds(30);
 
-    private readonly ConcurrentDictionary<string, (ConnectionFailure Failure, long WarnedAt)> _failures = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (ConnectionFailure Failure, long WarnedAt)> _failures = new(
+        StringComparer.Ordinal
+    );
     private volatile bool _wasConnected;
 
     /// <summary>The endpoints as they may be shown. Those of the options may contain passwords.</summary>
@@ -22,11 +24,17 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
         if (failure is null)
         {
             _wasConnected = true;
-            telemetry.Log.Connected(_failures.TryRemove(endpoint.Text, out _) ? LogLevel.Information : LogLevel.Debug, endpoint.Text);
+            telemetry.Log.Connected(
+                _failures.TryRemove(endpoint.Text, out _) ? LogLevel.Information : LogLevel.Debug,
+                endpoint.Text
+            );
             return;
         }
 
-        var isKnown = _failures.TryGetValue(endpoint.Text, out var last) && last.Failure == failure && options.Time.GetElapsedTime(last.WarnedAt) < WarningPeriod;
+        var isKnown =
+            _failures.TryGetValue(endpoint.Text, out var last)
+            && last.Failure == failure
+            && options.Time.GetElapsedTime(last.WarnedAt) < WarningPeriod;
         if (!isKnown)
             _failures[endpoint.Text] = (failure, options.Time.GetTimestamp());
         telemetry.Log.NotConnected(isKnown ? LogLevel.Debug : LogLevel.Warning, endpoint.Text, failure.Reason);
@@ -41,7 +49,11 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     {
         if (!options.FailsFast || _wasConnected)
             return;
-        var failures = endpoints.Select(FailureOf).OfType<ConnectionFailure>().Where(static failure => failure.IsPermanent).ToList();
+        var failures = endpoints
+            .Select(FailureOf)
+            .OfType<ConnectionFailure>()
+            .Where(static failure => failure.IsPermanent)
+            .ToList();
         if (failures.Count == endpoints.Count)
             throw new KvConfigurationException(failures, last);
     }
@@ -50,7 +62,12 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     /// <param name="last">The last failure before that.</param>
     /// <param name="neverSent">True if no attempt left the process.</param>
     public GrpcException TimedOut(GrpcException? last, bool neverSent) =>
-        new(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: last) { NeverSent = neverSent, Endpoint = last?.Endpoint, Detail = Describe(last) };
+        new(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: last)
+        {
+            NeverSent = neverSent,
+            Endpoint = last?.Endpoint,
+            Detail = Describe(last),
+        };
 
     /// <summary>The same failure with its endpoint in the message. The texts of servers are left alone, because programs compare them.</summary>
     /// <param name="failure">The failure that ends the call.</param>
@@ -58,7 +75,11 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     public GrpcException Explained(GrpcException failure, GrpcException? before = null)
     {
         var isLate = failure.Status == new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
-        if (failure.Detail is not null || failure is KvConfigurationException || (!isLate && failure.GetBaseException() is GrpcException))
+        if (
+            failure.Detail is not null
+            || failure is KvConfigurationException
+            || (!isLate && failure.GetBaseException() is GrpcException)
+        )
             return WithMissingPassword(failure);
         return new GrpcException(failure.Status, failure.Trailers, (isLate ? before : null) ?? failure.InnerException)
         {
@@ -74,20 +95,31 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     /// authentication is off.
     /// </summary>
     public GrpcException WithMissingPassword(GrpcException refused) =>
-        options is { User.Length: > 0, Password: null, Token: null } && refused.Detail is null && refused.Message.Contains(AuthToken.NoUser, StringComparison.Ordinal)
-            ? new GrpcException(refused.Status, refused.Trailers, refused) { Endpoint = refused.Endpoint, Detail = $"the password of user \"{options.User}\" is missing; set Password" }
+        options is { User.Length: > 0, Password: null, Token: null }
+        && refused.Detail is null
+        && refused.Message.Contains(AuthToken.NoUser, StringComparison.Ordinal)
+            ? new GrpcException(refused.Status, refused.Trailers, refused)
+            {
+                Endpoint = refused.Endpoint,
+                Detail = $"the password of user \"{options.User}\" is missing; set Password",
+            }
             : refused;
 
     /// <summary>Why a call has no answer yet: the failure of its last attempt, or the state of each endpoint if it reached none.</summary>
-    public string Describe(GrpcException? last) => last switch
-    {
-        { NeverSent: false, Endpoint: { } endpoint, Code: StatusCode.DeadlineExceeded or StatusCode.Canceled } =>
-            $"{endpoint}: connected, but no answer; the member may have no leader or be overloaded",
-        { NeverSent: false, Endpoint: { } endpoint } => $"{endpoint}: {last.Status.Message}",
-        _ => string.Join("; ", endpoints.Select(endpoint => FailureOf(endpoint)?.ToString() ?? $"{endpoint}: no answer")),
-    };
+    public string Describe(GrpcException? last) =>
+        last switch
+        {
+            { NeverSent: false, Endpoint: { } endpoint, Code: StatusCode.DeadlineExceeded or StatusCode.Canceled } =>
+                $"{endpoint}: connected, but no answer; the member may have no leader or be overloaded",
+            { NeverSent: false, Endpoint: { } endpoint } => $"{endpoint}: {last.Status.Message}",
+            _ => string.Join(
+                "; ",
+                endpoints.Select(endpoint => FailureOf(endpoint)?.ToString() ?? $"{endpoint}: no answer")
+            ),
+        };
 
-    private ConnectionFailure? FailureOf(string endpoint) => _failures.TryGetValue(endpoint, out var last) ? last.Failure : null;
+    private ConnectionFailure? FailureOf(string endpoint) =>
+        _failures.TryGetValue(endpoint, out var last) ? last.Failure : null;
 }
 
 /// <summary>

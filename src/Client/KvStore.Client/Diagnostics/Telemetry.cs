@@ -15,7 +15,10 @@ internal sealed class Telemetry
     private static readonly Meter SharedMeter = new(KvClient.TelemetryName);
 
     /// <summary>OpenTelemetry's buckets for databases, and one below a millisecond, where most reads are.</summary>
-    private static readonly InstrumentAdvice<double> Seconds = new() { HistogramBucketBoundaries = [0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10] };
+    private static readonly InstrumentAdvice<double> Seconds = new()
+    {
+        HistogramBucketBoundaries = [0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10],
+    };
 
     private readonly Counter<long> _failedConnections;
     private readonly Counter<long> _interruptedWatches;
@@ -26,11 +29,35 @@ internal sealed class Telemetry
         Log = options.LoggerFactory?.CreateLogger(KvClient.TelemetryName) ?? NullLogger.Instance;
         // A meter returns the same instrument for the same name, so further clients add none.
         var meter = options.MeterFactory?.Create(KvClient.TelemetryName) ?? SharedMeter;
-        Operations = meter.CreateHistogram("db.client.operation.duration", "s", "Duration of calls, with all repeats.", tags: null, Seconds);
-        Attempts = meter.CreateHistogram("rpc.client.call.duration", "s", "Duration of each attempt that was sent to a member.", tags: null, Seconds);
-        _failedConnections = meter.CreateCounter<long>("kvstore.client.connection.failures", "{failure}", "Failed attempts to connect.");
-        _interruptedWatches = meter.CreateCounter<long>("kvstore.client.watch.interruptions", "{interruption}", "Streams of watches that broke.");
-        _lostSessions = meter.CreateCounter<long>("kvstore.client.session.losses", "{session}", "Sessions that ended without being closed.");
+        Operations = meter.CreateHistogram(
+            "db.client.operation.duration",
+            "s",
+            "Duration of calls, with all repeats.",
+            tags: null,
+            Seconds
+        );
+        Attempts = meter.CreateHistogram(
+            "rpc.client.call.duration",
+            "s",
+            "Duration of each attempt that was sent to a member.",
+            tags: null,
+            Seconds
+        );
+        _failedConnections = meter.CreateCounter<long>(
+            "kvstore.client.connection.failures",
+            "{failure}",
+            "Failed attempts to connect."
+        );
+        _interruptedWatches = meter.CreateCounter<long>(
+            "kvstore.client.watch.interruptions",
+            "{interruption}",
+            "Streams of watches that broke."
+        );
+        _lostSessions = meter.CreateCounter<long>(
+            "kvstore.client.session.losses",
+            "{session}",
+            "Sessions that ended without being closed."
+        );
     }
 
     public ILogger Log { get; }
@@ -39,15 +66,17 @@ internal sealed class Telemetry
 
     public Histogram<double> Attempts { get; }
 
-    public static TagList TagsOf(EndpointName? endpoint) => endpoint switch
-    {
-        null => default,
-        { SocketPath: { } path } => new TagList { { "server.address", path } },
-        _ => new TagList { { "server.address", endpoint.Host.Trim('[', ']') }, { "server.port", endpoint.Port } },
-    };
+    public static TagList TagsOf(EndpointName? endpoint) =>
+        endpoint switch
+        {
+            null => default,
+            { SocketPath: { } path } => new TagList { { "server.address", path } },
+            _ => new TagList { { "server.address", endpoint.Host.Trim('[', ']') }, { "server.port", endpoint.Port } },
+        };
 
     /// <summary>Starts to measure a call. Null if nobody listens.</summary>
-    public ObservedCall? Observe(string path) => Source.HasListeners() || Operations.Enabled || Attempts.Enabled ? new ObservedCall(this, path) : null;
+    public ObservedCall? Observe(string path) =>
+        Source.HasListeners() || Operations.Enabled || Attempts.Enabled ? new ObservedCall(this, path) : null;
 
     public void OnNotConnected(EndpointName endpoint, ConnectionCause cause)
     {

@@ -21,19 +21,34 @@ public interface IAuthCalls
     Task<AuthUserGetResponse> UserGetAsync(AuthUserGetRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>Lists all users.</summary>
-    Task<AuthUserListResponse> UserListAsync(AuthUserListRequest request, CancellationToken cancellationToken = default);
+    Task<AuthUserListResponse> UserListAsync(
+        AuthUserListRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Deletes a user.</summary>
-    Task<AuthUserDeleteResponse> UserDeleteAsync(AuthUserDeleteRequest request, CancellationToken cancellationToken = default);
+    Task<AuthUserDeleteResponse> UserDeleteAsync(
+        AuthUserDeleteRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Changes a user's password.</summary>
-    Task<AuthUserChangePasswordResponse> UserChangePasswordAsync(AuthUserChangePasswordRequest request, CancellationToken cancellationToken = default);
+    Task<AuthUserChangePasswordResponse> UserChangePasswordAsync(
+        AuthUserChangePasswordRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Grants a role to a user.</summary>
-    Task<AuthUserGrantRoleResponse> UserGrantRoleAsync(AuthUserGrantRoleRequest request, CancellationToken cancellationToken = default);
+    Task<AuthUserGrantRoleResponse> UserGrantRoleAsync(
+        AuthUserGrantRoleRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Revokes a role from a user.</summary>
-    Task<AuthUserRevokeRoleResponse> UserRevokeRoleAsync(AuthUserRevokeRoleRequest request, CancellationToken cancellationToken = default);
+    Task<AuthUserRevokeRoleResponse> UserRevokeRoleAsync(
+        AuthUserRevokeRoleRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Adds a role without permissions.</summary>
     Task<AuthRoleAddResponse> RoleAddAsync(AuthRoleAddRequest request, CancellationToken cancellationToken = default);
@@ -42,14 +57,26 @@ public interface IAuthCalls
     Task<AuthRoleGetResponse> RoleGetAsync(AuthRoleGetRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>Lists all roles.</summary>
-    Task<AuthRoleListResponse> RoleListAsync(AuthRoleListRequest request, CancellationToken cancellationToken = default);
+    Task<AuthRoleListResponse> RoleListAsync(
+        AuthRoleListRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Deletes a role and revokes it from all users.</summary>
-    Task<AuthRoleDeleteResponse> RoleDeleteAsync(AuthRoleDeleteRequest request, CancellationToken cancellationToken = default);
+    Task<AuthRoleDeleteResponse> RoleDeleteAsync(
+        AuthRoleDeleteRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Grants a role the permission to read or write a range of keys.</summary>
-    Task<AuthRoleGrantPermissionResponse> RoleGrantPermissionAsync(AuthRoleGrantPermissionRequest request, CancellationToken cancellationToken = default);
+    Task<AuthRoleGrantPermissionResponse> RoleGrantPermissionAsync(
+        AuthRoleGrantPermissionRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Revokes a permission from a role.</summary>
-    Task<AuthRoleRevokePermissionResponse> RoleRevokePermissionAsync(AuthRoleRevokePermissionRequest request, CancellationToken cancellationToken = default);
+    Task<AuthRoleRevokePermissionResponse> RoleRevokePermissionAsync(
+        AuthRoleRevokePermissionRequest request,
+        CancellationToken cancellationToken = default
+    );
 }

@@ -19,7 +19,10 @@ public interface IClusterCalls
     Task<MemberUpdateResponse> UpdateAsync(MemberUpdateRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>Gives a learner a vote. It must have caught up.</summary>
-    Task<MemberPromoteResponse> PromoteAsync(MemberPromoteRequest request, CancellationToken cancellationToken = default);
+    Task<MemberPromoteResponse> PromoteAsync(
+        MemberPromoteRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>
     /// Adds a learner, which the leader promotes automatically when it has started and caught up. If the request names a voting member to replace, that member is
@@ -28,7 +31,8 @@ public interface IClusterCalls
     Task<JoinResponse> JoinAsync(JoinRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>Adds a read replica, or changes whether a learner is one. Safe to repeat. etcd does not support this call.</summary>
-    Task<JoinResponse> SetReplicaAsync(SetReplicaRequest request, CancellationToken cancellationToken = default) => throw new NotSupportedException();
+    Task<JoinResponse> SetReplicaAsync(SetReplicaRequest request, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException();
 
     /// <summary>Shows how far each member has replicated the log, as the leader sees it. etcd does not support this call.</summary>
     Task<ProgressResponse> ProgressAsync(CancellationToken cancellationToken = default);

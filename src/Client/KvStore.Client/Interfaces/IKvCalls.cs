@@ -12,7 +12,11 @@ public interface IKvCalls
 
     /// <summary>Reads a range of keys in one answer. For ranges of unknown size, use <see cref="ReadAllAsync"/>.</summary>
     /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
-    Task<RangeResult> GetRangeAsync(KeyRange range, RangeOptions? options = null, CancellationToken cancellationToken = default);
+    Task<RangeResult> GetRangeAsync(
+        KeyRange range,
+        RangeOptions? options = null,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Counts the keys in a range.</summary>
     /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
@@ -28,18 +32,31 @@ public interface IKvCalls
     /// <param name="cancellationToken">Ends the reading.</param>
     /// <exception cref="Grpc.GrpcException">The read was refused, for example because its revision was compacted in the meantime.</exception>
     IAsyncEnumerable<KvEntry> ReadAllAsync(
-        KeyRange range, ReadOptions? options = null, int pageEntries = KvCalls.PageEntriesDefault, CancellationToken cancellationToken = default);
+        KeyRange range,
+        ReadOptions? options = null,
+        int pageEntries = KvCalls.PageEntriesDefault,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Sets a key. This is never sent twice. If it fails after it was sent, the key may or may not be set.</summary>
     /// <exception cref="Grpc.GrpcException">The call was refused. With the code unavailable or deadline exceeded, its outcome is unknown.</exception>
-    Task<PutResult> PutAsync(KvBytes key, KvBytes value, PutOptions? options = null, CancellationToken cancellationToken = default);
+    Task<PutResult> PutAsync(
+        KvBytes key,
+        KvBytes value,
+        PutOptions? options = null,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Deletes keys. This is never sent twice, as <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>.</summary>
     /// <param name="range">The keys. A string means one key.</param>
     /// <param name="withPrevious">True: return the deleted entries.</param>
     /// <param name="cancellationToken">Ends the wait. The keys may or may not be deleted then.</param>
     /// <exception cref="Grpc.GrpcException">The call was refused, or its outcome is unknown.</exception>
-    Task<DeleteResult> DeleteAsync(KeyRange range, bool withPrevious = false, CancellationToken cancellationToken = default);
+    Task<DeleteResult> DeleteAsync(
+        KeyRange range,
+        bool withPrevious = false,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Sends a transaction. <see cref="KvStore.Client.Transaction.CommitAsync"/> calls this method, so a mock sets it up.</summary>
     /// <exception cref="Grpc.GrpcException">The transaction was refused, or its outcome is unknown.</exception>
@@ -59,13 +76,19 @@ public interface IKvCalls
     /// Reads keys in several parts, for ranges that are too large for one answer. Needs KvStore or etcd 3.7. Together, the parts are the answer of
     /// <see cref="RangeAsync"/>. If the stream breaks, this throws, because the result would be incomplete.
     /// </summary>
-    IAsyncEnumerable<RangeResponse> RangeStreamAsync(RangeRequest request, CancellationToken cancellationToken = default);
+    IAsyncEnumerable<RangeResponse> RangeStreamAsync(
+        RangeRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Sets a key.</summary>
     Task<PutResponse> PutAsync(PutRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>Deletes keys.</summary>
-    Task<DeleteRangeResponse> DeleteRangeAsync(DeleteRangeRequest request, CancellationToken cancellationToken = default);
+    Task<DeleteRangeResponse> DeleteRangeAsync(
+        DeleteRangeRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Runs a transaction. If it only reads, it is repeated while members are unavailable.</summary>
     Task<TxnResponse> TxnAsync(TxnRequest request, CancellationToken cancellationToken = default);

@@ -28,7 +28,10 @@ public interface ILeaseCalls
     Task<LeaseRevokeResponse> RevokeAsync(LeaseRevokeRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>The remaining time of a lease, and its keys. The time is -1 if the lease does not exist.</summary>
-    Task<LeaseTimeToLiveResponse> TimeToLiveAsync(LeaseTimeToLiveRequest request, CancellationToken cancellationToken = default);
+    Task<LeaseTimeToLiveResponse> TimeToLiveAsync(
+        LeaseTimeToLiveRequest request,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>Lists all leases of the cluster.</summary>
     Task<LeaseLeasesResponse> ListAsync(CancellationToken cancellationToken = default);

@@ -11,7 +11,11 @@ public interface IWatchCalls
     /// <param name="options">The first revision, and which changes to receive.</param>
     /// <param name="cancellationToken">Cancels the start, but not a watch that has started.</param>
     /// <exception cref="Grpc.GrpcException">The server refused the watch, for example because of missing permissions.</exception>
-    Task<IKeyWatch> StartAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);
+    Task<IKeyWatch> StartAsync(
+        KeyRange range,
+        WatchOptions? options = null,
+        CancellationToken cancellationToken = default
+    );
 
     /// <summary>
     /// Returns changes of keys until the token is cancelled. The watch starts with the first read, so changes before it may be missed. To avoid that, set the first
@@ -20,5 +24,8 @@ public interface IWatchCalls
     /// <exception cref="CompactedException">The next revision of the watch was compacted. The watch started too early, or was too slow.</exception>
     /// <exception cref="Grpc.GrpcException">The server ended the watch.</exception>
     IAsyncEnumerable<WatchBatch> WatchAsync(
-        KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);
+        KeyRange range,
+        WatchOptions? options = null,
+        CancellationToken cancellationToken = default
+    );
 }

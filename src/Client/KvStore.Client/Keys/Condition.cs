@@ -73,7 +73,13 @@ public sealed class Comparison<T>
 
     private Condition To(Compare.Types.CompareResult result, T value)
     {
-        var compare = new Compare { Key = _range.Key, RangeEnd = _range.End, Target = _target, Result = result };
+        var compare = new Compare
+        {
+            Key = _range.Key,
+            RangeEnd = _range.End,
+            Target = _target,
+            Result = result,
+        };
         _set(compare, value);
         return new Condition(compare);
     }

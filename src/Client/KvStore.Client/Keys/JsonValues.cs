@@ -14,19 +14,33 @@ public static class JsonValues
     /// <exception cref="KvValueException">The value is not JSON of this type.</exception>
     /// <exception cref="GrpcException">The read was refused, or no member answered in time.</exception>
     public static async Task<KvEntry<T>?> GetJsonAsync<T>(
-        this IKvCalls kv, KvBytes key, JsonTypeInfo<T> type, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
-        await kv.GetAsync(key, options, cancellationToken).ConfigureAwait(false) is { } entry ? new KvEntry<T>(entry.ReadJson(type), entry) : null;
+        this IKvCalls kv,
+        KvBytes key,
+        JsonTypeInfo<T> type,
+        ReadOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) =>
+        await kv.GetAsync(key, options, cancellationToken).ConfigureAwait(false) is { } entry
+            ? new KvEntry<T>(entry.ReadJson(type), entry)
+            : null;
 
     /// <summary>Sets a key to an object.</summary>
     /// <exception cref="GrpcException">The call was refused, or its outcome is unknown.</exception>
     public static Task<PutResult> PutJsonAsync<T>(
-        this IKvCalls kv, KvBytes key, T value, JsonTypeInfo<T> type, PutOptions? options = null, CancellationToken cancellationToken = default) =>
-        kv.PutAsync(key, ToBytes(value, type), options, cancellationToken);
+        this IKvCalls kv,
+        KvBytes key,
+        T value,
+        JsonTypeInfo<T> type,
+        PutOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => kv.PutAsync(key, ToBytes(value, type), options, cancellationToken);
 
     /// <summary>Encodes an object, for example for <see cref="Operation.Put"/>.</summary>
     /// <exception cref="ArgumentNullException">The object is null. Delete the key instead.</exception>
     public static KvBytes ToBytes<T>(T value, JsonTypeInfo<T> type) =>
-        UnsafeByteOperations.UnsafeWrap(JsonSerializer.SerializeToUtf8Bytes(value ?? throw new ArgumentNullException(nameof(value)), type));
+        UnsafeByteOperations.UnsafeWrap(
+            JsonSerializer.SerializeToUtf8Bytes(value ?? throw new ArgumentNullException(nameof(value)), type)
+        );
 
     /// <summary>Decodes the value of an entry from a range, a transaction or a watch.</summary>
     /// <exception cref="KvValueException">The value is not JSON of this type, or it is `null`.</exception>
@@ -58,8 +72,14 @@ public sealed record KvEntry<T>(T Value, KvEntry Entry);
 /// <param name="entry">The entry with the invalid value.</param>
 /// <param name="type">The requested type.</param>
 /// <param name="inner">The parser's error.</param>
-public sealed class KvValueException(KvEntry entry, Type type, JsonException inner) : GrpcException(
-    new GrpcStatus(StatusCode.FailedPrecondition, $"the value of key \"{entry.Key}\" is not valid JSON for {type.Name}: {inner.Message}"), inner: inner)
+public sealed class KvValueException(KvEntry entry, Type type, JsonException inner)
+    : GrpcException(
+        new GrpcStatus(
+            StatusCode.FailedPrecondition,
+            $"the value of key \"{entry.Key}\" is not valid JSON for {type.Name}: {inner.Message}"
+        ),
+        inner: inner
+    )
 {
     /// <summary>The entry with the invalid value.</summary>
     public KvEntry Entry { get; } = entry;

@@ -40,7 +40,8 @@ public readonly record struct KeyRange
         prefix.IsEmpty ? All : new KeyRange(prefix.ToByteString(), KeyRanges.PrefixEnd(prefix.Span));
 
     /// <summary>This key and all larger keys.</summary>
-    public static KeyRange From(KvBytes first) => first.IsEmpty ? All : new KeyRange(first.ToByteString(), KeyRanges.FromKey);
+    public static KeyRange From(KvBytes first) =>
+        first.IsEmpty ? All : new KeyRange(first.ToByteString(), KeyRanges.FromKey);
 
     /// <summary>All keys from <paramref name="first"/> to <paramref name="end"/>, without the end itself.</summary>
     /// <exception cref="ArgumentException">The end is empty.</exception>
@@ -54,7 +55,8 @@ public readonly record struct KeyRange
     {
         if (IsOneKey)
             return key.ToByteString().Equals(Key);
-        return key.Span.SequenceCompareTo(Key.Span) >= 0 && (End.Equals(KeyRanges.FromKey) || key.Span.SequenceCompareTo(End.Span) < 0);
+        return key.Span.SequenceCompareTo(Key.Span) >= 0
+            && (End.Equals(KeyRanges.FromKey) || key.Span.SequenceCompareTo(End.Span) < 0);
     }
 }
 

@@ -10,10 +10,24 @@ namespace KvStore.Client;
 /// <param name="ModRevision">The revision when the key was last changed.</param>
 /// <param name="Version">The number of puts since the key was created. 0 for a deleted key.</param>
 /// <param name="Lease">The key's lease, or <see cref="LeaseId.None"/>.</param>
-public sealed record KvEntry(KvBytes Key, KvBytes Value, Revision CreateRevision, Revision ModRevision, long Version, LeaseId Lease)
+public sealed record KvEntry(
+    KvBytes Key,
+    KvBytes Value,
+    Revision CreateRevision,
+    Revision ModRevision,
+    long Version,
+    LeaseId Lease
+)
 {
     internal static KvEntry Of(KeyValue kv) =>
-        new(kv.Key, kv.Value, new Revision(kv.CreateRevision), new Revision(kv.ModRevision), kv.Version, new LeaseId(kv.Lease));
+        new(
+            kv.Key,
+            kv.Value,
+            new Revision(kv.CreateRevision),
+            new Revision(kv.ModRevision),
+            kv.Version,
+            new LeaseId(kv.Lease)
+        );
 
     internal static KvEntry? OrNone(KeyValue? kv) => kv is null ? null : Of(kv);
 

@@ -18,15 +18,16 @@ public sealed record PutOptions
     /// <summary>True: keep the current lease and change only the value. The key must exist.</summary>
     public bool KeepsLease { get; init; }
 
-    internal static PutRequest Request(KvBytes key, KvBytes value, PutOptions? options) => new()
-    {
-        Key = key.ToByteString(),
-        Value = value.ToByteString(),
-        Lease = options?.Lease.Value ?? 0,
-        PrevKv = options?.WithPrevious ?? false,
-        IgnoreValue = options?.KeepsValue ?? false,
-        IgnoreLease = options?.KeepsLease ?? false,
-    };
+    internal static PutRequest Request(KvBytes key, KvBytes value, PutOptions? options) =>
+        new()
+        {
+            Key = key.ToByteString(),
+            Value = value.ToByteString(),
+            Lease = options?.Lease.Value ?? 0,
+            PrevKv = options?.WithPrevious ?? false,
+            IgnoreValue = options?.KeepsValue ?? false,
+            IgnoreLease = options?.KeepsLease ?? false,
+        };
 }
 
 /// <summary>The result of a put.</summary>

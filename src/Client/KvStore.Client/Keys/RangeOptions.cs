@@ -18,29 +18,30 @@ public sealed record RangeOptions : ReadOptions
     /// <summary>True: sort in descending order.</summary>
     public bool IsDescending { get; init; }
 
-    internal RangeRequest ToRequest(KeyRange range) => new()
-    {
-        Key = range.Key,
-        RangeEnd = range.End,
-        Revision = AtRevision.Value,
-        Serializable = IsSerializable,
-        Limit = EntriesMax,
-        KeysOnly = KeysOnly,
-        SortTarget = OrderBy switch
+    internal RangeRequest ToRequest(KeyRange range) =>
+        new()
         {
-            KeyOrder.CreateRevision => RangeRequest.Types.SortTarget.Create,
-            KeyOrder.ModRevision => RangeRequest.Types.SortTarget.Mod,
-            KeyOrder.Version => RangeRequest.Types.SortTarget.Version,
-            KeyOrder.Value => RangeRequest.Types.SortTarget.Value,
-            _ => RangeRequest.Types.SortTarget.Key,
-        },
-        SortOrder = (OrderBy, IsDescending) switch
-        {
-            (_, true) => RangeRequest.Types.SortOrder.Descend,
-            (KeyOrder.Key, false) => RangeRequest.Types.SortOrder.None,
-            _ => RangeRequest.Types.SortOrder.Ascend,
-        },
-    };
+            Key = range.Key,
+            RangeEnd = range.End,
+            Revision = AtRevision.Value,
+            Serializable = IsSerializable,
+            Limit = EntriesMax,
+            KeysOnly = KeysOnly,
+            SortTarget = OrderBy switch
+            {
+                KeyOrder.CreateRevision => RangeRequest.Types.SortTarget.Create,
+                KeyOrder.ModRevision => RangeRequest.Types.SortTarget.Mod,
+                KeyOrder.Version => RangeRequest.Types.SortTarget.Version,
+                KeyOrder.Value => RangeRequest.Types.SortTarget.Value,
+                _ => RangeRequest.Types.SortTarget.Key,
+            },
+            SortOrder = (OrderBy, IsDescending) switch
+            {
+                (_, true) => RangeRequest.Types.SortOrder.Descend,
+                (KeyOrder.Key, false) => RangeRequest.Types.SortOrder.None,
+                _ => RangeRequest.Types.SortOrder.Ascend,
+            },
+        };
 }
 
 /// <summary>The result of reading a range.</summary>
@@ -52,7 +53,8 @@ public sealed record RangeOptions : ReadOptions
 /// </param>
 public sealed record RangeResult(IReadOnlyList<KvEntry> Entries, long Count, bool HasMore, Revision Revision)
 {
-    internal static RangeResult Of(RangeResponse answer, Revision revision) => new(KvEntry.All(answer.Kvs), answer.Count, answer.More, revision);
+    internal static RangeResult Of(RangeResponse answer, Revision revision) =>
+        new(KvEntry.All(answer.Kvs), answer.Count, answer.More, revision);
 }
 
 /// <summary>How to read keys.</summary>

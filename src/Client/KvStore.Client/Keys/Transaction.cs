@@ -62,7 +62,8 @@ public sealed class Transaction
     /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is repeated while members are unavailable.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.</exception>
-    public Task<TransactionOutcome> CommitAsync(CancellationToken cancellationToken = default) => _calls.CommitAsync(this, cancellationToken);
+    public Task<TransactionOutcome> CommitAsync(CancellationToken cancellationToken = default) =>
+        _calls.CommitAsync(this, cancellationToken);
 
     /// <summary>The message that is sent, not a copy. A test can check the conditions and operations in it.</summary>
     public TxnRequest ToRequest() => _request;
@@ -96,10 +97,21 @@ public sealed class Operation
 
     /// <summary>Deletes keys.</summary>
     public static Operation Delete(KeyRange range, bool withPrevious = false) =>
-        new(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End, PrevKv = withPrevious } });
+        new(
+            new RequestOp
+            {
+                RequestDeleteRange = new DeleteRangeRequest
+                {
+                    Key = range.Key,
+                    RangeEnd = range.End,
+                    PrevKv = withPrevious,
+                },
+            }
+        );
 
     /// <summary>A nested transaction with its own conditions. Do not commit it separately.</summary>
-    public static Operation Nested(Transaction transaction) => new(new RequestOp { RequestTxn = transaction.ToRequest() });
+    public static Operation Nested(Transaction transaction) =>
+        new(new RequestOp { RequestTxn = transaction.ToRequest() });
 }
 
 /// <summary>The result of one operation in a transaction. Only the property for its kind is set.</summary>
@@ -121,24 +133,37 @@ public sealed record OperationResult
     public KvEntry? Entry => Range is { Entries: [var first, ..] } ? first : null;
 
     // Only the header of the whole transaction contains the revision.
-    internal static IReadOnlyList<OperationResult> All(TxnResponse answer) => All(answer, new Revision(answer.Header.Revision));
+    internal static IReadOnlyList<OperationResult> All(TxnResponse answer) =>
+        All(answer, new Revision(answer.Header.Revision));
 
-    private static List<OperationResult> All(TxnResponse answer, Revision revision) => [.. answer.Responses.Select(part => Of(part, revision))];
+    private static List<OperationResult> All(TxnResponse answer, Revision revision) =>
+        [.. answer.Responses.Select(part => Of(part, revision))];
 
-    private static OperationResult Of(ResponseOp part, Revision revision) => part.ResponseCase switch
-    {
-        ResponseOp.ResponseOneofCase.ResponseRange => new OperationResult { Range = RangeResult.Of(part.ResponseRange, revision) },
-        ResponseOp.ResponseOneofCase.ResponsePut => new OperationResult { Put = new PutResult(revision, KvEntry.OrNone(part.ResponsePut.PrevKv)) },
-        ResponseOp.ResponseOneofCase.ResponseDeleteRange => new OperationResult
+    private static OperationResult Of(ResponseOp part, Revision revision) =>
+        part.ResponseCase switch
         {
-            Delete = new DeleteResult(revision, part.ResponseDeleteRange.Deleted, KvEntry.All(part.ResponseDeleteRange.PrevKvs)),
-        },
-        ResponseOp.ResponseOneofCase.ResponseTxn => new OperationResult
-        {
-            Nested = new TransactionOutcome(part.ResponseTxn.Succeeded, revision, All(part.ResponseTxn, revision)),
-        },
-        _ => new OperationResult(),
-    };
+            ResponseOp.ResponseOneofCase.ResponseRange => new OperationResult
+            {
+                Range = RangeResult.Of(part.ResponseRange, revision),
+            },
+            ResponseOp.ResponseOneofCase.ResponsePut => new OperationResult
+            {
+                Put = new PutResult(revision, KvEntry.OrNone(part.ResponsePut.PrevKv)),
+            },
+            ResponseOp.ResponseOneofCase.ResponseDeleteRange => new OperationResult
+            {
+                Delete = new DeleteResult(
+                    revision,
+                    part.ResponseDeleteRange.Deleted,
+                    KvEntry.All(part.ResponseDeleteRange.PrevKvs)
+                ),
+            },
+            ResponseOp.ResponseOneofCase.ResponseTxn => new OperationResult
+            {
+                Nested = new TransactionOutcome(part.ResponseTxn.Succeeded, revision, All(part.ResponseTxn, revision)),
+            },
+            _ => new OperationResult(),
+        };
 }
 
 /// <summary>The result of a transaction.</summary>

@@ -30,7 +30,11 @@ public sealed class KeyWatch : IKeyWatch
     internal static async Task<KeyWatch> StartAsync(Watcher watcher, CancellationToken cancellationToken)
     {
         var closing = new CancellationTokenSource();
-        var watch = new KeyWatch(watcher, closing, watcher.ReadAllAsync(closing.Token).GetAsyncEnumerator(CancellationToken.None));
+        var watch = new KeyWatch(
+            watcher,
+            closing,
+            watcher.ReadAllAsync(closing.Token).GetAsyncEnumerator(CancellationToken.None)
+        );
         try
         {
             var confirmation = await watch.NextAsync(cancellationToken).ConfigureAwait(false);
@@ -49,14 +53,17 @@ public sealed class KeyWatch : IKeyWatch
         WatchBatch.Of(await NextAsync(cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc />
-    public async IAsyncEnumerable<WatchBatch> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
+    public async IAsyncEnumerable<WatchBatch> ReadAllAsync(
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         while (true)
             yield return WatchBatch.Of(await NextAsync(cancellationToken).ConfigureAwait(false));
     }
 
     /// <inheritdoc />
-    public Task RequestProgressAsync(CancellationToken cancellationToken = default) => _watcher.RequestProgressAsync(cancellationToken);
+    public Task RequestProgressAsync(CancellationToken cancellationToken = default) =>
+        _watcher.RequestProgressAsync(cancellationToken);
 
     /// <summary>Ends the watch.</summary>
     public async ValueTask DisposeAsync()

@@ -17,7 +17,9 @@ internal sealed class ProgressRequests
     /// <summary>True if a request must be sent now.</summary>
     public bool Add(Subscription watch)
     {
-        _waiting[watch] = _waiting.TryGetValue(watch, out var known) ? (known.Skips, AsksAgain: true) : (_open, AsksAgain: false);
+        _waiting[watch] = _waiting.TryGetValue(watch, out var known)
+            ? (known.Skips, AsksAgain: true)
+            : (_open, AsksAgain: false);
         return _waiting.Count == 1 && !_waiting[watch].AsksAgain;
     }
 

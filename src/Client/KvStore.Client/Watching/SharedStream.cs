@@ -115,7 +115,13 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 ? await sender.Token.RenewAsync(old.Token, _closing.Token).ConfigureAwait(false)
                 : await sender.Token.CurrentAsync(_closing.Token).ConfigureAwait(false);
             (_refused, connection) = (null, new Connection(token));
-            using var call = sender.Duplex<WatchRequest, WatchResponse>("/etcdserverpb.Watch/Watch", WatchResponse.Parser, token, requiresLeader, _closing.Token);
+            using var call = sender.Duplex<WatchRequest, WatchResponse>(
+                "/etcdserverpb.Watch/Watch",
+                WatchResponse.Parser,
+                token,
+                requiresLeader,
+                _closing.Token
+            );
             lock (_streams.Gate)
             {
                 _connection = connection;
@@ -154,10 +160,15 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         connection.WasAnswered = true;
         connection.Revision = Math.Max(connection.Revision, answer.Header?.Revision ?? 0);
         if (answer.Created)
-            connection.Creates.OnAnswer(answer).ForEach(created => OnCreated(connection, created.Watch, created.Answer));
+            connection
+                .Creates.OnAnswer(answer)
+                .ForEach(created => OnCreated(connection, created.Watch, created.Answer));
         else if (answer is { WatchId: NoWatch, Canceled: false })
             OnProgress(connection, answer);
-        else if (connection.Confirmed.GetValueOrDefault(answer.WatchId) is { Owner: { } watch } atMember && atMember.Join(answer) is { } whole)
+        else if (
+            connection.Confirmed.GetValueOrDefault(answer.WatchId) is { Owner: { } watch } atMember
+            && atMember.Join(answer) is { } whole
+        )
         {
             // A proxy may answer a request for progress with a notification for each watch.
             if (whole is { Events.Count: 0, Canceled: false })
@@ -178,7 +189,11 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             connection.Confirm(atMember, answer.WatchId);
         if (atMember.Owner is not { } watch)
             return;
-        if (answer.Canceled && sender.Token.Mends(answer.CancelReason, connection.Token) && ++watch.TokenRefusals <= TokenRefusalsMax)
+        if (
+            answer.Canceled
+            && sender.Token.Mends(answer.CancelReason, connection.Token)
+            && ++watch.TokenRefusals <= TokenRefusalsMax
+        )
         {
             var token = new RefusedToken(connection.Token);
             _streams.Seal(token);
@@ -228,7 +243,9 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 if (!connection.RepeatsProgress)
                     return;
                 connection.AskForProgress();
-                blocked = connection.Progress.Waiting.FirstOrDefault(watch => watch.AtMember!.Start <= connection.Revision);
+                blocked = connection.Progress.Waiting.FirstOrDefault(watch =>
+                    watch.AtMember!.Start <= connection.Revision
+                );
                 if (blocked is null || StartingAfter(connection.Revision).Count == 0)
                     continue;
             }
@@ -238,7 +255,11 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
             lock (_streams.Gate)
             {
                 connection.Revision = Math.Max(connection.Revision, current?.Revision ?? 0);
-                foreach (var watch in current is not null && _connection == connection ? StartingAfter(connection.Revision) : [])
+                foreach (
+                    var watch in current is not null && _connection == connection
+                        ? StartingAfter(connection.Revision)
+                        : []
+                )
                 {
                     Remove(watch);
                     _streams.Place(watch, avoided: this);
@@ -247,7 +268,8 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         }
     }
 
-    private List<Subscription> StartingAfter(long revision) => [.. _watches.Where(watch => watch.AtMember?.Start > revision)];
+    private List<Subscription> StartingAfter(long revision) =>
+        [.. _watches.Where(watch => watch.AtMember?.Start > revision)];
 
     private void OnInterrupted(GrpcException? failure, bool isNew)
     {
@@ -256,8 +278,14 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         {
             next = _watches.Min(static watch => (long?)watch.Request.StartRevision);
             var time = sender.Options.Time;
-            foreach (var watch in _watches.Where(watch => watch.OutageTimeout is { } limit
-                && time.GetElapsedTime(watch.InterruptedAt ??= time.GetTimestamp()) >= limit).ToList())
+            foreach (
+                var watch in _watches
+                    .Where(watch =>
+                        watch.OutageTimeout is { } limit
+                        && time.GetElapsedTime(watch.InterruptedAt ??= time.GetTimestamp()) >= limit
+                    )
+                    .ToList()
+            )
             {
                 SharedStreams.Finish(watch, TooLong(watch, failure));
             }
@@ -268,7 +296,10 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     }
 
     private GrpcException TooLong(Subscription watch, GrpcException? last) =>
-        new(new GrpcStatus(StatusCode.Unavailable, $"the watch could not continue within {watch.OutageTimeout}"), inner: last)
+        new(
+            new GrpcStatus(StatusCode.Unavailable, $"the watch could not continue within {watch.OutageTimeout}"),
+            inner: last
+        )
         {
             Endpoint = last?.Endpoint,
             // A stream does not know which endpoint answered it.
@@ -299,11 +330,14 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     /// <summary>The state of one call to a member.</summary>
     private sealed class Connection(string? token)
     {
-        private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new() { SingleReader = true });
+        private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(
+            new() { SingleReader = true }
+        );
 
         public string? Token => token;
 
-        public CreateRequests Creates => field ??= new(create => _requests.Writer.TryWrite(new WatchRequest { CreateRequest = create }));
+        public CreateRequests Creates =>
+            field ??= new(create => _requests.Writer.TryWrite(new WatchRequest { CreateRequest = create }));
 
         public Dictionary<long, MemberWatch> Confirmed { get; } = [];
 
@@ -353,12 +387,14 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 await foreach (var request in _requests.Reader.ReadAllAsync().ConfigureAwait(false))
                     await call.WriteAsync(request).ConfigureAwait(false);
             }
-            catch (Exception ended) when (ended is GrpcException or OperationCanceledException or InvalidOperationException)
+            catch (Exception ended)
+                when (ended is GrpcException or OperationCanceledException or InvalidOperationException)
             {
                 // The reader gets the reason, after the answers that came before it.
             }
         }
 
-        private void Cancel(long id) => _requests.Writer.TryWrite(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = id } });
+        private void Cancel(long id) =>
+            _requests.Writer.TryWrite(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = id } });
     }
 }

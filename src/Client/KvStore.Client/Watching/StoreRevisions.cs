@@ -21,7 +21,7 @@ internal sealed class StoreRevisions(CallSender sender)
 
     public void OnRead(long revision)
     {
-        for (var highest = HighestRead; revision > highest;)
+        for (var highest = HighestRead; revision > highest; )
             highest = Interlocked.CompareExchange(ref _highestRead, revision, highest);
     }
 
@@ -37,7 +37,10 @@ internal sealed class StoreRevisions(CallSender sender)
             {
                 try
                 {
-                    _last = (Interlocked.Increment(ref _readsBegun), await ReadAsync(watch.Request).ConfigureAwait(false));
+                    _last = (
+                        Interlocked.Increment(ref _readsBegun),
+                        await ReadAsync(watch.Request).ConfigureAwait(false)
+                    );
                 }
                 catch (GrpcException away) when (away.IsPassing())
                 {
@@ -60,7 +63,9 @@ internal sealed class StoreRevisions(CallSender sender)
     private async Task<ResponseHeader> ReadAsync(WatchCreateRequest watched)
     {
         var request = new RangeRequest { Key = watched.Key.IsEmpty ? KeyRange.All.Key : watched.Key, CountOnly = true };
-        var answer = await sender.ReadAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser, CancellationToken.None).ConfigureAwait(false);
+        var answer = await sender
+            .ReadAsync("/etcdserverpb.KV/Range", request, RangeResponse.Parser, CancellationToken.None)
+            .ConfigureAwait(false);
         OnRead(answer.Header.Revision);
         return answer.Header;
     }

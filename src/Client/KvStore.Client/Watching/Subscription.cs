@@ -9,7 +9,9 @@ namespace KvStore.Client;
 /// </summary>
 internal sealed class Subscription(WatchCreateRequest request, bool requiresLeader, TimeSpan? outageTimeout)
 {
-    private readonly Channel<WaitingAnswer> _answers = Channel.CreateUnbounded<WaitingAnswer>(new() { SingleReader = true });
+    private readonly Channel<WaitingAnswer> _answers = Channel.CreateUnbounded<WaitingAnswer>(
+        new() { SingleReader = true }
+    );
     private bool _isConfirmed;
 
     /// <summary>Its start revision is the next one that the reader needs. Zero: from now on, and not confirmed yet.</summary>

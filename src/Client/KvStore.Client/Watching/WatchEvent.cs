@@ -16,10 +16,12 @@ public sealed record WatchEvent(WatchEventKind Kind, KvEntry Entry, KvEntry? Pre
     /// <summary>True if the key did not exist before.</summary>
     public bool IsCreation => Kind == WatchEventKind.Put && Entry.CreateRevision == Entry.ModRevision;
 
-    internal static WatchEvent Of(Event change) => new(
-        change.Type == Event.Types.EventType.Put ? WatchEventKind.Put : WatchEventKind.Delete,
-        KvEntry.Of(change.Kv),
-        KvEntry.OrNone(change.PrevKv));
+    internal static WatchEvent Of(Event change) =>
+        new(
+            change.Type == Event.Types.EventType.Put ? WatchEventKind.Put : WatchEventKind.Delete,
+            KvEntry.Of(change.Kv),
+            KvEntry.OrNone(change.PrevKv)
+        );
 }
 
 /// <summary>The kind of a change.</summary>
@@ -47,6 +49,9 @@ public sealed record WatchBatch(Revision Revision, IReadOnlyList<WatchEvent> Eve
         var events = new WatchEvent[answer.Events.Count];
         for (var i = 0; i < events.Length; i++)
             events[i] = WatchEvent.Of(answer.Events[i]);
-        return new WatchBatch(events is [.., var last] ? last.Entry.ModRevision : new Revision(answer.Header.Revision), events);
+        return new WatchBatch(
+            events is [.., var last] ? last.Entry.ModRevision : new Revision(answer.Header.Revision),
+            events
+        );
     }
 }

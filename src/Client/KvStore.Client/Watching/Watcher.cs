@@ -20,7 +20,13 @@ public sealed class Watcher
     private readonly TimeSpan? _outageTimeout;
     private volatile Subscription? _subscription;
 
-    internal Watcher(CallSender sender, KeyPrefix prefix, WatchCreateRequest request, bool requiresLeader, TimeSpan? outageTimeout)
+    internal Watcher(
+        CallSender sender,
+        KeyPrefix prefix,
+        WatchCreateRequest request,
+        bool requiresLeader,
+        TimeSpan? outageTimeout
+    )
     {
         _sender = sender;
         _prefix = prefix;
@@ -33,7 +39,9 @@ public sealed class Watcher
     /// Returns the server's answers. The first one is the confirmation (`created`). Ends after an answer with `canceled`, which contains the reason, such as a
     /// compacted revision or a missing permission.
     /// </summary>
-    public async IAsyncEnumerable<WatchResponse> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken = default)
+    public async IAsyncEnumerable<WatchResponse> ReadAllAsync(
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         CheckLength();
         using var end = new WaitEnd(cancellationToken, _sender.Disposed);
@@ -43,7 +51,7 @@ public sealed class Watcher
         try
         {
             _sender.Watches.Begin(watch);
-            for (var isCanceled = false; !isCanceled;)
+            for (var isCanceled = false; !isCanceled; )
             {
                 var next = await NextAsync(watch, end).ConfigureAwait(false);
                 (isCanceled, _request.StartRevision) = (next.Answer.Canceled, next.NextRevision);
@@ -75,16 +83,26 @@ public sealed class Watcher
             return new CompactedException(new Revision(answer.CompactRevision), answer.CancelReason);
         if (answer.CompactRevision != 0)
             return new CompactedException(new Revision(answer.CompactRevision));
-        var code = answer.CancelReason.Contains("permission denied", StringComparison.Ordinal) ? StatusCode.PermissionDenied : StatusCode.FailedPrecondition;
-        return _sender.Reachability.WithMissingPassword(new GrpcException(code, answer.CancelReason.Length > 0 ? answer.CancelReason : "etcdserver: watch canceled"));
+        var code = answer.CancelReason.Contains("permission denied", StringComparison.Ordinal)
+            ? StatusCode.PermissionDenied
+            : StatusCode.FailedPrecondition;
+        return _sender.Reachability.WithMissingPassword(
+            new GrpcException(code, answer.CancelReason.Length > 0 ? answer.CancelReason : "etcdserver: watch canceled")
+        );
     }
 
     /// <summary>A request that cannot be sent must not reach a shared stream. Its start revision may still grow, and it gets an ID.</summary>
     private void CheckLength()
     {
-        var longest = new WatchRequest { CreateRequest = new WatchCreateRequest(_request) { StartRevision = long.MaxValue, WatchId = long.MaxValue } };
+        var longest = new WatchRequest
+        {
+            CreateRequest = new WatchCreateRequest(_request) { StartRevision = long.MaxValue, WatchId = long.MaxValue },
+        };
         if ((longest.CalculateSize(), _sender.Options.SendBytesMax) is var (length, lengthMax) && length > lengthMax)
-            throw new GrpcException(StatusCode.ResourceExhausted, $"trying to send message larger than max ({length} vs. {lengthMax})");
+            throw new GrpcException(
+                StatusCode.ResourceExhausted,
+                $"trying to send message larger than max ({length} vs. {lengthMax})"
+            );
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -101,7 +119,10 @@ public sealed class Watcher
             }
 
             // The token completes the queue, so the wait needs no registration of its own.
-            if (!await watch.Answers.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false) && !end.Token.IsCancellationRequested)
+            if (
+                !await watch.Answers.WaitToReadAsync(CancellationToken.None).ConfigureAwait(false)
+                && !end.Token.IsCancellationRequested
+            )
                 throw watch.Failure ?? new ObjectDisposedException(typeof(KvClient).FullName);
         }
     }
@@ -138,7 +159,11 @@ public sealed record WatchOptions
     /// How long an interrupted watch tries to continue. The first attempt that fails after this time ends the watch with a <see cref="GrpcException"/>, which
     /// names the endpoints and the causes. Null: no limit.
     /// </summary>
-    public TimeSpan? OutageTimeout { get; init => field = value == Timeout.InfiniteTimeSpan ? null : value; }
+    public TimeSpan? OutageTimeout
+    {
+        get;
+        init => field = value == Timeout.InfiniteTimeSpan ? null : value;
+    }
 }
 
 /// <summary>
@@ -149,15 +174,17 @@ public sealed class CompactedException : Exception
 {
     /// <param name="compactRevision">The oldest available revision.</param>
     public CompactedException(Revision compactRevision)
-        : base($"etcdserver: mvcc: required revision has been compacted (the oldest is {compactRevision})") => CompactRevision = compactRevision;
+        : base($"etcdserver: mvcc: required revision has been compacted (the oldest is {compactRevision})") =>
+        CompactRevision = compactRevision;
 
     internal CompactedException(Revision current, string replacement)
         : base(replacement) => (CompactRevision, IsStoreReplaced) = (current, true);
 
     internal CompactedException(Revision current, Revision seen)
-        : this(current, ReplacedStore.Cancellation(new ResponseHeader { Revision = current.Value }, seen.Value).CancelReason)
-    {
-    }
+        : this(
+            current,
+            ReplacedStore.Cancellation(new ResponseHeader { Revision = current.Value }, seen.Value).CancelReason
+        ) { }
 
     /// <summary>The oldest available revision. If the store was replaced, its current revision.</summary>
     public Revision CompactRevision { get; }

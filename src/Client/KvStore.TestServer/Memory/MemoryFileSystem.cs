@@ -16,7 +16,12 @@ internal sealed class MemoryFileSystem : IFileSystem
     public bool Exists(string path) => _entries.ContainsKey(path);
 
     public IReadOnlyList<string> List(string directory) =>
-        [.. Below(directory).Select(path => path[(directory.Length + 1)..]).Where(static name => !name.Contains('/')).Order(StringComparer.Ordinal)];
+        [
+            .. Below(directory)
+                .Select(path => path[(directory.Length + 1)..])
+                .Where(static name => !name.Contains('/'))
+                .Order(StringComparer.Ordinal),
+        ];
 
     public void CreateDirectory(string path)
     {
@@ -50,11 +55,15 @@ internal sealed class MemoryFileSystem : IFileSystem
     }
 
     public IDisposable Lock(string path) =>
-        _locked.Add(path) ? new FileLock(_locked, path) : throw new StorageException(StorageFailure.Locked, $"{path}: the file is locked");
+        _locked.Add(path)
+            ? new FileLock(_locked, path)
+            : throw new StorageException(StorageFailure.Locked, $"{path}: the file is locked");
 
-    private List<string> Below(string directory) => [.. _entries.Keys.Where(path => path.StartsWith(directory + "/", StringComparison.Ordinal))];
+    private List<string> Below(string directory) =>
+        [.. _entries.Keys.Where(path => path.StartsWith(directory + "/", StringComparison.Ordinal))];
 
-    private static StorageException NotFound(string path) => new(StorageFailure.NotFound, $"{path}: no such file or directory");
+    private static StorageException NotFound(string path) =>
+        new(StorageFailure.NotFound, $"{path}: no such file or directory");
 
     private sealed class FileLock(HashSet<string> locked, string path) : IDisposable
     {

@@ -12,7 +12,8 @@ internal sealed class MemoryStores : IOrderedStoreProvider
 {
     private readonly Dictionary<string, Store> _stores = new(StringComparer.Ordinal);
 
-    public IOrderedStore Open(string directory) => _stores[directory] = new Store(this, FindClosed(directory)?.Content ?? Content.Empty) { IsOpen = true };
+    public IOrderedStore Open(string directory) =>
+        _stores[directory] = new Store(this, FindClosed(directory)?.Content ?? Content.Empty) { IsOpen = true };
 
     public void Destroy(string directory)
     {
@@ -20,9 +21,10 @@ internal sealed class MemoryStores : IOrderedStoreProvider
             _stores.Remove(directory);
     }
 
-    private Store? FindClosed(string directory) => _stores.TryGetValue(directory, out var store) && store.IsOpen
-        ? throw new StorageException(StorageFailure.Locked, $"{directory}: the store is already open")
-        : store;
+    private Store? FindClosed(string directory) =>
+        _stores.TryGetValue(directory, out var store) && store.IsOpen
+            ? throw new StorageException(StorageFailure.Locked, $"{directory}: the store is already open")
+            : store;
 
     private sealed record Pair(byte[] Key, byte[] Value)
     {
@@ -32,12 +34,17 @@ internal sealed class MemoryStores : IOrderedStoreProvider
     private sealed record Content(ImmutableSortedSet<Pair> Pairs, long Bytes)
     {
         public static Content Empty { get; } =
-            new(ImmutableSortedSet.Create<Pair>(Comparer<Pair>.Create(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key))), 0);
+            new(
+                ImmutableSortedSet.Create<Pair>(
+                    Comparer<Pair>.Create(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key))
+                ),
+                0
+            );
 
         public Content With(StoreBatch batch)
         {
             var (pairs, bytes) = (Pairs.ToBuilder(), Bytes);
-            for (var records = batch.Read(); records.MoveNext();)
+            for (var records = batch.Read(); records.MoveNext(); )
             {
                 var pair = new Pair(records.Key.ToArray(), records.Value.ToArray());
                 if (pairs.TryGetValue(pair, out var old) && pairs.Remove(old))
@@ -79,7 +86,11 @@ internal sealed class MemoryStores : IOrderedStoreProvider
         public IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive)
         {
             var now = Read();
-            return new Cursor(now.Pairs, now.CountBelow(fromInclusive), toExclusive.IsEmpty ? now.Pairs.Count : now.CountBelow(toExclusive));
+            return new Cursor(
+                now.Pairs,
+                now.CountBelow(fromInclusive),
+                toExclusive.IsEmpty ? now.Pairs.Count : now.CountBelow(toExclusive)
+            );
         }
 
         public void Flush() => ObjectDisposedException.ThrowIf(!IsOpen, this);

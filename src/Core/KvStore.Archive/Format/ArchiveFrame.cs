@@ -37,8 +37,14 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         bytes[6] = (byte)header.Kind;
         ReadOnlySpan<long> numbers =
         [
-            (long)header.History, header.Number, header.Span, (long)header.After.Value, (long)header.End.Index.Value,
-            (long)header.End.Mark, header.End.Revision.Value, ArchiveTimes.ToMicros(header.Time),
+            (long)header.History,
+            header.Number,
+            header.Span,
+            (long)header.After.Value,
+            (long)header.End.Index.Value,
+            (long)header.End.Mark,
+            header.End.Revision.Value,
+            ArchiveTimes.ToMicros(header.Time),
         ];
         for (var i = 0; i < numbers.Length; i++)
             BinaryPrimitives.WriteInt64BigEndian(bytes[(8 + (8 * i))..], numbers[i]);
@@ -50,7 +56,14 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
 
     /// <summary>The frames of an object, which must have these numbers in this order.</summary>
     /// <exception cref="ArchiveException">The object is cut, changed, newer than this release, or not the one that its name says.</exception>
-    public static List<ArchiveFrame> Split(string name, ReadOnlyMemory<byte> content, FrameKind kind, ulong history, long first, long last)
+    public static List<ArchiveFrame> Split(
+        string name,
+        ReadOnlyMemory<byte> content,
+        FrameKind kind,
+        ulong history,
+        long first,
+        long last
+    )
     {
         var frames = new List<ArchiveFrame>();
         for (var number = first; number <= last; number++)
@@ -68,9 +81,15 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
     }
 
     /// <summary>True if this segment is the one that was written after the other.</summary>
-    public bool Follows(ArchiveFrame before) => Header.Number == before.Header.Number + 1 && (Header.BeginsSpan
-        ? Header.Previous == default || Header.Previous == before.Hash
-        : Header.Previous == before.Hash && Header.Span == before.Header.Span && Header.After == before.Header.End.Index);
+    public bool Follows(ArchiveFrame before) =>
+        Header.Number == before.Header.Number + 1
+        && (
+            Header.BeginsSpan
+                ? Header.Previous == default || Header.Previous == before.Hash
+                : Header.Previous == before.Hash
+                    && Header.Span == before.Header.Span
+                    && Header.After == before.Header.End.Index
+        );
 
     private static ArchiveFrame ReadFirst(string name, ReadOnlyMemory<byte> content)
     {
@@ -89,22 +108,30 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
             throw ArchiveException.Damaged(name, "its SHA-256 hash does not match");
         // After the hash, so that damage is not taken for a newer format. Every version keeps the length and the hash in their places.
         if (BinaryPrimitives.ReadUInt16BigEndian(bytes[4..]) is not Version and var version)
-            throw new ArchiveException($"{name} has format version {version}, and this release reads version {Version}; use a newer release");
+            throw new ArchiveException(
+                $"{name} has format version {version}, and this release reads version {Version}; use a newer release"
+            );
         return new ArchiveFrame(name, ReadHeader(bytes), content[..(int)length]);
     }
 
-    private static FrameHeader ReadHeader(ReadOnlySpan<byte> bytes) => new()
-    {
-        Kind = (FrameKind)bytes[6],
-        History = (ulong)NumberAt(bytes, 8),
-        Number = NumberAt(bytes, 16),
-        Span = NumberAt(bytes, 24),
-        After = new LogIndex((ulong)NumberAt(bytes, 32)),
-        End = new ChangePoint(new LogIndex((ulong)NumberAt(bytes, 40)), (ulong)NumberAt(bytes, 48), new Revision(NumberAt(bytes, 56))),
-        Time = ArchiveTimes.FromMicros(NumberAt(bytes, 64)),
-        Previous = FrameHash.Read(bytes[PreviousAt..]),
-        KeyId = (ulong)NumberAt(bytes, KeyIdAt),
-    };
+    private static FrameHeader ReadHeader(ReadOnlySpan<byte> bytes) =>
+        new()
+        {
+            Kind = (FrameKind)bytes[6],
+            History = (ulong)NumberAt(bytes, 8),
+            Number = NumberAt(bytes, 16),
+            Span = NumberAt(bytes, 24),
+            After = new LogIndex((ulong)NumberAt(bytes, 32)),
+            End = new ChangePoint(
+                new LogIndex((ulong)NumberAt(bytes, 40)),
+                (ulong)NumberAt(bytes, 48),
+                new Revision(NumberAt(bytes, 56))
+            ),
+            Time = ArchiveTimes.FromMicros(NumberAt(bytes, 64)),
+            Previous = FrameHash.Read(bytes[PreviousAt..]),
+            KeyId = (ulong)NumberAt(bytes, KeyIdAt),
+        };
 
-    private static long NumberAt(ReadOnlySpan<byte> bytes, int offset) => BinaryPrimitives.ReadInt64BigEndian(bytes[offset..]);
+    private static long NumberAt(ReadOnlySpan<byte> bytes, int offset) =>
+        BinaryPrimitives.ReadInt64BigEndian(bytes[offset..]);
 }

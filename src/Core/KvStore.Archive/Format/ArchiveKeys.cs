@@ -32,22 +32,35 @@ public sealed class ArchiveKeys
             if (lines[i] is "" or ['#', ..])
                 continue;
             var key = new byte[KeyBytes];
-            var isKey = (Convert.FromHexString(lines[i], key, out _, out var length) == OperationStatus.Done && length == KeyBytes)
-                || (Convert.TryFromBase64String(lines[i], key, out length) && length == KeyBytes);
+            var isKey =
+                (
+                    Convert.FromHexString(lines[i], key, out _, out var length) == OperationStatus.Done
+                    && length == KeyBytes
+                ) || (Convert.TryFromBase64String(lines[i], key, out length) && length == KeyBytes);
             if (!isKey)
-                throw new FormatException($"line {i + 1} is not a key of 32 bytes; make one with `openssl rand -hex 32`");
-            keys.Add((BinaryPrimitives.ReadUInt64BigEndian(HMACSHA256.HashData(key, "kvstore archive key id"u8)) | 1, key));
+                throw new FormatException(
+                    $"line {i + 1} is not a key of 32 bytes; make one with `openssl rand -hex 32`"
+                );
+            keys.Add(
+                (BinaryPrimitives.ReadUInt64BigEndian(HMACSHA256.HashData(key, "kvstore archive key id"u8)) | 1, key)
+            );
         }
 
-        return keys.Count > 0 ? new ArchiveKeys(keys) : throw new FormatException("it has no key; make one with `openssl rand -hex 32`");
+        return keys.Count > 0
+            ? new ArchiveKeys(keys)
+            : throw new FormatException("it has no key; make one with `openssl rand -hex 32`");
     }
 
     public bool Has(ulong id) => _keys.Exists(known => known.Id == id);
 
     /// <exception cref="ArchiveException">No key has this ID. The name is that of the object which needs it.</exception>
-    internal byte[] Find(string name, ulong id) => _keys.Find(known => known.Id == id).Key ?? throw new ArchiveException(IsEmpty
-        ? $"{name} is encrypted, and no key file was given"
-        : $"{name} is encrypted with key {id:x16}, which is not in the key file");
+    internal byte[] Find(string name, ulong id) =>
+        _keys.Find(known => known.Id == id).Key
+        ?? throw new ArchiveException(
+            IsEmpty
+                ? $"{name} is encrypted, and no key file was given"
+                : $"{name} is encrypted with key {id:x16}, which is not in the key file"
+        );
 
     internal byte[] Derive(string name, ulong id, ReadOnlySpan<byte> salt)
     {

@@ -26,7 +26,8 @@ public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch
         return new ArchiveLineage(
             BinaryPrimitives.ReadUInt64BigEndian(value),
             BinaryPrimitives.ReadUInt64BigEndian(value[8..]),
-            new Revision(BinaryPrimitives.ReadInt64BigEndian(value[16..])));
+            new Revision(BinaryPrimitives.ReadInt64BigEndian(value[16..]))
+        );
     }
 
     internal static ArchiveLineage Read(ulong history, BodyReader fields)
@@ -47,7 +48,12 @@ public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch
 
     /// <summary>The lineage of a store that was opened with this one at a revision, and now belongs to a history.</summary>
     internal ArchiveLineage ContinuedAs(ulong history, Revision opened) =>
-        History == history || History == 0 ? this with { History = history } : new ArchiveLineage(history, History, opened);
+        History == history || History == 0
+            ? this with
+            {
+                History = history,
+            }
+            : new ArchiveLineage(history, History, opened);
 
     internal void Put(StoreBatch batch)
     {

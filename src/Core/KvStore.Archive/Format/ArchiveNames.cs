@@ -47,22 +47,33 @@ public static class ArchiveNames
     internal static string OfBase(ulong history, long resume, long span, ArchivePosition at, ulong id) =>
         $"{Folder(history, Bases)}/{resume:d16}-{span:d16}-{at.Index.Value:d20}-{at.Revision.Value:d20}-{Text(at.Time)}-{id:x16}";
 
-    internal static string OfPart(ulong history, ulong baseId, long number) => $"{Folder(history, Parts)}/{baseId:x16}-{number:d8}";
+    internal static string OfPart(ulong history, ulong baseId, long number) =>
+        $"{Folder(history, Parts)}/{baseId:x16}-{number:d8}";
 
     /// <summary>The empty object that says that a merged object, or an upload up to a part, is being deleted (AR-8).</summary>
     internal static string OfWithdrawal(ulong history, string name) => Moved(history, Withdrawn, name);
 
     /// <summary>The name that an object would have in another folder.</summary>
-    internal static string Moved(ulong history, string kind, string name) => Folder(history, kind) + name[name.LastIndexOf('/')..];
+    internal static string Moved(ulong history, string kind, string name) =>
+        Folder(history, kind) + name[name.LastIndexOf('/')..];
 
-    internal static ListedChanges? ReadChanges(ulong history, ListedObject listed) => Fields(listed) switch
-    {
-        [var only] when Number(only) is > 0 and var number && OfSegment(history, number) == listed.Name =>
-            new ListedChanges(listed.Name, listed.Bytes, number, number, End: null),
-        [var from, var to, var end] when (Number(from), Number(to)) is ( > 0 and var first, var last) && first <= last
-            && OfMerged(history, first, last, Time(end)) == listed.Name => new ListedChanges(listed.Name, listed.Bytes, first, last, Time(end)),
-        _ => null,
-    };
+    internal static ListedChanges? ReadChanges(ulong history, ListedObject listed) =>
+        Fields(listed) switch
+        {
+            [var only] when Number(only) is > 0 and var number && OfSegment(history, number) == listed.Name =>
+                new ListedChanges(listed.Name, listed.Bytes, number, number, End: null),
+            [var from, var to, var end]
+                when (Number(from), Number(to)) is (> 0 and var first, var last)
+                    && first <= last
+                    && OfMerged(history, first, last, Time(end)) == listed.Name => new ListedChanges(
+                listed.Name,
+                listed.Bytes,
+                first,
+                last,
+                Time(end)
+            ),
+            _ => null,
+        };
 
     internal static ListedBase? ReadBase(ulong history, ListedObject listed)
     {
@@ -70,23 +81,34 @@ public static class ArchiveNames
             return null;
         var at = new ArchivePosition(new LogIndex((ulong)Number(index)), new Revision(Number(revision)), Time(time));
         var found = new ListedBase(listed.Name, Number(resume), Number(span), at, Hex(id));
-        return found.Resume > 0 && OfBase(history, found.Resume, found.Span, at, found.Id) == listed.Name ? found : null;
+        return found.Resume > 0 && OfBase(history, found.Resume, found.Span, at, found.Id) == listed.Name
+            ? found
+            : null;
     }
 
     internal static (ulong BaseId, long Number)? ReadPart(ulong history, ListedObject listed) =>
-        Fields(listed) is [var id, var number] && OfPart(history, Hex(id), Number(number)) == listed.Name ? (Hex(id), Number(number)) : null;
+        Fields(listed) is [var id, var number] && OfPart(history, Hex(id), Number(number)) == listed.Name
+            ? (Hex(id), Number(number))
+            : null;
 
     private static string[] Fields(ListedObject listed) => listed.Name[(listed.Name.LastIndexOf('/') + 1)..].Split('-');
 
     private static string Text(DateTime time) => time.ToString(TimeFormat, CultureInfo.InvariantCulture);
 
-    private static long Number(string text) => long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : 0;
+    private static long Number(string text) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : 0;
 
     private static ulong Hex(string text) =>
         ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var number) ? number : 0;
 
     private static DateTime Time(string text) =>
-        DateTime.TryParseExact(text, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AdjustToUniversal | DateTimeStyles.AssumeUniversal, out var time)
+        DateTime.TryParseExact(
+            text,
+            TimeFormat,
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.AdjustToUniversal | DateTimeStyles.AssumeUniversal,
+            out var time
+        )
             ? time
             : default;
 }

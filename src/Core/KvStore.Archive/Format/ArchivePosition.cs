@@ -18,13 +18,16 @@ public static class ArchiveTimes
     private static readonly long MicrosMax = ToMicros(DateTime.MaxValue);
 
     /// <summary>RFC 3339, with every digit that is stored.</summary>
-    public static string Text(DateTime time) => time.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
+    public static string Text(DateTime time) =>
+        time.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
 
-    internal static long ToMicros(DateTime time) => Math.Max(0, (time - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+    internal static long ToMicros(DateTime time) =>
+        Math.Max(0, (time - DateTime.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 
     internal static DateTime FromMicros(long micros) =>
         DateTime.UnixEpoch.AddTicks(Math.Clamp(micros, 0, MicrosMax) * TimeSpan.TicksPerMicrosecond);
 
     /// <summary>The later of the two, as it would be read from an archive.</summary>
-    internal static DateTime Later(DateTime first, DateTime second) => FromMicros(ToMicros(first > second ? first : second));
+    internal static DateTime Later(DateTime first, DateTime second) =>
+        FromMicros(ToMicros(first > second ? first : second));
 }

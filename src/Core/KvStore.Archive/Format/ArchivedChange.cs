@@ -51,7 +51,14 @@ public sealed class ArchivedChange
             if (StoredRevisions.IsPair(rows.Key))
                 results.WriteMessageField(PairField, rows.Value);
             else if (ArchivedRecord.TableOf(rows.Key) is { } table)
-                ArchivedRecord.Write(results, RecordField, table, rows.Key, rows.Value, isDeleted: rows.Operation == StoreBatch.Operation.Delete);
+                ArchivedRecord.Write(
+                    results,
+                    RecordField,
+                    table,
+                    rows.Key,
+                    rows.Value,
+                    isDeleted: rows.Operation == StoreBatch.Operation.Delete
+                );
             else if (StoredRevisions.CompactionOf(rows.Key, rows.Value) is { } compacted)
                 results.WriteInt64Field(CompactedField, compacted.Value);
             if (results.WrittenCount > bytesMax)
@@ -116,20 +123,42 @@ public sealed class ArchivedChange
         {
             switch (fields.Field)
             {
-                case IndexField: change.At = change.At with { Index = new LogIndex((ulong)fields.Number) }; break;
-                case TimeField: change.At = change.At with { Time = ArchiveTimes.FromMicros(fields.Number) }; break;
-                case RevisionField: change.At = change.At with { Revision = new Revision(fields.Number) }; break;
-                case UserField: change.User = Encoding.UTF8.GetString(fields.Bytes.Span); break;
-                case PairField: change._versions.Add(new ArchivedVersion(default, fields.Bytes)); break;
-                case RecordField: change._records.Add(ArchivedRecord.Read(fields.Nested)); break;
-                case CompactedField: change.Compacted = new Revision(fields.Number); break;
-                case DatedLateField: change.IsDatedLate = fields.Number != 0; break;
-                default: throw fields.Unknown();
+                case IndexField:
+                    change.At = change.At with { Index = new LogIndex((ulong)fields.Number) };
+                    break;
+                case TimeField:
+                    change.At = change.At with { Time = ArchiveTimes.FromMicros(fields.Number) };
+                    break;
+                case RevisionField:
+                    change.At = change.At with { Revision = new Revision(fields.Number) };
+                    break;
+                case UserField:
+                    change.User = Encoding.UTF8.GetString(fields.Bytes.Span);
+                    break;
+                case PairField:
+                    change._versions.Add(new ArchivedVersion(default, fields.Bytes));
+                    break;
+                case RecordField:
+                    change._records.Add(ArchivedRecord.Read(fields.Nested));
+                    break;
+                case CompactedField:
+                    change.Compacted = new Revision(fields.Number);
+                    break;
+                case DatedLateField:
+                    change.IsDatedLate = fields.Number != 0;
+                    break;
+                default:
+                    throw fields.Unknown();
             }
         }
 
         for (var i = 0; i < change._versions.Count; i++)
-            change._versions[i] = (change._versions[i] with { Revision = new ItemRevision(change.At.Revision, i) }).Checked(fields);
+            change._versions[i] = (
+                change._versions[i] with
+                {
+                    Revision = new ItemRevision(change.At.Revision, i),
+                }
+            ).Checked(fields);
         if (change.Compacted < Revision.Zero || change.Compacted > change.At.Revision)
             throw fields.Invalid("a compaction has an invalid revision");
         return change;

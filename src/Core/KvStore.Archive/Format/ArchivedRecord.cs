@@ -4,7 +4,12 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>A lease, a user, a role, a limit or the state of authentication: its new value, or its deletion.</summary>
-public readonly record struct ArchivedRecord(RecordTable Table, ReadOnlyMemory<byte> Name, ReadOnlyMemory<byte> Value, bool IsDeleted)
+public readonly record struct ArchivedRecord(
+    RecordTable Table,
+    ReadOnlyMemory<byte> Name,
+    ReadOnlyMemory<byte> Value,
+    bool IsDeleted
+)
 {
     private const int TableField = 1;
     private const int NameField = 2;
@@ -12,15 +17,16 @@ public readonly record struct ArchivedRecord(RecordTable Table, ReadOnlyMemory<b
     private const int DeletedField = 4;
 
     /// <summary>The start of the table's keys in a member's store. Only this ties the format to the store's layout.</summary>
-    internal static ReadOnlySpan<byte> PrefixOf(RecordTable table) => table switch
-    {
-        RecordTable.Lease => StateTables.Leases,
-        RecordTable.User => StateTables.Users,
-        RecordTable.Role => StateTables.Roles,
-        RecordTable.Auth => StateTables.AuthState,
-        RecordTable.Limit => StateTables.Limits,
-        _ => StateTables.Orphans,
-    };
+    internal static ReadOnlySpan<byte> PrefixOf(RecordTable table) =>
+        table switch
+        {
+            RecordTable.Lease => StateTables.Leases,
+            RecordTable.User => StateTables.Users,
+            RecordTable.Role => StateTables.Roles,
+            RecordTable.Auth => StateTables.AuthState,
+            RecordTable.Limit => StateTables.Limits,
+            _ => StateTables.Orphans,
+        };
 
     /// <summary>Null for the rows that are not archived as records: keys, members, alarms and the store's own notes.</summary>
     internal static RecordTable? TableOf(ReadOnlySpan<byte> storeKey)
@@ -35,7 +41,14 @@ public readonly record struct ArchivedRecord(RecordTable Table, ReadOnlyMemory<b
     }
 
     /// <summary>Appends a row of the store as a field of a body.</summary>
-    internal static void Write(ByteWriter body, int field, RecordTable table, ReadOnlySpan<byte> storeKey, ReadOnlySpan<byte> value, bool isDeleted)
+    internal static void Write(
+        ByteWriter body,
+        int field,
+        RecordTable table,
+        ReadOnlySpan<byte> storeKey,
+        ReadOnlySpan<byte> value,
+        bool isDeleted
+    )
     {
         var name = storeKey[PrefixOf(table).Length..];
         body.WriteTag(field, Wire.WireType.LengthDelimited);
@@ -57,7 +70,10 @@ public readonly record struct ArchivedRecord(RecordTable Table, ReadOnlyMemory<b
             record = fields.Field switch
             {
                 TableField when fields.Number is >= (int)RecordTable.Lease and <= (int)RecordTable.MissingLease =>
-                    record with { Table = (RecordTable)fields.Number },
+                    record with
+                    {
+                        Table = (RecordTable)fields.Number,
+                    },
                 NameField => record with { Name = fields.Bytes },
                 ValueField => record with { Value = fields.Bytes },
                 DeletedField => record with { IsDeleted = fields.Number != 0 },
@@ -68,16 +84,17 @@ public readonly record struct ArchivedRecord(RecordTable Table, ReadOnlyMemory<b
         return record.IsValid() ? record : throw fields.Invalid("a lease, user, role or limit is invalid");
     }
 
-    private bool IsValid() => Table switch
-    {
-        RecordTable.Lease => IsDeleted ? Name.Length == sizeof(long) : StateTables.IsLease(Name.Span, Value.Span),
-        RecordTable.User => IsDeleted || StateTables.IsUser(Name.Span, Value.Span),
-        RecordTable.Role => IsDeleted || StateTables.IsRole(Name.Span, Value.Span),
-        RecordTable.Auth => Name.IsEmpty && Value.Length == 1 + sizeof(ulong),
-        RecordTable.Limit => IsDeleted || LimitTable.IsRecord(Name.Span, Value.Span),
-        RecordTable.MissingLease => Name.Length == sizeof(long),
-        _ => false,
-    };
+    private bool IsValid() =>
+        Table switch
+        {
+            RecordTable.Lease => IsDeleted ? Name.Length == sizeof(long) : StateTables.IsLease(Name.Span, Value.Span),
+            RecordTable.User => IsDeleted || StateTables.IsUser(Name.Span, Value.Span),
+            RecordTable.Role => IsDeleted || StateTables.IsRole(Name.Span, Value.Span),
+            RecordTable.Auth => Name.IsEmpty && Value.Length == 1 + sizeof(ulong),
+            RecordTable.Limit => IsDeleted || LimitTable.IsRecord(Name.Span, Value.Span),
+            RecordTable.MissingLease => Name.Length == sizeof(long),
+            _ => false,
+        };
 }
 
 /// <summary>The numbers are part of the format.</summary>

@@ -28,7 +28,10 @@ public readonly record struct ArchivedVersion(ItemRevision Revision, ReadOnlyMem
     /// <summary>Appends a version as a field of a part.</summary>
     internal static void Write(ByteWriter body, int field, ItemRevision revision, ReadOnlySpan<byte> pair)
     {
-        var numbers = 1 + Wire.VarintSize((ulong)revision.Main.Value) + (revision.Sub == 0 ? 0 : 1 + Wire.VarintSize((ulong)revision.Sub));
+        var numbers =
+            1
+            + Wire.VarintSize((ulong)revision.Main.Value)
+            + (revision.Sub == 0 ? 0 : 1 + Wire.VarintSize((ulong)revision.Sub));
         body.WriteTag(field, Wire.WireType.LengthDelimited);
         body.WriteVarint((ulong)(numbers + ArchivedRecord.FieldBytes(pair)));
         body.WriteInt64Field(MainField, revision.Main.Value);

@@ -39,14 +39,22 @@ internal sealed record BaseManifest(List<FrameHash> Parts, Revision Compacted, R
         {
             switch (fields.Field)
             {
-                case PartField when fields.Bytes.Length == FrameHash.Bytes: manifest.Parts.Add(FrameHash.Read(fields.Bytes.Span)); break;
-                case CompactedField: manifest = manifest with { Compacted = new Revision(fields.Number) }; break;
-                case SweptField: manifest = manifest with { Swept = new Revision(fields.Number) }; break;
-                default: throw fields.Unknown();
+                case PartField when fields.Bytes.Length == FrameHash.Bytes:
+                    manifest.Parts.Add(FrameHash.Read(fields.Bytes.Span));
+                    break;
+                case CompactedField:
+                    manifest = manifest with { Compacted = new Revision(fields.Number) };
+                    break;
+                case SweptField:
+                    manifest = manifest with { Swept = new Revision(fields.Number) };
+                    break;
+                default:
+                    throw fields.Unknown();
             }
         }
 
-        var isOrdered = Revision.Zero <= manifest.Swept && manifest.Swept <= manifest.Compacted && manifest.Compacted <= current;
+        var isOrdered =
+            Revision.Zero <= manifest.Swept && manifest.Swept <= manifest.Compacted && manifest.Compacted <= current;
         return isOrdered ? manifest : throw fields.Invalid("a compaction has an invalid revision");
     }
 }

@@ -19,7 +19,10 @@ internal sealed record BasePart(List<ArchivedVersion> Versions, List<ArchivedRec
                 continue;
             }
 
-            var version = fields.Field == BaseManifest.VersionField ? ArchivedVersion.Read(fields.Nested) : throw fields.Unknown();
+            var version =
+                fields.Field == BaseManifest.VersionField
+                    ? ArchivedVersion.Read(fields.Nested)
+                    : throw fields.Unknown();
             if (version.Revision <= last || version.Revision.Main > current)
                 throw fields.Invalid("its revisions are out of order");
             last = version.Revision;

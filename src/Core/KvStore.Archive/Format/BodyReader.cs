@@ -40,5 +40,6 @@ internal struct BodyReader(string source, ReadOnlyMemory<byte> message)
 
     public readonly ArchiveException Invalid(string how) => ArchiveException.Damaged(source, how);
 
-    public readonly ArchiveException Unknown() => new($"{source} has data of a kind that this release does not know; use a newer release");
+    public readonly ArchiveException Unknown() =>
+        new($"{source} has data of a kind that this release does not know; use a newer release");
 }

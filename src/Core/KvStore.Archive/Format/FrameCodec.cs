@@ -30,12 +30,23 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
     /// <param name="plain">The body.</param>
     /// <param name="keys">The first one encrypts, if there is one.</param>
     /// <param name="random">Numbers that nobody can predict, for the salt.</param>
-    public ArchiveFrame Seal(string name, FrameHeader header, ReadOnlySpan<byte> plain, ArchiveKeys keys, Func<ulong> random)
+    public ArchiveFrame Seal(
+        string name,
+        FrameHeader header,
+        ReadOnlySpan<byte> plain,
+        ArchiveKeys keys,
+        Func<ulong> random
+    )
     {
         header = header with { KeyId = keys.CurrentId };
         _result.Clear(keptBytesMax);
-        var bytes = _result.GetSpan(ArchiveFrame.HeaderBytes + Compressor.GetCompressBound(plain.Length) + TagBytes + FrameHash.Bytes);
-        var packed = bytes.Slice(ArchiveFrame.HeaderBytes, (_compressor ??= new(CompressionLevel)).Wrap(plain, bytes[ArchiveFrame.HeaderBytes..]));
+        var bytes = _result.GetSpan(
+            ArchiveFrame.HeaderBytes + Compressor.GetCompressBound(plain.Length) + TagBytes + FrameHash.Bytes
+        );
+        var packed = bytes.Slice(
+            ArchiveFrame.HeaderBytes,
+            (_compressor ??= new(CompressionLevel)).Wrap(plain, bytes[ArchiveFrame.HeaderBytes..])
+        );
         var end = ArchiveFrame.HeaderBytes + packed.Length + (keys.IsEmpty ? 0 : TagBytes);
         ArchiveFrame.WriteHeader(bytes, header, plain.Length, end - ArchiveFrame.HeaderBytes);
         if (!keys.IsEmpty)
@@ -57,12 +68,17 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
     {
         // Otherwise anybody who can write to the store could add changes to an encrypted archive.
         if (frame.Header.KeyId == 0 && !keys.IsEmpty)
-            throw new ArchiveException($"{frame.Source} is not encrypted; for moments before the archive got a key, leave out the key file");
+            throw new ArchiveException(
+                $"{frame.Source} is not encrypted; for moments before the archive got a key, leave out the key file"
+            );
         var packed = frame.Header.KeyId == 0 ? frame.Body : Decrypt(frame, keys);
         try
         {
-            if (frame.PlainBytes > Array.MaxLength || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes
-                || (frame.PlainBytes > BelievedBytes && !Holds(packed, frame.PlainBytes)))
+            if (
+                frame.PlainBytes > Array.MaxLength
+                || Decompressor.GetDecompressedSize(packed) != frame.PlainBytes
+                || (frame.PlainBytes > BelievedBytes && !Holds(packed, frame.PlainBytes))
+            )
             {
                 throw ArchiveException.Damaged(frame.Source, "its body has the wrong length");
             }
@@ -97,21 +113,29 @@ internal sealed class FrameCodec(int keptBytesMax) : IDisposable
             status = decompressor.UnwrapStream(packed, piece, out var read, out var written);
             packed = packed[read..];
             plainBytes -= written;
-        }
-        while (status == OperationStatus.DestinationTooSmall && plainBytes >= 0);
+        } while (status == OperationStatus.DestinationTooSmall && plainBytes >= 0);
         return status == OperationStatus.Done && plainBytes == 0;
     }
 
     private ReadOnlySpan<byte> Decrypt(ArchiveFrame frame, ArchiveKeys keys)
     {
         var header = frame.Bytes.Span[..ArchiveFrame.HeaderBytes];
-        using var cipher = new AesGcm(keys.Derive(frame.Source, frame.Header.KeyId, header.Slice(ArchiveFrame.SaltAt, ArchiveFrame.SaltBytes)), TagBytes);
+        using var cipher = new AesGcm(
+            keys.Derive(frame.Source, frame.Header.KeyId, header.Slice(ArchiveFrame.SaltAt, ArchiveFrame.SaltBytes)),
+            TagBytes
+        );
         if (frame.Body.Length < TagBytes)
             throw ArchiveException.Damaged(frame.Source, "its body has the wrong length");
         _decrypted.Clear(keptBytesMax);
         try
         {
-            cipher.Decrypt(Nonce, frame.Body[..^TagBytes], frame.Body[^TagBytes..], _decrypted.Take(frame.Body.Length - TagBytes), header);
+            cipher.Decrypt(
+                Nonce,
+                frame.Body[..^TagBytes],
+                frame.Body[^TagBytes..],
+                _decrypted.Take(frame.Body.Length - TagBytes),
+                header
+            );
             return _decrypted.WrittenSpan;
         }
         catch (AuthenticationTagMismatchException)

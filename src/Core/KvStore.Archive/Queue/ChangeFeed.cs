@@ -22,7 +22,8 @@ namespace KvStore.Archive;
 /// <param name="options">The size of the queue.</param>
 /// <param name="directory">The place of its files.</param>
 /// <param name="wallClock">The date and time in UTC. Any thread.</param>
-public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock) : IChangeObserver
+public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
+    : IChangeObserver
 {
     private const int StoredBytes = 3 * sizeof(ulong);
 
@@ -53,7 +54,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     }
 
     /// <summary>The ID that the cluster archives under: that of its history, unless it has left that one to a copy. Any thread.</summary>
-    public ulong History => ClusterHistory is var cluster && _branch is { } branch && branch.History == cluster ? branch.Id : cluster;
+    public ulong History =>
+        ClusterHistory is var cluster && _branch is { } branch && branch.History == cluster ? branch.Id : cluster;
 
     /// <summary>Asks for a step of the queue before its time. It must not block.</summary>
     public Action WakeQueue { get; set; } = static () => { };
@@ -77,13 +79,24 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     public void OnStore(IOrderedStore store, LogIndex applied, Revision current)
     {
         var stored = new ByteWriter(StoredBytes);
-        (_last, _terms, _storedTerms) = (new ChangePoint(applied, 0, current), new TermEnds(MetaRecords.ReadConsistent(store).Term, []), null);
-        if (store.TryGet(StoreKey, stored) && stored.WrittenSpan is { Length: StoredBytes } value
-            && BinaryPrimitives.ReadUInt64BigEndian(value) == applied.Value && TermEnds.Load(store) is { } terms)
+        (_last, _terms, _storedTerms) = (
+            new ChangePoint(applied, 0, current),
+            new TermEnds(MetaRecords.ReadConsistent(store).Term, []),
+            null
+        );
+        if (
+            store.TryGet(StoreKey, stored)
+            && stored.WrittenSpan is { Length: StoredBytes } value
+            && BinaryPrimitives.ReadUInt64BigEndian(value) == applied.Value
+            && TermEnds.Load(store) is { } terms
+        )
         {
             _terms = _storedTerms = terms;
             _last = new ChangePoint(
-                new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value[8..])), BinaryPrimitives.ReadUInt64BigEndian(value[16..]), current);
+                new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value[8..])),
+                BinaryPrimitives.ReadUInt64BigEndian(value[16..]),
+                current
+            );
         }
 
         _opened = new Opening(ArchiveLineage.Load(store), current);
@@ -111,17 +124,22 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 
         var isCommand = CommandFields.TryRead(entry.Data.Span, out var command);
         Check.That(isCommand, "only a command changes keys, leases, users or limits");
-        Check.That(entry.Index > _last.Index && revision >= _last.Revision, "changes come in the order of the log, and their revisions never fall");
+        Check.That(
+            entry.Index > _last.Index && revision >= _last.Revision,
+            "changes come in the order of the log, and their revisions never fall"
+        );
         ArchivedChange.WriteUser(_results, command.Caller);
         // Request IDs begin at a random number in each run of a member.
-        var entryMark = (uint)(((command.Request.Value + entry.Term.Value + (entry.Index.Value << 24)) * Scatter) >> 32) | 1;
+        var entryMark =
+            (uint)(((command.Request.Value + entry.Term.Value + (entry.Index.Value << 24)) * Scatter) >> 32) | 1;
         var termMark = _last.TermMark;
         if (entry.Term != _terms.Current)
             (_terms, termMark) = (_terms.Begin(entry.Term, _last), entryMark);
         var point = new ChangePoint(entry.Index, ((ulong)termMark << 32) | entryMark, revision);
-        var change = command.Micros > 0
-            ? new QueuedChange(_last, point, command.Micros, _results.WrittenCount, ChangeTraits.None)
-            : new QueuedChange(_last, point, NowMicros, _results.WrittenCount, ChangeTraits.IsDatedLate);
+        var change =
+            command.Micros > 0
+                ? new QueuedChange(_last, point, command.Micros, _results.WrittenCount, ChangeTraits.None)
+                : new QueuedChange(_last, point, NowMicros, _results.WrittenCount, ChangeTraits.IsDatedLate);
         Enqueue(change, isWhole, rows);
         _last = point;
     }
@@ -160,7 +178,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         history == _branch?.Id ? new ArchiveLineage(history, 0, Revision.Zero) : _opened.As(history);
 
     /// <summary>True if the history has had segments at this URL, in this run or an earlier one. Any thread.</summary>
-    internal bool WasArchivedHere(ulong history) => new HistoryNote(history, options.UrlHash) is var here && (_place == here || directory.HasPlace(here));
+    internal bool WasArchivedHere(ulong history) =>
+        new HistoryNote(history, options.UrlHash) is var here && (_place == here || directory.HasPlace(here));
 
     /// <summary>The next batch stores that, and snapshots pass it on. A file covers the time until the store is flushed. The writer's thread only.</summary>
     internal void NoteArchivedHere(ulong history)
@@ -180,7 +199,10 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
             StepQueueHere();
         if (isWhole)
             Queue.Ring.TryAdd(change, _results.WrittenSpan);
-        else if (Queue.Ring.HasRoomFor(QueuedChange.HeadBytes) && LargeChange.TryWrite(directory, change, _results, laterRows, Queue.RoomBytes) is { } large)
+        else if (
+            Queue.Ring.HasRoomFor(QueuedChange.HeadBytes)
+            && LargeChange.TryWrite(directory, change, _results, laterRows, Queue.RoomBytes) is { } large
+        )
             Queue.Ring.TryAdd(large with { Flags = ChangeTraits.HasOwnFile }, []);
         // During an outage, a kill must not find a change in the flushed store that is not in the files.
         if (_needs.IsBehind || Queue.Ring.UsedBytes > options.QueueBytes / 8)
@@ -191,7 +213,11 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 
     private void FollowBranch(in LogEntry entry)
     {
-        if (entry.Kind != LogEntryKind.Command || !CommandFields.TryRead(entry.Data.Span, out var command) || command.Kind != CommandKind.MemberAttributes)
+        if (
+            entry.Kind != LogEntryKind.Command
+            || !CommandFields.TryRead(entry.Data.Span, out var command)
+            || command.Kind != CommandKind.MemberAttributes
+        )
             return;
         try
         {

@@ -12,7 +12,8 @@ namespace KvStore.Archive;
 /// After a crash, the member applies the entries after its store's last flush again. So the files must have the earlier changes. They get each
 /// within a step, and are synced only while changes wait for more than a moment: otherwise they are removed before the system writes them.
 /// </remarks>
-internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock) : IDisposable
+internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
+    : IDisposable
 {
     /// <summary>How often the free space is asked for, as <see cref="DiskSpace.SpareBytes"/> demands.</summary>
     private static readonly TimeSpan MeasureInterval = TimeSpan.FromSeconds(1);
@@ -56,7 +57,12 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
         {
             _files.Close();
             Volatile.Write(ref _room, 0);
-            _view = _view with { Files = [.. _files.All], TimeLeft = TimeSpan.Zero, Problem = $"cannot keep changes on this member's disk: {failed.Message}" };
+            _view = _view with
+            {
+                Files = [.. _files.All],
+                TimeLeft = TimeSpan.Zero,
+                Problem = $"cannot keep changes on this member's disk: {failed.Message}",
+            };
         }
         finally
         {
@@ -118,18 +124,22 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
         var disk = directory.Files.SpaceOf(directory.Path);
         // A disk without spare space must still pass changes on to an archive that works.
         var least = Math.Min(options.QueueBytes, (disk.FreeBytes / 8) + (_files.Bytes / 8));
-        _limit = Math.Min(options.QueueFileBytesMax, Math.Max(least, disk.SpareBytes(_files.Bytes, options.LogSegmentBytes, storeFileBytes)));
+        _limit = Math.Min(
+            options.QueueFileBytesMax,
+            Math.Max(least, disk.SpareBytes(_files.Bytes, options.LogSegmentBytes, storeFileBytes))
+        );
         var (seconds, offered) = ((now - _measured.At).TotalSeconds, Ring.End);
         // The mean of about ten seconds.
         if (seconds > 0)
-            _bytesPerSecond += (((offered - _measured.Offered) / seconds) - _bytesPerSecond) * Math.Min(seconds / 10, 1);
+            _bytesPerSecond +=
+                (((offered - _measured.Offered) / seconds) - _bytesPerSecond) * Math.Min(seconds / 10, 1);
         _measured = (now, offered);
     }
 
     /// <summary>False if the files have no room for the rest. When the ring is full, too, the newest changes are lost.</summary>
     private bool Drain(QueueNeeds needs)
     {
-        for (var end = Ring.End; Ring.Start < end;)
+        for (var end = Ring.End; Ring.Start < end; )
         {
             var first = Ring.HeadAt(Ring.Start);
             if (first.Flags.HasFlag(ChangeTraits.HasOwnFile))
@@ -148,7 +158,10 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
 
             if (_files.OpenBytes >= options.SegmentBytesMax)
                 _files.Close();
-            Append(first, Math.Min(end, Ring.Start + Math.Min(_limit - _files.Bytes, options.SegmentBytesMax - _files.OpenBytes)));
+            Append(
+                first,
+                Math.Min(end, Ring.Start + Math.Min(_limit - _files.Bytes, options.SegmentBytesMax - _files.OpenBytes))
+            );
         }
 
         return true;
@@ -177,19 +190,32 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     {
         // The writer would take a change for lost that is up to the head, and still in the ring.
         if (isFull && Ring.HeadAt(Ring.Start) is var next && next.Point.Index <= head.Last.Index)
-            (head, now) = (head with { Last = next.Previous, Applied = next.Previous.Index }, ArchiveTimes.FromMicros(next.Micros));
+            (head, now) = (
+                head with
+                {
+                    Last = next.Previous,
+                    Applied = next.Previous.Index,
+                },
+                ArchiveTimes.FromMicros(next.Micros)
+            );
         var waiting = 0L;
         foreach (var file in _files.All)
             waiting += file.Last > archived ? file.Length : 0;
         var room = Math.Max(_limit - waiting, 0);
         Volatile.Write(ref _room, room);
-        var files = _view.Files.Length == _files.All.Count && (_view.Files is [] || (_view.Files[0], _view.Files[^1]) == (_files.All[0], _files.All[^1]))
-            ? _view.Files
-            : [.. _files.All];
+        var files =
+            _view.Files.Length == _files.All.Count
+            && (_view.Files is [] || (_view.Files[0], _view.Files[^1]) == (_files.All[0], _files.All[^1]))
+                ? _view.Files
+                : [.. _files.All];
         _view = new QueueView(files, head, now)
         {
             WaitingBytes = waiting,
-            TimeLeft = isFull ? TimeSpan.Zero : TimeSpan.FromSeconds(Math.Min(room / Math.Max(_bytesPerSecond, 1), QueueView.TimeLeftMax.TotalSeconds)),
+            TimeLeft = isFull
+                ? TimeSpan.Zero
+                : TimeSpan.FromSeconds(
+                    Math.Min(room / Math.Max(_bytesPerSecond, 1), QueueView.TimeLeftMax.TotalSeconds)
+                ),
         };
     }
 }

@@ -35,8 +35,13 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
             return FeedState.Behind;
         var previous = next?.Previous ?? Head.Last;
         if (previous.Index > end.Index)
-            return Head.Last.Revision < end.Revision || Head.Terms.Excludes(end, Head.Last) ? FeedState.Differs : FeedState.Gap;
-        var isSame = previous.Index == end.Index ? previous.EntryMark == end.EntryMark || previous.Mark == 0 || end.Mark == 0 : end.Mark == 0;
+            return Head.Last.Revision < end.Revision || Head.Terms.Excludes(end, Head.Last)
+                ? FeedState.Differs
+                : FeedState.Gap;
+        var isSame =
+            previous.Index == end.Index
+                ? previous.EntryMark == end.EntryMark || previous.Mark == 0 || end.Mark == 0
+                : end.Mark == 0;
         if (!isSame || previous.Revision != end.Revision)
             return FeedState.Differs;
         if (next is not { } change)
@@ -49,7 +54,11 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     public bool HasWaiting(long bytes)
     {
         var waiting = -_next.Offset;
-        for (var place = _view.Files.Length - 1; place >= 0 && waiting < bytes && _view.Files[place].First >= _next.File.First; place--)
+        for (
+            var place = _view.Files.Length - 1;
+            place >= 0 && waiting < bytes && _view.Files[place].First >= _next.File.First;
+            place--
+        )
             waiting += _view.Files[place].Length;
         return waiting >= bytes;
     }
@@ -64,8 +73,17 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
             if (change.Previous.Index > end.Index || (length > 0 && length + change.ResultBytes > bytesMax))
                 break;
             // The clocks of leaders differ, and one may be set back.
-            var position = new ArchivePosition(change.Point.Index, change.Point.Revision, ArchiveTimes.Later(time, ArchiveTimes.FromMicros(change.Micros)));
-            var results = ArchivedChange.Begin(body, position, change.Flags.HasFlag(ChangeTraits.IsDatedLate), change.ResultBytes);
+            var position = new ArchivePosition(
+                change.Point.Index,
+                change.Point.Revision,
+                ArchiveTimes.Later(time, ArchiveTimes.FromMicros(change.Micros))
+            );
+            var results = ArchivedChange.Begin(
+                body,
+                position,
+                change.Flags.HasFlag(ChangeTraits.IsDatedLate),
+                change.ResultBytes
+            );
             if (!_reader.TryReadResults(at.File, at.Offset, change, results))
             {
                 body.TruncateTo(length);
@@ -76,7 +94,15 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
             (end, time) = (change.Point, position.Time);
         }
 
-        return body.WrittenCount == 0 ? null : before with { Number = before.Number + 1, After = before.End.Index, End = end, Time = time };
+        return body.WrittenCount == 0
+            ? null
+            : before with
+            {
+                Number = before.Number + 1,
+                After = before.End.Index,
+                End = end,
+                Time = time,
+            };
     }
 
     /// <summary>Gives up the first change that is not archived, if it is larger than this. That leaves a gap.</summary>

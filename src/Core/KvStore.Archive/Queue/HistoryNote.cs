@@ -13,7 +13,10 @@ internal sealed record HistoryNote(ulong History, ulong Id)
     {
         var stored = new ByteWriter(StoredBytes);
         return store.TryGet(key, stored) && stored.WrittenSpan is { Length: StoredBytes } value
-            ? new HistoryNote(BinaryPrimitives.ReadUInt64BigEndian(value), BinaryPrimitives.ReadUInt64BigEndian(value[sizeof(ulong)..]))
+            ? new HistoryNote(
+                BinaryPrimitives.ReadUInt64BigEndian(value),
+                BinaryPrimitives.ReadUInt64BigEndian(value[sizeof(ulong)..])
+            )
             : null;
     }
 

@@ -15,12 +15,22 @@ internal static class LargeChange
     /// <param name="results">Has the first piece, and takes the others.</param>
     /// <param name="rows">The rows after the first piece.</param>
     /// <param name="bytesMax">The free space in the queue.</param>
-    public static QueuedChange? TryWrite(QueueDirectory directory, QueuedChange change, ByteWriter results, StoreBatch.Reader rows, long bytesMax)
+    public static QueuedChange? TryWrite(
+        QueueDirectory directory,
+        QueuedChange change,
+        ByteWriter results,
+        StoreBatch.Reader rows,
+        long bytesMax
+    )
     {
         var path = directory.PathOf(change.Point.Index);
         try
         {
-            if (results.WrittenCount <= bytesMax && TryWrite(directory.Files, path, change, results, rows, Math.Min(bytesMax, Array.MaxLength / 2)) is { } written)
+            if (
+                results.WrittenCount <= bytesMax
+                && TryWrite(directory.Files, path, change, results, rows, Math.Min(bytesMax, Array.MaxLength / 2))
+                    is { } written
+            )
                 return written;
         }
         catch (StorageException)
@@ -32,7 +42,14 @@ internal static class LargeChange
         return null;
     }
 
-    private static QueuedChange? TryWrite(IFileSystem files, string path, QueuedChange change, ByteWriter results, StoreBatch.Reader rows, long bytesMax)
+    private static QueuedChange? TryWrite(
+        IFileSystem files,
+        string path,
+        QueuedChange change,
+        ByteWriter results,
+        StoreBatch.Reader rows,
+        long bytesMax
+    )
     {
         using var file = files.Create(path);
         var (length, sum, pieceBytes) = (0, 0u, results.WrittenCount / 2);

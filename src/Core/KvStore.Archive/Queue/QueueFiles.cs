@@ -7,7 +7,8 @@ namespace KvStore.Archive;
 /// <summary>The directory of a member's queue. Each file has changes in a row, and is named by the index of its first.</summary>
 public sealed record QueueDirectory(IFileSystem Files, string Path)
 {
-    public static QueueDirectory Of(IFileSystem files, Node.NodeOptions member) => new(files, member.MemberDirectory + "/archive-queue");
+    public static QueueDirectory Of(IFileSystem files, Node.NodeOptions member) =>
+        new(files, member.MemberDirectory + "/archive-queue");
 
     internal string PathOf(LogIndex first) => string.Create(CultureInfo.InvariantCulture, $"{Path}/{first.Value:d20}");
 
@@ -75,7 +76,10 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         directory.Files.CreateDirectory(directory.Path);
         foreach (var name in directory.Files.List(directory.Path))
         {
-            if (!ulong.TryParse(name, NumberStyles.None, CultureInfo.InvariantCulture, out var number) || new LogIndex(number) is not { Value: > 0 } first)
+            if (
+                !ulong.TryParse(name, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+                || new LogIndex(number) is not { Value: > 0 } first
+            )
                 continue;
             if (first > applied)
             {
@@ -156,7 +160,10 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
 
     private void Add(QueueFile file)
     {
-        Check.That(file.First <= file.Last && (_all.Count == 0 || _all[^1].Last < file.First), "the files of a queue have rising indexes");
+        Check.That(
+            file.First <= file.Last && (_all.Count == 0 || _all[^1].Last < file.First),
+            "the files of a queue have rising indexes"
+        );
         _all.Add(file);
         Bytes += file.Length;
         _unsyncedFrom ??= file.First;

@@ -22,7 +22,12 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
     public QueuedChange? HeadAt(in QueueFile file, long offset)
     {
         Span<byte> head = stackalloc byte[QueuedChange.HeadBytes];
-        return TryRead(file, offset, head) && QueuedChange.Read(head) is { IsIntact: true } change && offset + change.Bytes <= file.Length ? change : null;
+        return
+            TryRead(file, offset, head)
+            && QueuedChange.Read(head) is { IsIntact: true } change
+            && offset + change.Bytes <= file.Length
+            ? change
+            : null;
     }
 
     /// <summary>False if the file has gone or is damaged there.</summary>
@@ -59,10 +64,14 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
             if (offset < _windowStart || offset + bytes.Length > _windowStart + _windowLength)
             {
                 _windowLength = 0;
-                (_windowStart, _windowLength) = (offset, _open.Value.File.ReadAt(offset, _window.AsSpan(0, (int)Math.Min(WindowBytes, file.Length - offset))));
+                (_windowStart, _windowLength) = (
+                    offset,
+                    _open.Value.File.ReadAt(offset, _window.AsSpan(0, (int)Math.Min(WindowBytes, file.Length - offset)))
+                );
             }
 
-            return offset + bytes.Length <= _windowStart + _windowLength && _window.AsSpan((int)(offset - _windowStart), bytes.Length).TryCopyTo(bytes);
+            return offset + bytes.Length <= _windowStart + _windowLength
+                && _window.AsSpan((int)(offset - _windowStart), bytes.Length).TryCopyTo(bytes);
         }
         catch (StorageException)
         {

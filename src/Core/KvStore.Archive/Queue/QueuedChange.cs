@@ -16,7 +16,14 @@ namespace KvStore.Archive;
 /// <param name="Sum">The CRC-32C of the fields before it. Only in a file.</param>
 [StructLayout(LayoutKind.Sequential)]
 internal readonly record struct QueuedChange(
-    ChangePoint Previous, ChangePoint Point, long Micros, int ResultBytes, ChangeTraits Flags, uint ResultSum = 0, uint Sum = 0)
+    ChangePoint Previous,
+    ChangePoint Point,
+    long Micros,
+    int ResultBytes,
+    ChangeTraits Flags,
+    uint ResultSum = 0,
+    uint Sum = 0
+)
 {
     public const int HeadBytes = 72;
 
@@ -28,7 +35,12 @@ internal readonly record struct QueuedChange(
 
     public void Write(Span<byte> head) => MemoryMarshal.Write(head, in this);
 
-    public QueuedChange WithSums(uint resultSum) => this with { ResultSum = resultSum, Sum = (this with { ResultSum = resultSum }).SumOfFields() };
+    public QueuedChange WithSums(uint resultSum) =>
+        this with
+        {
+            ResultSum = resultSum,
+            Sum = (this with { ResultSum = resultSum }).SumOfFields(),
+        };
 
     private uint SumOfFields()
     {

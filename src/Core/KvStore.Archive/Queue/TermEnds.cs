@@ -28,7 +28,10 @@ internal sealed record TermEnds(Term Current, ChangePoint[] Points)
         {
             var bytes = stored.WrittenSpan[(sizeof(ulong) + (i * PointBytes))..];
             points[i] = new ChangePoint(
-                new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(bytes)), BinaryPrimitives.ReadUInt64BigEndian(bytes[sizeof(ulong)..]), Revision.Zero);
+                new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(bytes)),
+                BinaryPrimitives.ReadUInt64BigEndian(bytes[sizeof(ulong)..]),
+                Revision.Zero
+            );
         }
 
         return new TermEnds(new Term(BinaryPrimitives.ReadUInt64BigEndian(stored.WrittenSpan)), points);
@@ -48,7 +51,10 @@ internal sealed record TermEnds(Term Current, ChangePoint[] Points)
     }
 
     public TermEnds Begin(Term next, ChangePoint last) =>
-        new(next, Points.Length < PointsMax ? [.. Points, last] : [Points[1] with { Mark = 0 }, .. Points.AsSpan(2), last]);
+        new(
+            next,
+            Points.Length < PointsMax ? [.. Points, last] : [Points[1] with { Mark = 0 }, .. Points.AsSpan(2), last]
+        );
 
     /// <summary>True if a change that is not after the member's last one is known to be none of the member's.</summary>
     public bool Excludes(ChangePoint change, ChangePoint last)

@@ -37,7 +37,8 @@ internal sealed class ArchiveCatalog
     public List<string> Strangers { get; } = [];
 
     /// <summary>The highest number of a segment that is known to have existed.</summary>
-    public long LastNumber => Math.Max(Changes is [.., var last] ? last.Last : 0, Bases is [.., var newest] ? newest.Resume - 1 : 0);
+    public long LastNumber =>
+        Math.Max(Changes is [.., var last] ? last.Last : 0, Bases is [.., var newest] ? newest.Resume - 1 : 0);
 
     public long Bytes { get; private set; }
 
@@ -46,9 +47,13 @@ internal sealed class ArchiveCatalog
     {
         var catalog = new ArchiveCatalog(history);
         var changes = new List<ListedChanges>();
-        foreach (var folder in (ReadOnlySpan<string>)[ArchiveNames.Bases, ArchiveNames.Parts, ArchiveNames.Segments, ArchiveNames.Merged])
+        foreach (
+            var folder in (ReadOnlySpan<string>)
+                [ArchiveNames.Bases, ArchiveNames.Parts, ArchiveNames.Segments, ArchiveNames.Merged]
+        )
         {
-            var after = folder == ArchiveNames.Segments && mergedUpTo > 0 ? ArchiveNames.OfSegment(history, mergedUpTo) : "";
+            var after =
+                folder == ArchiveNames.Segments && mergedUpTo > 0 ? ArchiveNames.OfSegment(history, mergedUpTo) : "";
             foreach (var listed in store.List(ArchiveNames.Folder(history, folder), after))
                 catalog.Add(listed, changes);
         }
@@ -63,10 +68,17 @@ internal sealed class ArchiveCatalog
             catalog.Bases.RemoveAt(place);
         }
 
-        changes.Sort(static (left, right) => (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged)));
+        changes.Sort(
+            static (left, right) =>
+                (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged))
+        );
         var others = changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name));
         // A withdrawn object counts only if an earlier release, or a member that saw the withdrawal too late, has deleted segments of it.
-        foreach (var listed in changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)))
+        foreach (
+            var listed in changes.FindAll(listed =>
+                !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)
+            )
+        )
         {
             if (catalog.Changes is [.., var wider] && listed.Last <= wider.Last)
                 catalog.Covered.Add((listed, wider));
@@ -136,14 +148,34 @@ internal sealed class ArchiveCatalog
     private bool IsAbandoned(int place)
     {
         var (listed, parts) = (Bases[place], Parts.GetValueOrDefault(Bases[place].Id, []).Count);
-        return WithdrawnUploads.TryGetValue(listed.Id, out var last) ? parts <= last : parts == 0 && place > 0 && Bases[place - 1].Span == listed.Span;
+        return WithdrawnUploads.TryGetValue(listed.Id, out var last)
+            ? parts <= last
+            : parts == 0 && place > 0 && Bases[place - 1].Span == listed.Span;
     }
 
     private void AddWithdrawal(ListedObject listed)
     {
-        if (ArchiveNames.ReadChanges(History, listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Merged, listed.Name) }) is { } merged)
+        if (
+            ArchiveNames.ReadChanges(
+                History,
+                listed with
+                {
+                    Name = ArchiveNames.Moved(History, ArchiveNames.Merged, listed.Name),
+                }
+            ) is
+            { } merged
+        )
             (WithdrawnMerges[merged.Name], LastWithdrawn) = (merged.Last, Math.Max(LastWithdrawn, merged.Last));
-        else if (ArchiveNames.ReadPart(History, listed with { Name = ArchiveNames.Moved(History, ArchiveNames.Parts, listed.Name) }) is var (id, number))
+        else if (
+            ArchiveNames.ReadPart(
+                History,
+                listed with
+                {
+                    Name = ArchiveNames.Moved(History, ArchiveNames.Parts, listed.Name),
+                }
+            )
+            is var (id, number)
+        )
             WithdrawnUploads[id] = Math.Max(number, WithdrawnUploads.GetValueOrDefault(id));
         else
             Strangers.Add(listed.Name);

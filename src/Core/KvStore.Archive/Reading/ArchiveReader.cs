@@ -23,9 +23,7 @@ public sealed class ArchiveReader : IDisposable
 
     /// <summary>Lists the history's objects.</summary>
     public ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys)
-        : this(store, history, keys, mergedUpTo: 0)
-    {
-    }
+        : this(store, history, keys, mergedUpTo: 0) { }
 
     /// <summary>Does not list the single segments up to a number, which are known to be in merged objects.</summary>
     internal ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys, long mergedUpTo)
@@ -56,11 +54,19 @@ public sealed class ArchiveReader : IDisposable
     }
 
     /// <summary>The changes with a time in [from, to], also those that no base comes before. Each gap between them is reported.</summary>
-    public IEnumerable<ArchivedChange> ReadChanges(DateTime from, DateTime to, Action<ArchivePosition, ArchivePosition> onGap)
+    public IEnumerable<ArchivedChange> ReadChanges(
+        DateTime from,
+        DateTime to,
+        Action<ArchivePosition, ArchivePosition> onGap
+    )
     {
         var first = Catalog.Changes is [var oldest, ..] ? oldest.First : long.MaxValue;
         // Objects before the oldest base may be what an interrupted deletion has left.
-        for (var at = Catalog.Bases is [var oldestBase, ..] ? Catalog.PlaceOf(oldestBase.Resume) : 0; at > 0 && at < Catalog.Changes.Count; at--)
+        for (
+            var at = Catalog.Bases is [var oldestBase, ..] ? Catalog.PlaceOf(oldestBase.Resume) : 0;
+            at > 0 && at < Catalog.Changes.Count;
+            at--
+        )
         {
             if (Catalog.Changes[at].First > Catalog.Changes[at - 1].Last + 1)
                 first = Math.Max(first, Catalog.Changes[at].First);
@@ -117,29 +123,36 @@ public sealed class ArchiveReader : IDisposable
     internal IEnumerable<ArchiveFrame> ReadChain(long first, long last)
     {
         ArchiveFrame? before = null;
-        for (var next = first; next <= last;)
+        for (var next = first; next <= last; )
         {
             foreach (var segment in ReadObjectWith(next, last))
             {
                 if (segment.Header.Number < next || next > last)
                     continue;
                 if (before is not null && !segment.Follows(before))
-                    throw new ArchiveException($"{segment.Source} does not follow {before.Source}: one of them does not belong here");
+                    throw new ArchiveException(
+                        $"{segment.Source} does not follow {before.Source}: one of them does not belong here"
+                    );
                 (before, next) = (segment, next + 1);
                 yield return segment;
             }
         }
     }
 
-    internal IEnumerable<ArchivedChange> ReadChanges(ArchiveFrame segment) => ArchivedChange.ReadAll(segment, Open(segment));
+    internal IEnumerable<ArchivedChange> ReadChanges(ArchiveFrame segment) =>
+        ArchivedChange.ReadAll(segment, Open(segment));
 
     /// <summary>True if no base needs the segment, and its key is not given. It stays as long as others in its merged object are needed.</summary>
-    internal bool IsRetired(ArchiveFrame segment) => Catalog.Bases is [var oldest, ..] && segment.Header.Number < oldest.Resume
-        && !_keys.IsEmpty && !_keys.Has(segment.Header.KeyId);
+    internal bool IsRetired(ArchiveFrame segment) =>
+        Catalog.Bases is [var oldest, ..]
+        && segment.Header.Number < oldest.Resume
+        && !_keys.IsEmpty
+        && !_keys.Has(segment.Header.KeyId);
 
     internal bool IsInClear(ListedBase listed) => ReadOne(listed.Name, FrameKind.Base, listed.Resume).Header.KeyId == 0;
 
-    internal List<ArchiveFrame> ReadSegments(ListedChanges listed) => TryReadSegments(listed) ?? throw ArchiveException.Missing(listed.Name);
+    internal List<ArchiveFrame> ReadSegments(ListedChanges listed) =>
+        TryReadSegments(listed) ?? throw ArchiveException.Missing(listed.Name);
 
     /// <summary>Null if the object is gone.</summary>
     internal List<ArchiveFrame>? TryReadSegments(ListedChanges listed)
@@ -183,9 +196,12 @@ public sealed class ArchiveReader : IDisposable
     }
 
     /// <summary>The name of a merged object has a time, which only that object knew.</summary>
-    private ArchiveException Missing(long first, long last) => ArchiveException.Missing(last <= first
-        ? ArchiveNames.OfSegment(History, first)
-        : $"{ArchiveNames.OfSegment(History, first)} up to {last:d16}, or the object in {ArchiveNames.Merged}/ with these numbers,");
+    private ArchiveException Missing(long first, long last) =>
+        ArchiveException.Missing(
+            last <= first
+                ? ArchiveNames.OfSegment(History, first)
+                : $"{ArchiveNames.OfSegment(History, first)} up to {last:d16}, or the object in {ArchiveNames.Merged}/ with these numbers,"
+        );
 
     private ReadOnlyMemory<byte> Open(ArchiveFrame frame)
     {

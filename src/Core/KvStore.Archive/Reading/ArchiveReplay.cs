@@ -50,7 +50,9 @@ public sealed class ArchiveReplay
     {
         var spans = ArchiveSpans.Of(reader);
         if (spans.Count == 0)
-            throw new ArchiveException($"a base is missing: {ArchiveNames.Folder(reader.History, ArchiveNames.Bases)} has none, so nothing can be restored");
+            throw new ArchiveException(
+                $"a base is missing: {ArchiveNames.Folder(reader.History, ArchiveNames.Bases)} has none, so nothing can be restored"
+            );
         var ranges = $"the archive has the moments {string.Join(", and ", spans)}";
         var span = spans.FindLast(candidate => moment.CompareTo(candidate.Start) >= 0)
             ?? throw new ArchiveException($"{moment} is before the archive begins; {ranges}") { IsTooEarly = true };
@@ -63,9 +65,11 @@ public sealed class ArchiveReplay
                     throw ArchiveException.Foreign(next.Source, "it is of another span than the segment before it");
             }
 
-            throw new ArchiveException(span == spans[^1]
-                ? $"{moment} is after a gap, and a base for it is missing in {ArchiveNames.Folder(reader.History, ArchiveNames.Bases)}; {ranges}"
-                : $"{moment} is in a gap; {ranges}");
+            throw new ArchiveException(
+                span == spans[^1]
+                    ? $"{moment} is after a gap, and a base for it is missing in {ArchiveNames.Folder(reader.History, ArchiveNames.Bases)}; {ranges}"
+                    : $"{moment} is in a gap; {ranges}"
+            );
         }
 
         if (moment is ArchiveMoment.AtRevision or ArchiveMoment.AtIndex && moment.CompareTo(span.End) > 0)
@@ -114,8 +118,13 @@ public sealed class ArchiveReplay
         while (!(_moment is ArchiveMoment.AtIndex && _moment.CompareTo(Reached) == 0) && segments.MoveNext())
         {
             var segment = segments.Current;
-            if (segment.Header.Span != _base.Span || (segment.Header.Number == _base.Resume && segment.Header.Previous != _previous))
-                throw new ArchiveException($"{segment.Source} does not follow {_base.Name}: one of them does not belong here");
+            if (
+                segment.Header.Span != _base.Span
+                || (segment.Header.Number == _base.Resume && segment.Header.Previous != _previous)
+            )
+                throw new ArchiveException(
+                    $"{segment.Source} does not follow {_base.Name}: one of them does not belong here"
+                );
             foreach (var change in _reader.ReadChanges(segment))
             {
                 if (change.At.Index <= _base.At.Index)
@@ -128,7 +137,10 @@ public sealed class ArchiveReplay
                 }
 
                 if (change.At.Revision != (change.Versions.Count > 0 ? Reached.Revision.Next : Reached.Revision))
-                    throw ArchiveException.Damaged(segment.Source, $"revision {change.At.Revision} does not follow revision {Reached.Revision}");
+                    throw ArchiveException.Damaged(
+                        segment.Source,
+                        $"revision {change.At.Revision} does not follow revision {Reached.Revision}"
+                    );
                 Reached = change.At;
                 Compacted = change.Compacted > Compacted ? change.Compacted : Compacted;
                 yield return change;
@@ -136,9 +148,11 @@ public sealed class ArchiveReplay
         }
     }
 
-    private ArchiveException UnknownTime(ArchivedChange next) => new(
-        $"the archive does not know the state at {_moment}: the change after {Reached} happened at some time up to {ArchiveTimes.Text(next.At.Time)}, "
-        + "under a leader that had no archive or an older release; choose the moment by its revision");
+    private ArchiveException UnknownTime(ArchivedChange next) =>
+        new(
+            $"the archive does not know the state at {_moment}: the change after {Reached} happened at some time up to {ArchiveTimes.Text(next.At.Time)}, "
+                + "under a leader that had no archive or an older release; choose the moment by its revision"
+        );
 
     private static ArchiveException WithWayAround(ArchiveException fault, ListedBase damaged) =>
         new($"{fault.Message}; to start from an older base, move {damaged.Name} out of the archive");

@@ -20,20 +20,33 @@ public static class ArchiveRestore
     /// may have left no trace in this archive. So members that are not given the same bump refuse each other (ADR 0039).
     /// </summary>
     public static long BumpAbove(Revision highest, Revision restored, DateTime now) =>
-        Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now)) - restored.Value;
+        Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now))
+        - restored.Value;
 
     /// <param name="replay">The moment.</param>
     /// <param name="store">An empty store. The caller must flush it.</param>
     /// <param name="bumpOf">What to add to the revision of the restored position. Unless it is zero, all lower revisions are compacted.</param>
     /// <param name="onStep">Called often while nothing is read from the archive. It may throw to end the work.</param>
     /// <returns>The revision of the store.</returns>
-    public static Revision Run(ArchiveReplay replay, IOrderedStore store, Func<ArchivePosition, long> bumpOf, Action onStep)
+    public static Revision Run(
+        ArchiveReplay replay,
+        IOrderedStore store,
+        Func<ArchivePosition, long> bumpOf,
+        Action onStep
+    )
     {
         var (batch, scratch) = (new StoreBatch(), new ByteWriter());
         replay.Run(
             version =>
             {
-                var fault = StoredRevisions.TryPut(batch, version.Revision, version.IsDeletion, version.Pair.Span, scratch, out _);
+                var fault = StoredRevisions.TryPut(
+                    batch,
+                    version.Revision,
+                    version.IsDeletion,
+                    version.Pair.Span,
+                    scratch,
+                    out _
+                );
                 Check.That(fault is null, "the reader passes on only valid versions");
                 WriteWhenFull();
             },
@@ -45,7 +58,8 @@ public static class ArchiveRestore
                 else
                     batch.Put(key, record.Value.Span);
                 WriteWhenFull();
-            });
+            }
+        );
         var (reached, bump) = (replay.Reached.Revision, bumpOf(replay.Reached));
         if (bump > StoredRevisions.RevisionMax.Value - reached.Value)
             throw new ArchiveException("the revision cannot be raised that far; use a smaller --bump-revision");
@@ -89,7 +103,10 @@ public static class ArchiveRestore
         var sweep = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance).Sweep;
         while (sweep.Finished < sweep.Scheduled)
         {
-            Check.That(sweep.Next(SweepVersions) != SweepProgress.WaitingForViews, "no view of a restored store is open");
+            Check.That(
+                sweep.Next(SweepVersions) != SweepProgress.WaitingForViews,
+                "no view of a restored store is open"
+            );
             onStep();
         }
     }

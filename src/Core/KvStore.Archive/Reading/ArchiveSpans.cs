@@ -9,7 +9,7 @@ public static class ArchiveSpans
     public static List<ArchiveSpan> Of(ArchiveReader reader)
     {
         var spans = new List<ArchiveSpan>();
-        for (var bases = reader.Catalog.Bases; bases.Count > 0;)
+        for (var bases = reader.Catalog.Bases; bases.Count > 0; )
         {
             var number = bases[0].Span;
             spans.Add(Describe(reader, bases.FindAll(listed => listed.Span == number)));
@@ -39,7 +39,11 @@ public static class ArchiveSpans
     {
         var highest = reader.Catalog.Bases is [.., var newest] ? newest.At.Revision : Revision.Zero;
         var place = reader.Catalog.Changes.Count - 1;
-        return ReadBackwards(reader, reader.Catalog.Changes, ref place, 0) is [.., { Header.End.Revision: var last }] && last > highest ? last : highest;
+        return
+            ReadBackwards(reader, reader.Catalog.Changes, ref place, 0) is [.., { Header.End.Revision: var last }]
+            && last > highest
+            ? last
+            : highest;
     }
 
     private static ArchiveSpan Describe(ArchiveReader reader, List<ListedBase> bases)
@@ -59,7 +63,10 @@ public static class ArchiveSpans
             }
 
             low = probe + 1;
-            if (segments.FindLast(segment => segment.Header.Span == newest.Span)?.Header is { } header && header.Number > lastNumber)
+            if (
+                segments.FindLast(segment => segment.Header.Span == newest.Span)?.Header is { } header
+                && header.Number > lastNumber
+            )
                 (end, lastNumber) = (header.Position, header.Number);
         }
 
@@ -75,7 +82,12 @@ public static class ArchiveSpans
     }
 
     /// <summary>The segments of the last readable object from <paramref name="place"/> down to <paramref name="low"/>.</summary>
-    private static List<ArchiveFrame> ReadBackwards(ArchiveReader reader, List<ListedChanges> changes, ref int place, int low)
+    private static List<ArchiveFrame> ReadBackwards(
+        ArchiveReader reader,
+        List<ListedChanges> changes,
+        ref int place,
+        int low
+    )
     {
         for (; place >= low; place--)
         {
@@ -96,8 +108,13 @@ public static class ArchiveSpans
 /// <summary>Moments without a gap between them.</summary>
 public sealed class ArchiveSpan
 {
-    internal ArchiveSpan(ArchivePosition start, ArchivePosition end, List<ListedBase> bases, long lastNumber, bool isLast) =>
-        (Start, End, Bases, LastNumber, IsLast) = (start, end, bases, lastNumber, isLast);
+    internal ArchiveSpan(
+        ArchivePosition start,
+        ArchivePosition end,
+        List<ListedBase> bases,
+        long lastNumber,
+        bool isLast
+    ) => (Start, End, Bases, LastNumber, IsLast) = (start, end, bases, lastNumber, isLast);
 
     public ArchivePosition Start { get; }
 

@@ -38,7 +38,12 @@ public sealed class ArchiveVerification
         // What no replay has read: changes without a base, merged segments, and all that follows a fault.
         reader.TakesClearFrames = true;
         var hasFaults = verification._faults.Count > 0;
-        foreach (var listed in catalog.Changes.FindAll(listed => hasFaults || !verification._replayed.Exists(range => range.First <= listed.First && listed.Last <= range.Last)))
+        foreach (
+            var listed in catalog.Changes.FindAll(listed =>
+                hasFaults
+                || !verification._replayed.Exists(range => range.First <= listed.First && listed.Last <= range.Last)
+            )
+        )
             verification.Try(() => verification.Decode(listed));
         foreach (var (covered, _) in catalog.Covered)
             verification.Try(() => reader.TryReadSegments(covered));
@@ -58,11 +63,19 @@ public sealed class ArchiveVerification
         Try(() =>
         {
             var end = next?.At ?? span.End;
-            var replay = new ArchiveReplay(_reader, next is null ? ArchiveMoment.Latest : new ArchiveMoment.AtIndex(end.Index), listed, span);
+            var replay = new ArchiveReplay(
+                _reader,
+                next is null ? ArchiveMoment.Latest : new ArchiveMoment.AtIndex(end.Index),
+                listed,
+                span
+            );
             foreach (var _ in replay.Changes())
                 Changes++;
             if (next is not null && next.At.Index >= listed.At.Index && replay.Reached.Revision != end.Revision)
-                throw ArchiveException.Foreign(next.Name, $"the changes before it lead to revision {replay.Reached.Revision}");
+                throw ArchiveException.Foreign(
+                    next.Name,
+                    $"the changes before it lead to revision {replay.Reached.Revision}"
+                );
             _replayed.Add((listed.Resume, next is null ? span.LastNumber : next.Resume - 1));
         });
     }

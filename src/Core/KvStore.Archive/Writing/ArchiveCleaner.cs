@@ -55,7 +55,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     }
 
     private bool IsDue(string name) =>
-        _listed - (_useless[name] = _uselessBefore.GetValueOrDefault(name, platform.Node.Now)) >= _options.DeletionGrace;
+        _listed - (_useless[name] = _uselessBefore.GetValueOrDefault(name, platform.Node.Now))
+        >= _options.DeletionGrace;
 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
@@ -88,7 +89,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         {
             // Readers prefer the merged object, so it must go if its segments are all there.
             var segments = reader.Catalog.Covered.FindAll(pair => pair.By == merged && !pair.Covered.IsMerged);
-            var isReplaceable = unreadable.IsDamage && segments.Count == merged.Last - merged.First + 1 && platform.TryWithdraw(reader.History, merged.Name);
+            var isReplaceable =
+                unreadable.IsDamage
+                && segments.Count == merged.Last - merged.First + 1
+                && platform.TryWithdraw(reader.History, merged.Name);
             if (isReplaceable)
                 platform.Store.Delete(merged.Name);
             merger.OnDamage(isReplaceable ? 0 : merged.Last, unreadable.Message);
@@ -105,7 +109,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         for (var kept = _ages.LastOlderThan(age, catalog.Bases, feed.WallTime, platform.Node.Now); kept >= 0; kept--)
         {
             var oldest = catalog.Bases[kept];
-            var changes = catalog.Changes.FindAll(listed => listed.Last < oldest.Resume && listed.Last < catalog.LastNumber);
+            var changes = catalog.Changes.FindAll(listed =>
+                listed.Last < oldest.Resume && listed.Last < catalog.LastNumber
+            );
             if (kept == 0 && changes.Count == 0)
                 yield break;
             if (catalog.WithdrawnUploads.ContainsKey(oldest.Id))
@@ -122,7 +128,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
             // They have a grace, too, for a restore that has just listed them.
             var bases = catalog.Bases[..kept].FindAll(listed => IsDue(listed.Name));
             var needed = catalog.Bases.Find(listed => !bases.Contains(listed))!.Resume;
-            Check.That(_verifiedBase == oldest.Name && !bases.Contains(oldest), "AR-6: a base that was read back replaces what expires");
+            Check.That(
+                _verifiedBase == oldest.Name && !bases.Contains(oldest),
+                "AR-6: a base that was read back replaces what expires"
+            );
             foreach (var abandoned in catalog.Abandoned.FindAll(listed => listed.At.Index <= oldest.At.Index))
                 platform.Store.Delete(abandoned.Name);
             foreach (var expired in bases)
@@ -133,7 +142,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
                 yield return TimeSpan.Zero;
             }
 
-            var names = changes.FindAll(listed => IsDue(listed.Name) && listed.Last < needed).ConvertAll(static listed => listed.Name);
+            var names = changes
+                .FindAll(listed => IsDue(listed.Name) && listed.Last < needed)
+                .ConvertAll(static listed => listed.Name);
             foreach (var (merged, last) in catalog.WithdrawnMerges)
             {
                 if (catalog.Changes is [var first, ..] && last < first.First)
@@ -169,7 +180,11 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     {
         foreach (var (id, parts) in catalog.Parts)
         {
-            if (catalog.Bases.Exists(listed => listed.Id == id) || !IsDue(parts[^1].Name) || !(_expired.Contains(id) || GiveUp(catalog, id)))
+            if (
+                catalog.Bases.Exists(listed => listed.Id == id)
+                || !IsDue(parts[^1].Name)
+                || !(_expired.Contains(id) || GiveUp(catalog, id))
+            )
                 continue;
             foreach (var pause in Delete(parts.ConvertAll(static part => part.Name)))
                 yield return pause;
@@ -182,6 +197,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     {
         if (!catalog.WithdrawnUploads.ContainsKey(upload))
             platform.TryWithdraw(catalog.History, catalog.Parts[upload][^1].Name);
-        return !ArchiveCatalog.Read(platform.Store, catalog.History, KeptUpTo).Bases.Exists(listed => listed.Id == upload);
+        return !ArchiveCatalog
+            .Read(platform.Store, catalog.History, KeptUpTo)
+            .Bases.Exists(listed => listed.Id == upload);
     }
 }

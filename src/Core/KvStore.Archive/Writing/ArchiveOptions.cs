@@ -65,7 +65,8 @@ public sealed record ArchiveOptions
     /// <summary>A cluster with changes gets a new base at least this often, because only a base lets older objects go.</summary>
     public TimeSpan BaseInterval { get; init; } = TimeSpan.FromDays(1);
 
-    internal TimeSpan TimeBetweenBases => Retention > TimeSpan.Zero && Retention < BaseInterval ? Retention : BaseInterval;
+    internal TimeSpan TimeBetweenBases =>
+        Retention > TimeSpan.Zero && Retention < BaseInterval ? Retention : BaseInterval;
 
     /// <summary>A new base is also due when the changes are larger than the last base and than this. It bounds the time of a restore.</summary>
     public long BaseAfterBytes { get; init; } = 64L << 20;

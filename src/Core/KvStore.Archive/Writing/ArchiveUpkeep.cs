@@ -87,7 +87,12 @@ internal sealed class ArchiveUpkeep : IDisposable
         // The outage that ended the last round is over, and may have left a gap that needs a base.
         if (_problem is not null && state.Problem is null && state.Failures != _writerFailures)
             (_roundDue, _retryDue, _writerFailures) = (now, now, state.Failures);
-        if (_round is null && (now < _retryDue || (now < _roundDue && (state.End!.Header.Span == SpanWithBase || IsPaused(_basePause)))))
+        if (
+            _round is null
+            && (
+                now < _retryDue || (now < _roundDue && (state.End!.Header.Span == SpanWithBase || IsPaused(_basePause)))
+            )
+        )
             return _options.PollInterval;
         try
         {
@@ -97,7 +102,11 @@ internal sealed class ArchiveUpkeep : IDisposable
             if (_roundProblem is { } problem)
                 OnFailure(problem);
             else
-                (_problem, _roundDue, _retryDue) = (_basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now), now + _options.UpkeepInterval, now + _options.RetryInterval);
+                (_problem, _roundDue, _retryDue) = (
+                    _basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now),
+                    now + _options.UpkeepInterval,
+                    now + _options.RetryInterval
+                );
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
@@ -204,7 +213,9 @@ internal sealed class ArchiveUpkeep : IDisposable
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {
-            var problem = failed is StorageException { Failure: StorageFailure.NoSpace } ? pause?.Begin(_platform.Node.Now, failed.Message) : null;
+            var problem = failed is StorageException { Failure: StorageFailure.NoSpace }
+                ? pause?.Begin(_platform.Node.Now, failed.Message)
+                : null;
             _roundProblem ??= problem ?? failed.Message;
         }
 
@@ -220,7 +231,12 @@ internal sealed class ArchiveUpkeep : IDisposable
     private bool IsBaseDue(ArchiveReader reader, FrameHeader end)
     {
         var catalog = reader.Catalog;
-        if (catalog.Bases.FindLast(listed => listed.Span == end.Span && !catalog.WithdrawnUploads.ContainsKey(listed.Id)) is not { } newest)
+        if (
+            catalog.Bases.FindLast(listed =>
+                listed.Span == end.Span && !catalog.WithdrawnUploads.ContainsKey(listed.Id)
+            )
+            is not { } newest
+        )
         {
             if (SpanWithBase == end.Span)
             {
@@ -246,7 +262,10 @@ internal sealed class ArchiveUpkeep : IDisposable
         foreach (var listed in catalog.Changes)
             changedBytes += listed.First >= newest.Resume ? listed.Bytes : 0;
         return end.End.Index > newest.At.Index
-            && (_feed.WallTime - newest.At.Time >= _options.TimeBetweenBases || changedBytes > Math.Max(catalog.BytesOf(newest), _options.BaseAfterBytes));
+            && (
+                _feed.WallTime - newest.At.Time >= _options.TimeBetweenBases
+                || changedBytes > Math.Max(catalog.BytesOf(newest), _options.BaseAfterBytes)
+            );
     }
 
     private void OnDamageAfter(ListedBase listed, bool isNeeded)
@@ -273,7 +292,10 @@ internal sealed class ArchiveUpkeep : IDisposable
             var (header, manifest) = reader.ReadManifest(listed);
             if (reader.Catalog.FindMissing(listed, manifest) is { } missing)
                 throw ArchiveException.Missing(missing);
-            var isUsable = listed.Resume > _merger.LastDamaged && !reader.Catalog.HasUnmergedFrom(listed.Resume) && !_cleaner.IsUnreadable(listed);
+            var isUsable =
+                listed.Resume > _merger.LastDamaged
+                && !reader.Catalog.HasUnmergedFrom(listed.Resume)
+                && !_cleaner.IsUnreadable(listed);
             return isUsable ? header.KeyId : null;
         }
         catch (ArchiveException unreadable)

@@ -117,9 +117,21 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         var end = _chain.End?.Header.End;
         var feedState = _cursor.Compare(end);
         // After a start without an archive, a member cannot tell where its last change was. With the same revision, no key can be missing.
-        var isUnsure = feedState == FeedState.Gap && _cursor.Head.Last is { Mark: 0 } last && last.Revision == end?.Revision;
-        var isBarred = _differs || status.IsRemoved || status.Quarantine is not null || platform.Node.Applied.IsSuspected(status.Self);
-        var duty = _duty.Of(status, isBarred, lacksChanges: feedState == FeedState.Gap && !isUnsure && end is not null && _chain.State != ChainState.Unknown);
+        var isUnsure =
+            feedState == FeedState.Gap && _cursor.Head.Last is { Mark: 0 } last && last.Revision == end?.Revision;
+        var isBarred =
+            _differs
+            || status.IsRemoved
+            || status.Quarantine is not null
+            || platform.Node.Applied.IsSuspected(status.Self);
+        var duty = _duty.Of(
+            status,
+            isBarred,
+            lacksChanges: feedState == FeedState.Gap
+                && !isUnsure
+                && end is not null
+                && _chain.State != ChainState.Unknown
+        );
         return (duty, isUnsure && duty is Duty.Watching or Duty.Barred ? FeedState.Behind : feedState);
     }
 
@@ -150,7 +162,10 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             SpanSince = isSameSpan ? state.SpanSince : state.BehindSince ?? feed.WallTime,
         };
         if (isWriter && !state.IsWriter && duty != Duty.Stopping)
-            platform.OnEvent(ArchiveEvent.BeganWriting, duty == Duty.StandingIn ? "the leader does not write" : "this member leads");
+            platform.OnEvent(
+                ArchiveEvent.BeganWriting,
+                duty == Duty.StandingIn ? "the leader does not write" : "this member leads"
+            );
     }
 
     private bool Watch(FeedState feedState, NodeStatus status)
@@ -165,8 +180,12 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     private bool Write(Duty duty, FeedState feedState, NodeStatus status)
     {
         var keys = platform.Keys();
-        var changesKey = !keys.IsEmpty && feedState is FeedState.Archived or FeedState.Continues && _chain.End!.Header.KeyId != keys.CurrentId;
-        var isIdle = feedState is FeedState.Archived or FeedState.Behind && !changesKey && _chain.State != ChainState.Unanswered;
+        var changesKey =
+            !keys.IsEmpty
+            && feedState is FeedState.Archived or FeedState.Continues
+            && _chain.End!.Header.KeyId != keys.CurrentId;
+        var isIdle =
+            feedState is FeedState.Archived or FeedState.Behind && !changesKey && _chain.State != ChainState.Unanswered;
         if (duty == Duty.Stopping && isIdle)
             return false;
         if (_chain.State == ChainState.Unknown || (!isIdle && !_chain.TrustsEnd))
@@ -194,15 +213,24 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
         if (feedState == FeedState.Differs)
         {
             _differs = true;
-            throw new ArchiveException($"{_chain.End!.Name} has other changes than this member: one of them comes from a copy of the data directory; "
-                + "this cluster's leader will begin a new history");
+            throw new ArchiveException(
+                $"{_chain.End!.Name} has other changes than this member: one of them comes from a copy of the data directory; "
+                    + "this cluster's leader will begin a new history"
+            );
         }
 
         // A leader that was replaced sees the same as a copy does. But only a copy can still commit an entry in the place of an archived one.
-        if (feedState == FeedState.Behind && status.IsLeader && _chain.End!.Header.End.Index is var archived && status.LastIndex < archived)
+        if (
+            feedState == FeedState.Behind
+            && status.IsLeader
+            && _chain.End!.Header.End.Index is var archived
+            && status.LastIndex < archived
+        )
         {
             _branches.Propose(status, archived);
-            throw new ArchiveException($"{_chain.End.Name} has changes that this leader lacks: it was replaced, or its data directory is a copy");
+            throw new ArchiveException(
+                $"{_chain.End.Name} has changes that this leader lacks: it was replaced, or its data directory is a copy"
+            );
         }
     }
 

@@ -39,7 +39,11 @@ public sealed class Archiver : IDisposable
             var (state, now) = (writer.State, _feed.WallTime);
             var lacksBase = state.IsWriter && state.End!.Header.Span != upkeep.SpanWithBase;
             var (lag, queue) = (LagOfChanges(state, now), _feed.Queue.View);
-            if (lacksBase && now - ArchiveTimes.Later(state.SpanSince, upkeep.BaseLostAt) is var withoutBase && withoutBase > lag)
+            if (
+                lacksBase
+                && now - ArchiveTimes.Later(state.SpanSince, upkeep.BaseLostAt) is var withoutBase
+                && withoutBase > lag
+            )
                 lag = withoutBase;
             return new ArchiveHealth
             {
@@ -47,9 +51,13 @@ public sealed class Archiver : IDisposable
                 IsWriter = state.IsWriter,
                 Lag = lag > TimeSpan.Zero ? lag : TimeSpan.Zero,
                 End = state.End?.Header.Position,
-                Problem = writer.History == 0
-                    ? "the cluster's history has no ID yet; it gets one when it has a leader and all members run this release"
-                    : queue.Problem ?? state.Problem ?? upkeep.Problem ?? (lacksBase ? "waiting for a base" : ClockProblem(state.End, now)),
+                Problem =
+                    writer.History == 0
+                        ? "the cluster's history has no ID yet; it gets one when it has a leader and all members run this release"
+                        : queue.Problem
+                            ?? state.Problem
+                            ?? upkeep.Problem
+                            ?? (lacksBase ? "waiting for a base" : ClockProblem(state.End, now)),
                 WaitingBytes = queue.WaitingBytes,
                 TimeLeft = queue.TimeLeft,
                 Failures = failures + state.Failures + upkeep.Failures + Volatile.Read(ref _queueFailures),
@@ -66,7 +74,11 @@ public sealed class Archiver : IDisposable
     {
         var before = _feed.Queue.View.Head.Last;
         _feed.StepQueue(QueueNeeds());
-        if (_feed.Queue.View.Problem is var problem && problem != _queueProblem && (_queueProblem = problem) is not null)
+        if (
+            _feed.Queue.View.Problem is var problem
+            && problem != _queueProblem
+            && (_queueProblem = problem) is not null
+        )
         {
             Interlocked.Increment(ref _queueFailures);
             _platform.OnEvent(ArchiveEvent.Failed, problem!);
@@ -150,7 +162,10 @@ public sealed class Archiver : IDisposable
         _jobs = JobsFor(history, health.Failures - Volatile.Read(ref _queueFailures), health.Gaps + (isBranch ? 1 : 0));
         old.Dispose();
         if (isBranch)
-            _platform.OnEvent(ArchiveEvent.Branched, $"from {ArchiveNames.Folder(old.History)} to {ArchiveNames.Folder(history)}");
+            _platform.OnEvent(
+                ArchiveEvent.Branched,
+                $"from {ArchiveNames.Folder(old.History)} to {ArchiveNames.Folder(history)}"
+            );
     }
 
     private Jobs JobsFor(ulong history, long failures, long gaps)
@@ -159,9 +174,10 @@ public sealed class Archiver : IDisposable
         return new Jobs(writer, new ArchiveUpkeep(_platform, _feed, writer), failures, gaps);
     }
 
-    private static string? ClockProblem(SegmentEnd? end, DateTime now) => end?.Header.Time - now > ArchiveTimes.ClockErrorMax
-        ? $"the archive's last change has the time {ArchiveTimes.Text(end!.Header.Time)}, which is in the future: a member's clock is or was wrong"
-        : null;
+    private static string? ClockProblem(SegmentEnd? end, DateTime now) =>
+        end?.Header.Time - now > ArchiveTimes.ClockErrorMax
+            ? $"the archive's last change has the time {ArchiveTimes.Text(end!.Header.Time)}, which is in the future: a member's clock is or was wrong"
+            : null;
 
     /// <summary>The jobs for one history, and what was counted for earlier ones.</summary>
     private sealed record Jobs(ArchiveWriter Writer, ArchiveUpkeep Upkeep, long Failures, long Gaps);

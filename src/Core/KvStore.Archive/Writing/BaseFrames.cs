@@ -16,11 +16,19 @@ internal sealed class BaseFrames
     private byte[]? _from;
     private Revision _last = new(1);
 
-    private BaseFrames(IOrderedStore store, ByteWriter body, int partBytes) => (_store, _body, _partBytes) = (store, body, partBytes);
+    private BaseFrames(IOrderedStore store, ByteWriter body, int partBytes) =>
+        (_store, _body, _partBytes) = (store, body, partBytes);
 
     /// <summary>The parts, and then the base itself, whose header lacks only the revision. Each frame is valid until the next.</summary>
     public static IEnumerable<ArchiveFrame> Of(
-        IOrderedStore store, FrameHeader header, int partBytes, FrameCodec codec, ByteWriter body, ArchiveKeys keys, Func<ulong> random)
+        IOrderedStore store,
+        FrameHeader header,
+        int partBytes,
+        FrameCodec codec,
+        ByteWriter body,
+        ArchiveKeys keys,
+        Func<ulong> random
+    )
     {
         var frames = new BaseFrames(store, body, partBytes);
         var id = random();
@@ -28,16 +36,36 @@ internal sealed class BaseFrames
         var manifest = new BaseManifest([], compacted, swept);
         while (frames.FillPart())
         {
-            var ofPart = new FrameHeader { Kind = FrameKind.Part, History = header.History, Number = manifest.Parts.Count };
-            var part = codec.Seal(ArchiveNames.OfPart(header.History, id, ofPart.Number), ofPart, body.WrittenSpan, keys, random);
+            var ofPart = new FrameHeader
+            {
+                Kind = FrameKind.Part,
+                History = header.History,
+                Number = manifest.Parts.Count,
+            };
+            var part = codec.Seal(
+                ArchiveNames.OfPart(header.History, id, ofPart.Number),
+                ofPart,
+                body.WrittenSpan,
+                keys,
+                random
+            );
             manifest.Parts.Add(part.Hash);
             yield return part;
         }
 
         // A store is never below its compacted revision, even if no version of that is left (M8).
-        header = header with { End = header.End with { Revision = compacted > frames._last ? compacted : frames._last } };
+        header = header with
+        {
+            End = header.End with { Revision = compacted > frames._last ? compacted : frames._last },
+        };
         manifest.Write(body);
-        yield return codec.Seal(ArchiveNames.OfBase(header.History, header.Number, header.Span, header.Position, id), header, body.WrittenSpan, keys, random);
+        yield return codec.Seal(
+            ArchiveNames.OfBase(header.History, header.Number, header.Span, header.Position, id),
+            header,
+            body.WrittenSpan,
+            keys,
+            random
+        );
     }
 
     private bool FillPart()

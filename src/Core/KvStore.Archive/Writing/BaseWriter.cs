@@ -7,7 +7,13 @@ namespace KvStore.Archive;
 
 /// <summary>Writes a base: a copy of the member's store, in parts, and then the object that names the parts. The upkeep's thread only.</summary>
 /// <remarks>AR-4: a base is written only when its span has every change up to it. Its position is read from the copy itself.</remarks>
-internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, ArchiveWriter writer, FrameCodec codec, ByteWriter body)
+internal sealed class BaseWriter(
+    ArchivePlatform platform,
+    ChangeFeed feed,
+    ArchiveWriter writer,
+    FrameCodec codec,
+    ByteWriter body
+)
 {
     private readonly ArchiveOptions _options = feed.Options;
     private readonly List<StoreCopy> _unreturned = [];
@@ -20,7 +26,10 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
     {
         var copy = new StoreCopy();
         var deadline = platform.Node.Now + _options.BasePatience;
-        while (platform.Node.Status.AppliedIndex < end.Header.End.Index || !platform.Node.TryAsk(RequestId.None, new NodeRequest.CopyStore(copy)))
+        while (
+            platform.Node.Status.AppliedIndex < end.Header.End.Index
+            || !platform.Node.TryAsk(RequestId.None, new NodeRequest.CopyStore(copy))
+        )
             yield return Wait(deadline, "this member is behind the archive");
         try
         {
@@ -32,7 +41,10 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
                 yield return Wait(deadline, "the changes before it are not archived yet");
             if (state.End?.Header.Span != end.Header.Span || index < end.Header.End.Index)
                 yield break;
-            Check.That(end.Header.End.Index <= index && index <= state.Covered, "AR-4: the span has every change up to its base");
+            Check.That(
+                end.Header.End.Index <= index && index <= state.Covered,
+                "AR-4: the span has every change up to its base"
+            );
             var header = new FrameHeader
             {
                 Kind = FrameKind.Base,
@@ -43,7 +55,20 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
                 Time = ArchiveTimes.Later(copied, state.End!.Header.Time),
                 Previous = end.Hash,
             };
-            foreach (var pause in Upload(BaseFrames.Of(copy.Store, header, _options.ObjectBytes, codec, body, platform.Keys(), platform.Random), onWritten))
+            foreach (
+                var pause in Upload(
+                    BaseFrames.Of(
+                        copy.Store,
+                        header,
+                        _options.ObjectBytes,
+                        codec,
+                        body,
+                        platform.Keys(),
+                        platform.Random
+                    ),
+                    onWritten
+                )
+            )
                 yield return pause;
         }
         finally
@@ -54,7 +79,8 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
     }
 
     /// <summary>Call this at each step: the member's lane may have been full.</summary>
-    public void ReturnCopies() => _unreturned.RemoveAll(copy => platform.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)));
+    public void ReturnCopies() =>
+        _unreturned.RemoveAll(copy => platform.Node.TryAsk(RequestId.None, new NodeRequest.GiveBackCopy(copy)));
 
     private IEnumerable<TimeSpan> Upload(IEnumerable<ArchiveFrame> frames, Action<long> onWritten)
     {
@@ -84,13 +110,18 @@ internal sealed class BaseWriter(ArchivePlatform platform, ChangeFeed feed, Arch
     }
 
     private TimeSpan Wait(Instant deadline, string reason) =>
-        platform.Node.Now < deadline ? _options.PollInterval : throw new ArchiveException($"cannot write a base: {reason}");
+        platform.Node.Now < deadline
+            ? _options.PollInterval
+            : throw new ArchiveException($"cannot write a base: {reason}");
 
     private bool TryUpload(ArchiveFrame frame, Instant deadline)
     {
         try
         {
-            if (platform.Store.TryCreate(frame.Source, frame.Bytes) || frame.Bytes.Span.SequenceEqual(platform.Store.Read(frame.Source)))
+            if (
+                platform.Store.TryCreate(frame.Source, frame.Bytes)
+                || frame.Bytes.Span.SequenceEqual(platform.Store.Read(frame.Source))
+            )
                 return true;
             throw ArchiveException.Foreign(frame.Source, "this member has chosen its name, but did not write it");
         }

@@ -43,11 +43,20 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
     }
 
     /// <summary>An entry that is not applied yet may have begun a branch already.</summary>
-    private bool LeadsThisHistory(NodeStatus status) => status.IsLeader && feed.Head.Applied >= _inherited && feed.History == history;
+    private bool LeadsThisHistory(NodeStatus status) =>
+        status.IsLeader && feed.Head.Applied >= _inherited && feed.History == history;
 
     private void Propose(ulong id, LogIndex indexMax)
     {
-        var branch = new ArchiveBranch { ClusterHistory = feed.ClusterHistory, History = id, IndexMax = indexMax.Value };
-        platform.Node.TryPropose(RequestId.None, new Command { MemberAttributes = new MemberAttributes { ArchiveBranch = branch } }.ToByteArray());
+        var branch = new ArchiveBranch
+        {
+            ClusterHistory = feed.ClusterHistory,
+            History = id,
+            IndexMax = indexMax.Value,
+        };
+        platform.Node.TryPropose(
+            RequestId.None,
+            new Command { MemberAttributes = new MemberAttributes { ArchiveBranch = branch } }.ToByteArray()
+        );
     }
 }

@@ -31,7 +31,11 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     /// <summary>The same bytes are sent until there is an answer.</summary>
     private ArchiveFrame? _unanswered;
 
-    public ChainState State => _mustLook ? ChainState.Unknown : !IsProbed ? ChainState.Unprobed : _unanswered is null ? ChainState.Ready : ChainState.Unanswered;
+    public ChainState State =>
+        _mustLook ? ChainState.Unknown
+        : !IsProbed ? ChainState.Unprobed
+        : _unanswered is null ? ChainState.Ready
+        : ChainState.Unanswered;
 
     /// <summary>The last segment that is known. Null before the first look, and if there is none that can be read.</summary>
     public SegmentEnd? End { get; private set; }
@@ -59,7 +63,12 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     {
         var (started, hadLooked, before) = (Now, HasLooked, LastNumber);
         var found = default(ListedChanges);
-        foreach (var listed in platform.Store.List(ArchiveNames.Folder(history, ArchiveNames.Segments), ArchiveNames.OfSegment(history, Math.Max(LastNumber - 1, 0))))
+        foreach (
+            var listed in platform.Store.List(
+                ArchiveNames.Folder(history, ArchiveNames.Segments),
+                ArchiveNames.OfSegment(history, Math.Max(LastNumber - 1, 0))
+            )
+        )
             found = ArchiveNames.ReadChanges(history, listed) ?? found;
         if (found is null)
             (End, LastNumber) = (null, ArchiveCatalog.Read(platform.Store, history).LastNumber);
@@ -67,7 +76,10 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             (End, LastNumber) = (ReadEnd(found), found.Last);
         AwaitMount();
         // Another member may have begun the archive between the two listings.
-        _mustLook = found is null && LastNumber > 0 && platform.Store.Read(ArchiveNames.OfSegment(history, LastNumber)) is not null;
+        _mustLook =
+            found is null
+            && LastNumber > 0
+            && platform.Store.Read(ArchiveNames.OfSegment(history, LastNumber)) is not null;
         (HasLooked, _confirmed, _unanswered) = (true, started, null);
         return !hadLooked || LastNumber != before;
     }
@@ -77,37 +89,69 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     {
         var body = new ByteWriter();
         feed.LineageOf(history).Write(body);
-        var header = new FrameHeader { Kind = FrameKind.History, History = history, Time = feed.WallTime };
+        var header = new FrameHeader
+        {
+            Kind = FrameKind.History,
+            History = history,
+            Time = feed.WallTime,
+        };
         // It has nothing secret, and must stay readable when its key is long gone.
-        var frame = _codec.Seal(ArchiveNames.OfHistory(history), header, body.WrittenSpan, ArchiveKeys.None, platform.Random);
+        var frame = _codec.Seal(
+            ArchiveNames.OfHistory(history),
+            header,
+            body.WrittenSpan,
+            ArchiveKeys.None,
+            platform.Random
+        );
         if (TryCreate(frame) && TryCreate(frame))
         {
-            throw new ArchiveException("the store overwrites objects in spite of If-None-Match, so two members could damage the archive; "
-                + "to accept that, add conditional-writes=false to the URL");
+            throw new ArchiveException(
+                "the store overwrites objects in spite of If-None-Match, so two members could damage the archive; "
+                    + "to accept that, add conditional-writes=false to the URL"
+            );
         }
 
         IsProbed = true;
     }
 
     /// <summary>A span begins with an empty segment.</summary>
-    public FrameHeader FirstOfSpan(ChangePoint last) => new()
-    {
-        Kind = FrameKind.Segment,
-        History = history,
-        Number = LastNumber + 1,
-        Span = LastNumber + 1,
-        After = last.Index,
-        End = last,
-        Time = ArchiveTimes.Later(feed.WallTime, End?.Header.Time ?? DateTime.UnixEpoch),
-    };
+    public FrameHeader FirstOfSpan(ChangePoint last) =>
+        new()
+        {
+            Kind = FrameKind.Segment,
+            History = history,
+            Number = LastNumber + 1,
+            Span = LastNumber + 1,
+            After = last.Index,
+            End = last,
+            Time = ArchiveTimes.Later(feed.WallTime, End?.Header.Time ?? DateTime.UnixEpoch),
+        };
 
     public void Seal(FrameHeader header, ReadOnlySpan<byte> body, ArchiveKeys keys)
     {
-        Check.That(State == ChainState.Ready && header.Number == LastNumber + 1, "AR-1: a segment gets the number after the highest one");
-        Check.That(body.IsEmpty ? header.After == header.End.Index : header.After < header.End.Index, "a segment has the changes that its header names");
+        Check.That(
+            State == ChainState.Ready && header.Number == LastNumber + 1,
+            "AR-1: a segment gets the number after the highest one"
+        );
+        Check.That(
+            body.IsEmpty ? header.After == header.End.Index : header.After < header.End.Index,
+            "a segment has the changes that its header names"
+        );
         Check.That(End is null || header.Time >= End.Header.Time, "the times of an archive never fall");
-        Check.That(header.BeginsSpan || (header.Span, header.After) == (End?.Header.Span, End?.Header.End.Index), "AR-3: within a span, no change is missing");
-        _unanswered = _codec.Seal(ArchiveNames.OfSegment(history, header.Number), header with { Previous = End?.Hash ?? default }, body, keys, platform.Random);
+        Check.That(
+            header.BeginsSpan || (header.Span, header.After) == (End?.Header.Span, End?.Header.End.Index),
+            "AR-3: within a span, no change is missing"
+        );
+        _unanswered = _codec.Seal(
+            ArchiveNames.OfSegment(history, header.Number),
+            header with
+            {
+                Previous = End?.Hash ?? default,
+            },
+            body,
+            keys,
+            platform.Random
+        );
     }
 
     public UploadResult Upload()
@@ -121,7 +165,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         }
 
         // An earlier attempt, or a repetition on the way, may have created it.
-        var isOurs = platform.Store.TryCreate(segment.Source, segment.Bytes) || segment.Bytes.Span.SequenceEqual(platform.Store.Read(segment.Source));
+        var isOurs =
+            platform.Store.TryCreate(segment.Source, segment.Bytes)
+            || segment.Bytes.Span.SequenceEqual(platform.Store.Read(segment.Source));
         _unanswered = null;
         if (!isOurs || !TrustsEnd)
         {
@@ -130,9 +176,15 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         }
 
         var header = segment.Header;
-        var isGap = header.BeginsSpan && (header.Number > 1 || _missingSince is not null) && End?.Header.End.Index != header.After;
+        var isGap =
+            header.BeginsSpan
+            && (header.Number > 1 || _missingSince is not null)
+            && End?.Header.End.Index != header.After;
         if (isGap)
-            platform.OnEvent(ArchiveEvent.Gap, $"from {End?.Header.Position.ToString() ?? "a lost object"} to {header.Position}");
+            platform.OnEvent(
+                ArchiveEvent.Gap,
+                $"from {End?.Header.Position.ToString() ?? "a lost object"} to {header.Position}"
+            );
         if (header.Number == 1)
             feed.NoteArchivedHere(history);
         (End, LastNumber, _missingSince) = (SegmentEnd.Of(segment), header.Number, null);
@@ -167,8 +219,10 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         else if (feed.WasArchivedHere(history) && Now - (_missingSince ??= Now) < _options.MountPatience)
         {
             OnObjectsGone();
-            throw new ArchiveException($"the folder {ArchiveNames.Folder(history)}, which this cluster has written, is missing or empty: is it "
-                + $"mounted? After {(int)_options.MountPatience.TotalSeconds} seconds, the cluster begins a new archive there");
+            throw new ArchiveException(
+                $"the folder {ArchiveNames.Folder(history)}, which this cluster has written, is missing or empty: is it "
+                    + $"mounted? After {(int)_options.MountPatience.TotalSeconds} seconds, the cluster begins a new archive there"
+            );
         }
     }
 
@@ -177,7 +231,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         var number = end.Header.Number;
         try
         {
-            return platform.Store.Read(end.Name) is { } content && ArchiveFrame.Split(end.Name, content, FrameKind.Segment, history, number, number)[0].Hash == end.Hash;
+            return platform.Store.Read(end.Name) is { } content
+                && ArchiveFrame.Split(end.Name, content, FrameKind.Segment, history, number, number)[0].Hash
+                    == end.Hash;
         }
         catch (ArchiveException damaged) when (damaged.IsDamage)
         {
@@ -190,7 +246,14 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         var content = platform.Store.Read(listed.Name) ?? throw ArchiveException.Missing(listed.Name);
         try
         {
-            var segment = ArchiveFrame.Split(listed.Name, content, FrameKind.Segment, history, listed.First, listed.Last)[0];
+            var segment = ArchiveFrame.Split(
+                listed.Name,
+                content,
+                FrameKind.Segment,
+                history,
+                listed.First,
+                listed.Last
+            )[0];
             // A member with a wrong key file would add objects that the operator cannot read, and one without would add secrets in clear.
             if (segment.Header.KeyId != 0)
                 platform.Keys().Find(listed.Name, segment.Header.KeyId);

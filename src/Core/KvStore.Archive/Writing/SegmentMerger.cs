@@ -22,7 +22,10 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         joined.Clear(2 * options.ObjectBytes);
         _created.Clear();
         // In a store that is nearly full, the segments of the last portion must go first.
-        if (_objectsMax != int.MaxValue && catalog.Covered.Exists(pair => !catalog.WithdrawnMerges.ContainsKey(pair.By.Name)))
+        if (
+            _objectsMax != int.MaxValue
+            && catalog.Covered.Exists(pair => !catalog.WithdrawnMerges.ContainsKey(pair.By.Name))
+        )
             yield break;
         var done = Math.Max(LastDamaged, catalog.Changes.FindLast(static listed => listed.IsMerged)?.Last ?? 0);
         var segments = catalog.Changes.FindAll(listed => listed.First > done);
@@ -62,7 +65,12 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         _objectsMax = Math.Max(_created.Count / 2, 1);
         // The newest first: segments before a merged object are taken for merged.
         // Only once: an earlier release counts the grace of a segment from the first object in which it saw it.
-        while (_created is [.., (var name, var created, IsFirstAttempt: true)] && IsYoung(created) && platform.TryWithdraw(history, name) && IsYoung(created))
+        while (
+            _created is [.., (var name, var created, IsFirstAttempt: true)]
+            && IsYoung(created)
+            && platform.TryWithdraw(history, name)
+            && IsYoung(created)
+        )
         {
             platform.Store.Delete(name);
             _created.RemoveAt(_created.Count - 1);
@@ -73,13 +81,21 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
 
     private IEnumerable<(ListedChanges, byte[])> Fetch(List<ListedChanges> segments)
     {
-        for (var first = 0; first < segments.Count;)
+        for (var first = 0; first < segments.Count; )
         {
             var (count, bytes) = (1, segments[first].Bytes);
-            while (first + count < segments.Count && count < options.CallsAtOnce && (bytes += segments[first + count].Bytes) <= 2 * options.ObjectBytes)
+            while (
+                first + count < segments.Count
+                && count < options.CallsAtOnce
+                && (bytes += segments[first + count].Bytes) <= 2 * options.ObjectBytes
+            )
                 count++;
             // They were just listed, so another member has merged and deleted one that is missing.
-            foreach (var content in platform.Store.ReadAll(segments.GetRange(first, count).ConvertAll(static listed => listed.Name)))
+            foreach (
+                var content in platform.Store.ReadAll(
+                    segments.GetRange(first, count).ConvertAll(static listed => listed.Name)
+                )
+            )
             {
                 var listed = segments[first++];
                 yield return (listed, content ?? throw ArchiveException.Missing(listed.Name));
@@ -102,7 +118,10 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
 
     private void Add(ArchiveFrame segment)
     {
-        Check.That(joined.WrittenCount == 0 || segment.Header.Number == _last!.Number + 1, "AR-5: a merged object has segments in a row");
+        Check.That(
+            joined.WrittenCount == 0 || segment.Header.Number == _last!.Number + 1,
+            "AR-5: a merged object has segments in a row"
+        );
         if (joined.WrittenCount == 0)
             _first = segment.Header.Number;
         joined.Write(segment.Bytes.Span);

@@ -27,7 +27,12 @@ internal sealed class WriterDuty(ArchiveOptions options)
     {
         if ((status.Term, status.Leader) == _leadership)
             return false;
-        (_leadership, _standsIn, _mayLeaveGap, _checksWithoutProgress) = ((status.Term, status.Leader), false, false, 0);
+        (_leadership, _standsIn, _mayLeaveGap, _checksWithoutProgress) = (
+            (status.Term, status.Leader),
+            false,
+            false,
+            0
+        );
         return true;
     }
 
@@ -70,12 +75,14 @@ internal sealed class WriterDuty(ArchiveOptions options)
         var checks = _checksWithoutProgress;
         (_checkDue, _checksWithoutProgress) = (now + options.CheckInterval, 0);
         _checksWithoutProgress = look() ? 0 : checks + 1;
-        _standsIn = _checksWithoutProgress > (feed == FeedState.Continues ? 0 : options.ChecksBeforeGap / (leads ? 2 : 1));
+        _standsIn =
+            _checksWithoutProgress > (feed == FeedState.Continues ? 0 : options.ChecksBeforeGap / (leads ? 2 : 1));
         _mayLeaveGap = feed != FeedState.Continues;
     }
 
     /// <summary>After an upload whose place in the chain is not certain.</summary>
-    public void OnDoubtfulUpload(bool isOurs) => (_standsIn, _checksWithoutProgress, _checkDue) = (_standsIn && isOurs, 0, null);
+    public void OnDoubtfulUpload(bool isOurs) =>
+        (_standsIn, _checksWithoutProgress, _checkDue) = (_standsIn && isOurs, 0, null);
 
     /// <summary>Before the next gap, this member must wait for the others again.</summary>
     public void OnGap() => _mayLeaveGap = false;

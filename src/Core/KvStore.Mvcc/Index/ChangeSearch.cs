@@ -25,15 +25,25 @@ internal sealed class ChangeSearch
     private readonly List<(ItemRevision Revision, uint Record)> _changes = [];
     private long _keysLeft;
 
-    private ChangeSearch(IndexSlabs slabs, long from, long keysMax) => (_slabs, _from, _keysLeft) = (slabs, from, keysMax);
+    private ChangeSearch(IndexSlabs slabs, long from, long keysMax) =>
+        (_slabs, _from, _keysLeft) = (slabs, from, keysMax);
 
     /// <summary>The changes from a revision on, in their order, or null if the search gave up.</summary>
-    public static List<(ItemRevision Revision, uint Record)>? Find(IndexSlabs slabs, IndexVersion version, WantedKeys keys, Revision from)
+    public static List<(ItemRevision Revision, uint Record)>? Find(
+        IndexSlabs slabs,
+        IndexVersion version,
+        WantedKeys keys,
+        Revision from
+    )
     {
         // Which changes of the compacted revision are left depends on the sweep, and only the store knows.
         if (from <= version.Compacted)
             return null;
-        var keysMax = Math.Clamp(Math.Min(version.Current.Value - from.Value, KeysMax) * KeysPerRevision, KeysMin, KeysMax);
+        var keysMax = Math.Clamp(
+            Math.Min(version.Current.Value - from.Value, KeysMax) * KeysPerRevision,
+            KeysMin,
+            KeysMax
+        );
         long live = 0;
         for (var range = 0; range < keys.Count; range++)
             live += IndexSearch.Count(slabs, version.Root, keys[range], IndexSearch.Latest);
@@ -74,7 +84,11 @@ internal sealed class ChangeSearch
         {
             if (--_keysLeft < 0)
                 return false;
-            for (var record = leaf.Targets[slot]; record != 0 && _slabs.Records[record].Main >= _from; record = _slabs.Records[record].Previous)
+            for (
+                var record = leaf.Targets[slot];
+                record != 0 && _slabs.Records[record].Main >= _from;
+                record = _slabs.Records[record].Previous
+            )
             {
                 if (_changes.Count == ChangesMax)
                     return false;

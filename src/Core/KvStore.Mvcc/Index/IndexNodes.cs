@@ -60,7 +60,9 @@ internal struct Inner
     {
         var copied = Slots.Count - from;
         int end = destination.Slots.Count;
-        ((ReadOnlySpan<long>)LivenessChanged).Slice(from, copied).CopyTo(((Span<long>)destination.LivenessChanged)[end..]);
+        ((ReadOnlySpan<long>)LivenessChanged)
+            .Slice(from, copied)
+            .CopyTo(((Span<long>)destination.LivenessChanged)[end..]);
         ((ReadOnlySpan<uint>)Live).Slice(from, copied).CopyTo(((Span<uint>)destination.Live)[end..]);
         ((ReadOnlySpan<long>)Bytes).Slice(from, copied).CopyTo(((Span<long>)destination.Bytes)[end..]);
     }
@@ -98,7 +100,8 @@ internal struct Leaf
 
     public void SetLive(int slot, bool live) => Live = live ? Live | (1u << slot) : Live & ~(1u << slot);
 
-    public void OpenLive(int slot) => Live = (Live & ((1u << slot) - 1)) | (uint)((ulong)(Live & ~((1u << slot) - 1)) << 1);
+    public void OpenLive(int slot) =>
+        Live = (Live & ((1u << slot) - 1)) | (uint)((ulong)(Live & ~((1u << slot) - 1)) << 1);
 
     public void CloseLive(int slot) => Live = (Live & ((1u << slot) - 1)) | (uint)(((ulong)Live >> (slot + 1)) << slot);
 }

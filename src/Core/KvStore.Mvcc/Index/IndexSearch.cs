@@ -20,7 +20,7 @@ internal static class IndexSearch
     /// <summary>Finds the version of a key that is live at a revision, starting from its newest version.</summary>
     public static bool TryResolve(IndexSlabs slabs, uint newest, long at, out uint record)
     {
-        for (record = newest; record != 0;)
+        for (record = newest; record != 0; )
         {
             ref var version = ref slabs.Records[record];
             if (version.Main <= at)
@@ -52,7 +52,9 @@ internal static class IndexSearch
     /// stored number. Only children at the bounds, or with later creations or deletions, are searched.
     /// </summary>
     public static long Count(IndexSlabs slabs, IndexRoot root, in KeyBounds range, long at) =>
-        range.IsEmpty ? 0 : Count(slabs, root.Node, root.Height, in range, boundedBelow: true, boundedAbove: !range.IsUnbounded, at);
+        range.IsEmpty
+            ? 0
+            : Count(slabs, root.Node, root.Height, in range, boundedBelow: true, boundedAbove: !range.IsUnbounded, at);
 
     private static uint LeafOf(IndexSlabs slabs, IndexRoot root, ReadOnlySpan<byte> key)
     {
@@ -67,7 +69,14 @@ internal static class IndexSearch
     }
 
     private static long Count(
-        IndexSlabs slabs, uint node, int height, in KeyBounds range, bool boundedBelow, bool boundedAbove, long at)
+        IndexSlabs slabs,
+        uint node,
+        int height,
+        in KeyBounds range,
+        bool boundedBelow,
+        bool boundedAbove,
+        long at
+    )
     {
         if (height == 0)
             return CountInLeaf(slabs, ref slabs.Leaves[node], in range, boundedBelow, boundedAbove, at);
@@ -89,7 +98,13 @@ internal static class IndexSearch
     }
 
     private static long CountInLeaf(
-        IndexSlabs slabs, ref Leaf leaf, in KeyBounds range, bool boundedBelow, bool boundedAbove, long at)
+        IndexSlabs slabs,
+        ref Leaf leaf,
+        in KeyBounds range,
+        bool boundedBelow,
+        bool boundedAbove,
+        long at
+    )
     {
         var from = boundedBelow ? leaf.Slots.LowerBound(range.Key, slabs.Keys, out _) : 0;
         var to = boundedAbove ? leaf.Slots.LowerBound(range.End, slabs.Keys, out _) : leaf.Slots.Count;
@@ -108,7 +123,7 @@ internal static class IndexSearch
     /// <summary>Like <see cref="TryResolve"/>, but usually one step is enough: a live version shows that the key has existed since its creation.</summary>
     private static bool IsLiveAt(IndexSlabs slabs, uint newest, long at)
     {
-        for (var record = newest; record != 0;)
+        for (var record = newest; record != 0; )
         {
             ref var version = ref slabs.Records[record];
             if (version.Main <= at || (!version.IsTombstone && version.Created <= at))

@@ -27,7 +27,9 @@ internal static class IndexSelect
         for (var slot = 0; ; slot++)
         {
             Check.That(slot < leaf.Slots.Count, "a position is below the size of all live keys");
-            position -= inBytes ? IndexSizes.BytesBetween(slabs, in leaf, slot, slot + 1) : leaf.LiveBetween(slot, slot + 1);
+            position -= inBytes
+                ? IndexSizes.BytesBetween(slabs, in leaf, slot, slot + 1)
+                : leaf.LiveBetween(slot, slot + 1);
             if (position < 0)
                 return slabs.Keys[leaf.Slots.Keys[slot]];
         }

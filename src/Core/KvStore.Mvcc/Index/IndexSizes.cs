@@ -4,7 +4,9 @@ namespace KvStore.Mvcc;
 internal static class IndexSizes
 {
     public static RangeSize Measure(IndexSlabs slabs, IndexRoot root, in KeyBounds range) =>
-        range.IsEmpty ? default : Measure(slabs, root.Node, root.Height, in range, boundedBelow: true, boundedAbove: !range.IsUnbounded);
+        range.IsEmpty
+            ? default
+            : Measure(slabs, root.Node, root.Height, in range, boundedBelow: true, boundedAbove: !range.IsUnbounded);
 
     /// <summary>The bytes of the live keys in the slots [from, to) of a leaf.</summary>
     public static long BytesBetween(IndexSlabs slabs, in Leaf leaf, int from, int to)
@@ -13,13 +15,23 @@ internal static class IndexSizes
         for (var slot = from; slot < to; slot++)
         {
             if (leaf.IsLive(slot))
-                bytes += KeyValueWire.LiveBytes(slabs.Keys[leaf.Slots.Keys[slot]].Length, in slabs.Records[leaf.Slots.Targets[slot]]);
+                bytes += KeyValueWire.LiveBytes(
+                    slabs.Keys[leaf.Slots.Keys[slot]].Length,
+                    in slabs.Records[leaf.Slots.Targets[slot]]
+                );
         }
 
         return bytes;
     }
 
-    private static RangeSize Measure(IndexSlabs slabs, uint node, int height, in KeyBounds range, bool boundedBelow, bool boundedAbove)
+    private static RangeSize Measure(
+        IndexSlabs slabs,
+        uint node,
+        int height,
+        in KeyBounds range,
+        bool boundedBelow,
+        bool boundedAbove
+    )
     {
         if (height == 0)
         {
@@ -37,9 +49,11 @@ internal static class IndexSizes
         {
             var cutBelow = boundedBelow && slot == low;
             var cutAbove = boundedAbove && slot == high;
-            size = size.Plus(cutBelow || cutAbove
-                ? Measure(slabs, inner.Slots.Targets[slot], height - 1, in range, cutBelow, cutAbove)
-                : new RangeSize(inner.Live[slot], inner.Bytes[slot]));
+            size = size.Plus(
+                cutBelow || cutAbove
+                    ? Measure(slabs, inner.Slots.Targets[slot], height - 1, in range, cutBelow, cutAbove)
+                    : new RangeSize(inner.Live[slot], inner.Bytes[slot])
+            );
         }
 
         return size;

@@ -33,7 +33,9 @@ internal sealed class IndexSlabs
 internal sealed class Slab<T>
     where T : struct
 {
-    public static readonly int ItemBytes = System.Runtime.InteropServices.MemoryMarshal.AsBytes(new T[1].AsSpan()).Length;
+    public static readonly int ItemBytes = System
+        .Runtime.InteropServices.MemoryMarshal.AsBytes(new T[1].AsSpan())
+        .Length;
 
     private readonly int _chunkBits;
     private readonly int _chunkMask;

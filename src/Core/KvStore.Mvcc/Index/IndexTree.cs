@@ -47,7 +47,8 @@ internal sealed class IndexTree
         var known = version.Previous != 0;
         var wasLive = known && !_slabs.Records[version.Previous].IsTombstone;
         var liveDelta = (version.IsTombstone ? 0 : 1) - (wasLive ? 1 : 0);
-        var bytesDelta = KeyValueWire.LiveBytes(key.Length, in version)
+        var bytesDelta =
+            KeyValueWire.LiveBytes(key.Length, in version)
             - (wasLive ? KeyValueWire.LiveBytes(key.Length, in _slabs.Records[version.Previous]) : 0);
         var livenessChanged = liveDelta != 0 || version.ChangesLiveness ? version.Main : 0;
         if (!known)
@@ -79,9 +80,10 @@ internal sealed class IndexTree
         while (Root.Height > 0 && _slabs.Inners[Root.Node].Slots.Count <= 1)
         {
             var top = Root.Node;
-            Root = _slabs.Inners[top].Slots.Count == 1
-                ? new IndexRoot(_slabs.Inners[top].Slots.Targets[0], Root.Height - 1)
-                : IndexLoader.MakeEmpty(_slabs, Batch);
+            Root =
+                _slabs.Inners[top].Slots.Count == 1
+                    ? new IndexRoot(_slabs.Inners[top].Slots.Targets[0], Root.Height - 1)
+                    : IndexLoader.MakeEmpty(_slabs, Batch);
             DropInner(top);
         }
     }
@@ -144,7 +146,12 @@ internal sealed class IndexTree
         var rightNode = _slabs.Leaves.Take();
         ref var left = ref _slabs.Leaves[leftNode];
         ref var right = ref _slabs.Leaves[rightNode];
-        right = new Leaf { Batch = Batch, LivenessChanged = left.LivenessChanged, Live = left.Live >> cut };
+        right = new Leaf
+        {
+            Batch = Batch,
+            LivenessChanged = left.LivenessChanged,
+            Live = left.Live >> cut,
+        };
         left.Slots.CopyTail(cut, ref right.Slots);
         left.Slots.Count = (short)cut;
         left.Live &= (1u << cut) - 1;
@@ -197,7 +204,11 @@ internal sealed class IndexTree
         int count = SlotsOf(parent.Slots.Targets[slot], childHeight).Count;
         if (count == 0)
             DropEmptyChild(ref parent, slot, childHeight);
-        else if (count < JoinBelow && slot + 1 < parent.Slots.Count && count + CountOf(ref parent, slot + 1, childHeight) <= JoinedMax)
+        else if (
+            count < JoinBelow
+            && slot + 1 < parent.Slots.Count
+            && count + CountOf(ref parent, slot + 1, childHeight) <= JoinedMax
+        )
             JoinWithNext(ref parent, slot, childHeight);
         else if (count < JoinBelow && slot > 0 && count + CountOf(ref parent, slot - 1, childHeight) <= JoinedMax)
             JoinWithNext(ref parent, slot - 1, childHeight);
@@ -261,9 +272,10 @@ internal sealed class IndexTree
         parent.LivenessChanged[slot] = changed;
     }
 
-    private (long Live, long Bytes, long LivenessChanged) TotalOf(uint node, int height) => height == 0
-        ? (_slabs.Leaves[node].LiveCount, _slabs.Leaves[node].Bytes, _slabs.Leaves[node].LivenessChanged)
-        : _slabs.Inners[node].Total();
+    private (long Live, long Bytes, long LivenessChanged) TotalOf(uint node, int height) =>
+        height == 0
+            ? (_slabs.Leaves[node].LiveCount, _slabs.Leaves[node].Bytes, _slabs.Leaves[node].LivenessChanged)
+            : _slabs.Inners[node].Total();
 
     private ref Slots SlotsOf(uint node, int height)
     {
@@ -272,7 +284,8 @@ internal sealed class IndexTree
         return ref _slabs.Inners[node].Slots;
     }
 
-    private int CountOf(ref Inner parent, int slot, int childHeight) => SlotsOf(parent.Slots.Targets[slot], childHeight).Count;
+    private int CountOf(ref Inner parent, int slot, int childHeight) =>
+        SlotsOf(parent.Slots.Targets[slot], childHeight).Count;
 
     private uint OwnChild(ref Inner parent, int slot, int childHeight)
     {

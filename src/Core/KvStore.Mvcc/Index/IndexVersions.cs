@@ -52,8 +52,17 @@ internal sealed class IndexVersions
     public void Publish(long number, IndexRoot root, Revision current, Revision compacted, RetiredList retired)
     {
         var last = _published;
-        Check.That(number > last.Number && current >= last.Current && compacted >= last.Compacted, "published revisions never decrease");
-        var next = new IndexVersion(number, root, current, compacted, _spare.TryPop(out var spare) ? spare : new RetiredList());
+        Check.That(
+            number > last.Number && current >= last.Current && compacted >= last.Compacted,
+            "published revisions never decrease"
+        );
+        var next = new IndexVersion(
+            number,
+            root,
+            current,
+            compacted,
+            _spare.TryPop(out var spare) ? spare : new RetiredList()
+        );
         retired.MoveTo(last.Retired);
         _held.Add(next);
         Volatile.Write(ref _published, next);
@@ -140,5 +149,6 @@ internal sealed class IndexVersion
     }
 
     /// <summary>Any thread.</summary>
-    public void Release() => Check.That(Interlocked.Decrement(ref _holders) >= 0, "a version is released as often as it is held");
+    public void Release() =>
+        Check.That(Interlocked.Decrement(ref _holders) >= 0, "a version is released as often as it is held");
 }

@@ -85,7 +85,10 @@ internal struct Slots
 
     public void Insert(int slot, uint keyReference, uint target, KeyBytes bytes)
     {
-        Check.That(Count < Capacity && slot >= First && slot <= Count, "a slot is inserted at a valid position of a node that is not full");
+        Check.That(
+            Count < Capacity && slot >= First && slot <= Count,
+            "a slot is inserted at a valid position of a node that is not full"
+        );
         OpenGap<ulong>(Prefixes, slot);
         OpenGap<uint>(Keys, slot);
         OpenGap<uint>(Targets, slot);
@@ -123,7 +126,9 @@ internal struct Slots
         var copied = Count - from;
         Check.That(destination.Count + copied <= Capacity, "copied slots fit");
         ((ReadOnlySpan<uint>)Keys).Slice(from, copied).CopyTo(((Span<uint>)destination.Keys)[destination.Count..]);
-        ((ReadOnlySpan<uint>)Targets).Slice(from, copied).CopyTo(((Span<uint>)destination.Targets)[destination.Count..]);
+        ((ReadOnlySpan<uint>)Targets)
+            .Slice(from, copied)
+            .CopyTo(((Span<uint>)destination.Targets)[destination.Count..]);
         destination.Count += (short)copied;
     }
 

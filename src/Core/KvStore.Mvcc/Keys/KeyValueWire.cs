@@ -26,13 +26,20 @@ public static class KeyValueWire
 
     /// <summary>The size of a pair without its value, in bytes.</summary>
     public static int SizeOfKeyOnly(ReadOnlySpan<byte> key, in KeyVersion version, bool withLease) =>
-        SizeOfBytes(key) + SizeOfNumber(version.Created.Value) + SizeOfNumber(version.Modified.Main.Value) + SizeOfNumber(version.Version)
+        SizeOfBytes(key)
+        + SizeOfNumber(version.Created.Value)
+        + SizeOfNumber(version.Modified.Main.Value)
+        + SizeOfNumber(version.Version)
         + (withLease ? SizeOfNumber(version.Lease.Value) : 0);
 
     /// <summary>The size of the encoded pair in bytes. All field numbers are below 16, so every tag is one byte.</summary>
     internal static int SizeOf(ReadOnlySpan<byte> key, in VersionRecord record, ReadOnlySpan<byte> value) =>
-        SizeOfBytes(key) + SizeOfNumber(record.Created) + SizeOfNumber(record.Main) + SizeOfNumber(record.Version)
-        + SizeOfBytes(value) + SizeOfNumber(record.Lease);
+        SizeOfBytes(key)
+        + SizeOfNumber(record.Created)
+        + SizeOfNumber(record.Main)
+        + SizeOfNumber(record.Version)
+        + SizeOfBytes(value)
+        + SizeOfNumber(record.Lease);
 
     /// <summary>
     /// The length of a version's key plus that of its value; zero for a tombstone. It is the reverse of <see cref="SizeOf"/>, so no
@@ -42,7 +49,11 @@ public static class KeyValueWire
     {
         if (record.IsTombstone)
             return 0;
-        var numbers = SizeOfNumber(record.Created) + SizeOfNumber(record.Main) + SizeOfNumber(record.Version) + SizeOfNumber(record.Lease);
+        var numbers =
+            SizeOfNumber(record.Created)
+            + SizeOfNumber(record.Main)
+            + SizeOfNumber(record.Version)
+            + SizeOfNumber(record.Lease);
         var lengthAndValue = record.StoredBytes - (1 + Wire.VarintSize((ulong)keyBytes) + keyBytes) - numbers - 1;
         if (lengthAndValue <= 0)
             return keyBytes;
@@ -53,7 +64,12 @@ public static class KeyValueWire
     }
 
     /// <summary>Writes the pair of a put to a span of exactly its size.</summary>
-    internal static void Write(Span<byte> destination, ReadOnlySpan<byte> key, in VersionRecord record, ReadOnlySpan<byte> value)
+    internal static void Write(
+        Span<byte> destination,
+        ReadOnlySpan<byte> key,
+        in VersionRecord record,
+        ReadOnlySpan<byte> value
+    )
     {
         WriteBytes(ref destination, KeyField, key);
         WriteNumber(ref destination, CreatedField, record.Created);
@@ -83,8 +99,10 @@ public static class KeyValueWire
     internal static Range KeyOf(ReadOnlySpan<byte> stored, out bool isTombstone)
     {
         var rest = stored;
-        var isKey = Wire.TryReadField(ref rest, out var field, out var type, out _, out var key)
-            && field == KeyField && type == Wire.WireType.LengthDelimited;
+        var isKey =
+            Wire.TryReadField(ref rest, out var field, out var type, out _, out var key)
+            && field == KeyField
+            && type == Wire.WireType.LengthDelimited;
         Check.That(isKey, "a stored pair starts with its key");
         isTombstone = rest.IsEmpty;
         var end = stored.Length - rest.Length;

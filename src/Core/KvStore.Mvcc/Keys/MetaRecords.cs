@@ -35,8 +35,10 @@ public static class MetaRecords
         if (!store.TryGet(ConsistentKey, value))
             return default;
         Check.That(value.WrittenCount == 16, "the consistent index is stored with its term");
-        return (new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value.WrittenSpan)),
-            new Term(BinaryPrimitives.ReadUInt64BigEndian(value.WrittenSpan[8..])));
+        return (
+            new LogIndex(BinaryPrimitives.ReadUInt64BigEndian(value.WrittenSpan)),
+            new Term(BinaryPrimitives.ReadUInt64BigEndian(value.WrittenSpan[8..]))
+        );
     }
 
     internal static void PutRevision(StoreBatch batch, ReadOnlySpan<byte> key, Revision revision)

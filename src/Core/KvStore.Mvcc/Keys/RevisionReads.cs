@@ -42,7 +42,9 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
         Span<byte> key = stackalloc byte[StoreKeys.RevisionKeyBytes];
         StoreKeys.WriteRevisionKey(key, revision);
         if (_staysInMemory)
-            return store.TryGetFromMemory(key, destination) ? true : throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
+            return store.TryGetFromMemory(key, destination)
+                ? true
+                : throw new StorageException(StorageFailure.NotInMemory, "the pair is on disk");
         var isNear = revision > _last && revision.Main.Value - _last.Main.Value <= 1;
         _last = revision;
         if (_isListNext)

@@ -33,7 +33,10 @@ internal static class StoreKeys
 
     public static ItemRevision ReadRevisionKey(ReadOnlySpan<byte> key)
     {
-        Check.That(key.Length == RevisionKeyBytes && key[0] == RevisionTable, "a key of the revision table is well-formed");
+        Check.That(
+            key.Length == RevisionKeyBytes && key[0] == RevisionTable,
+            "a key of the revision table is well-formed"
+        );
         return ReadRevision(key[1..]);
     }
 

@@ -20,11 +20,15 @@ public static class StoredRevisions
     {
         using var former = store.Scan([StoreKeys.FormerRevisionTable], [StoreKeys.FormerRevisionTable + 1]);
         if (former.MoveNext())
-            throw new StorageException(StorageFailure.Corrupt, "this data was written by KvStore 0.1.0: save a snapshot with 0.1.0, then restore it with this version");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                "this data was written by KvStore 0.1.0: save a snapshot with 0.1.0, then restore it with this version"
+            );
     }
 
     /// <summary>The revisions in order, each with its pair in wire form.</summary>
-    public static IStoreScan Scan(IOrderedStore store) => store.Scan([StoreKeys.RevisionTable], [StoreKeys.RevisionTable + 1]);
+    public static IStoreScan Scan(IOrderedStore store) =>
+        store.Scan([StoreKeys.RevisionTable], [StoreKeys.RevisionTable + 1]);
 
     public static ItemRevision PlaceOf(ReadOnlySpan<byte> scannedKey) => StoreKeys.ReadRevisionKey(scannedKey);
 
@@ -32,10 +36,13 @@ public static class StoredRevisions
 
     /// <summary>The revision, if this is the row that a compaction writes.</summary>
     public static Revision? CompactionOf(ReadOnlySpan<byte> storeKey, ReadOnlySpan<byte> value) =>
-        storeKey.SequenceEqual(MetaRecords.ScheduledKey) ? new Revision(System.Buffers.Binary.BinaryPrimitives.ReadInt64BigEndian(value)) : null;
+        storeKey.SequenceEqual(MetaRecords.ScheduledKey)
+            ? new Revision(System.Buffers.Binary.BinaryPrimitives.ReadInt64BigEndian(value))
+            : null;
 
     /// <summary>Why <see cref="TryPut"/> would refuse a put or a tombstone; null if it would not.</summary>
-    public static string? FaultOf(ItemRevision revision, ReadOnlySpan<byte> pair) => Validate(revision, isTombstone: null, pair, out _, out _);
+    public static string? FaultOf(ItemRevision revision, ReadOnlySpan<byte> pair) =>
+        Validate(revision, isTombstone: null, pair, out _, out _);
 
     /// <summary>True if a stored pair is a tombstone, which contains only the key.</summary>
     public static bool IsTombstone(ReadOnlySpan<byte> pair)
@@ -45,7 +52,10 @@ public static class StoredRevisions
     }
 
     public static (Revision Scheduled, Revision Finished) ReadCompaction(IOrderedStore store) =>
-        (MetaRecords.ReadRevision(store, MetaRecords.ScheduledKey), MetaRecords.ReadRevision(store, MetaRecords.FinishedKey));
+        (
+            MetaRecords.ReadRevision(store, MetaRecords.ScheduledKey),
+            MetaRecords.ReadRevision(store, MetaRecords.FinishedKey)
+        );
 
     public static void PutCompaction(StoreBatch batch, Revision scheduled, Revision finished)
     {
@@ -63,13 +73,21 @@ public static class StoredRevisions
     /// Notes the revision that a restore has raised the store to. etcd's file has an empty record there, which only the next bump removes.
     /// It means nothing, but it is part of etcd's hash.
     /// </summary>
-    public static void PutBump(StoreBatch batch, Revision raisedTo) => MetaRecords.PutRevision(batch, MetaRecords.BumpKey, raisedTo);
+    public static void PutBump(StoreBatch batch, Revision raisedTo) =>
+        MetaRecords.PutRevision(batch, MetaRecords.BumpKey, raisedTo);
 
     /// <summary>
     /// Adds a revision from another source. The pair is stored unchanged, so that hashes stay equal. Returns the reason if the
     /// revision is invalid; otherwise null and the lease of the pair.
     /// </summary>
-    public static string? TryPut(StoreBatch batch, ItemRevision revision, bool isTombstone, ReadOnlySpan<byte> pair, ByteWriter scratch, out LeaseId lease)
+    public static string? TryPut(
+        StoreBatch batch,
+        ItemRevision revision,
+        bool isTombstone,
+        ReadOnlySpan<byte> pair,
+        ByteWriter scratch,
+        out LeaseId lease
+    )
     {
         lease = LeaseId.None;
         if (Validate(revision, isTombstone, pair, out var key, out var record) is { } wrong)
@@ -89,7 +107,12 @@ public static class StoredRevisions
     /// the same number with the opposite sign. So the sum over the whole store is zero. Other records give zero and no revision.
     /// False if a pair or a row cannot be read.
     /// </summary>
-    public static bool TryBalance(ReadOnlySpan<byte> storeKey, ReadOnlySpan<byte> value, out long balance, out Revision revision)
+    public static bool TryBalance(
+        ReadOnlySpan<byte> storeKey,
+        ReadOnlySpan<byte> value,
+        out long balance,
+        out Revision revision
+    )
     {
         balance = 0;
         revision = Revision.Zero;
@@ -108,7 +131,12 @@ public static class StoredRevisions
         {
             if (Read(place, value, out key, out var record) is not null)
                 return false;
-            (numbers[0], numbers[1], numbers[2], numbers[3]) = (record.Created, record.Version, record.Lease, record.StoredBytes);
+            (numbers[0], numbers[1], numbers[2], numbers[3]) = (
+                record.Created,
+                record.Version,
+                record.Lease,
+                record.StoredBytes
+            );
         }
         else
         {
@@ -126,7 +154,13 @@ public static class StoredRevisions
         return true;
     }
 
-    private static string? Validate(ItemRevision revision, bool? isTombstone, ReadOnlySpan<byte> pair, out ReadOnlySpan<byte> key, out VersionRecord record)
+    private static string? Validate(
+        ItemRevision revision,
+        bool? isTombstone,
+        ReadOnlySpan<byte> pair,
+        out ReadOnlySpan<byte> key,
+        out VersionRecord record
+    )
     {
         var wrong = Read(revision, pair, out key, out record);
         if (revision.Main <= Revision.Zero || revision.Main > RevisionMax || revision.Sub is < 0 or > int.MaxValue)
@@ -136,35 +170,64 @@ public static class StoredRevisions
         var hasOnlyKey = IsTombstone(pair);
         if (isTombstone == !hasOnlyKey)
             return "a revision and its pair do not agree whether the key was deleted";
-        return !hasOnlyKey && (record.Version < 1 || record.Created < 1 || record.Created > record.Main) ? "a pair has no version" : null;
+        return !hasOnlyKey && (record.Version < 1 || record.Created < 1 || record.Created > record.Main)
+            ? "a pair has no version"
+            : null;
     }
 
-    private static string? Read(ItemRevision revision, ReadOnlySpan<byte> pair, out ReadOnlySpan<byte> key, out VersionRecord record)
+    private static string? Read(
+        ItemRevision revision,
+        ReadOnlySpan<byte> pair,
+        out ReadOnlySpan<byte> key,
+        out VersionRecord record
+    )
     {
         key = default;
-        record = new VersionRecord { Main = revision.Main.Value, Sub = (int)revision.Sub, StoredBytes = pair.Length };
+        record = new VersionRecord
+        {
+            Main = revision.Main.Value,
+            Sub = (int)revision.Sub,
+            StoredBytes = pair.Length,
+        };
         // etcd writes the key first, and other code here relies on this.
         var isFirst = true;
         var modified = revision.Main.Value;
         for (var rest = pair; !rest.IsEmpty; isFirst = false)
         {
-            if (!Wire.TryReadField(ref rest, out var field, out var type, out var number, out var bytes)
-                || isFirst != (field == 1) || (type == Wire.WireType.LengthDelimited) != (field is 1 or 5) || field > 6)
+            if (
+                !Wire.TryReadField(ref rest, out var field, out var type, out var number, out var bytes)
+                || isFirst != (field == 1)
+                || (type == Wire.WireType.LengthDelimited) != (field is 1 or 5)
+                || field > 6
+            )
             {
                 return "a pair is not encoded as etcd encodes it";
             }
 
             switch (field)
             {
-                case 1: key = bytes; break;
-                case 2: record.Created = (long)number; break;
-                case 3: modified = (long)number; break;
-                case 4: record.Version = (long)number; break;
-                case 6: record.Lease = (long)number; break;
-                default: break;
+                case 1:
+                    key = bytes;
+                    break;
+                case 2:
+                    record.Created = (long)number;
+                    break;
+                case 3:
+                    modified = (long)number;
+                    break;
+                case 4:
+                    record.Version = (long)number;
+                    break;
+                case 6:
+                    record.Lease = (long)number;
+                    break;
+                default:
+                    break;
             }
         }
 
-        return key.IsEmpty ? "a pair has no key" : modified != revision.Main.Value ? "a pair is stored under another revision" : null;
+        return key.IsEmpty ? "a pair has no key"
+            : modified != revision.Main.Value ? "a pair is stored under another revision"
+            : null;
     }
 }

@@ -42,14 +42,16 @@ internal sealed class AppliedEntries(Action<AppliedEntry> observer)
         var changes = applier.BatchEvents[before..];
         // A transaction whose answer is too large has an error, but it ran.
         var ranTxn = applier.LastCommand == CommandKind.Txn && (reply.Error is null || !changes.IsEmpty);
-        observer(new AppliedEntry
-        {
-            Entry = entry,
-            Reply = reply,
-            Changes = changes,
-            Branches = ranTxn ? applier.LastBranches : default,
-            WasLedHere = _led.Count > 0 && _led.Peek() == entry.Term,
-        });
+        observer(
+            new AppliedEntry
+            {
+                Entry = entry,
+                Reply = reply,
+                Changes = changes,
+                Branches = ranTxn ? applier.LastBranches : default,
+                WasLedHere = _led.Count > 0 && _led.Peek() == entry.Term,
+            }
+        );
         return reply;
     }
 }

@@ -55,8 +55,14 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private Instant _now;
 
     public ApplyLane(
-        NodePlatform platform, NodeOptions options, PublishedStore store, Applier applier, Func<OpenStore, Applier> makeApplier,
-        ApplyOutboxes outboxes, Vitals vitals)
+        NodePlatform platform,
+        NodeOptions options,
+        PublishedStore store,
+        Applier applier,
+        Func<OpenStore, Applier> makeApplier,
+        ApplyOutboxes outboxes,
+        Vitals vitals
+    )
     {
         _options = options;
         _replies = platform.Replies;
@@ -78,7 +84,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _to = outboxes;
         _last = applier.State;
         _cluster = applier.Cluster;
-        _leases = new PrimaryLessor(options, platform.Replies, outboxes.Consensus, _meter, after => platform.Lanes.After(after, _postLeasesDue));
+        _leases = new PrimaryLessor(options, platform.Replies, outboxes.Consensus, _meter, after =>
+            platform.Lanes.After(after, _postLeasesDue)
+        );
         _leases.Reset(applier);
         store.Publish(applier);
         ReportFacts();
@@ -185,9 +193,18 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         var entry = MembershipCodec.OrNothing(committed);
         var batchBytes = _applier.BatchBytes;
         var reply = _observed is null ? _applier.Apply(entry, _now) : _observed.Apply(_applier, entry, _now);
-        _changes?.OnApplied(entry, _store.Current.Mvcc.Writer.Batch.ReadFrom(batchBytes), _store.Current.Mvcc.Writer.Current);
+        _changes?.OnApplied(
+            entry,
+            _store.Current.Mvcc.Writer.Batch.ReadFrom(batchBytes),
+            _store.Current.Mvcc.Writer.Current
+        );
         var command = entry.Kind == LogEntryKind.Command ? entry.Data : default;
-        _trace.Emit(new TraceEvent(TraceKind.EntryApplied, (ulong)_applier.LastCommand, reply.Error is null ? 1UL : 0) { Data = command });
+        _trace.Emit(
+            new TraceEvent(TraceKind.EntryApplied, (ulong)_applier.LastCommand, reply.Error is null ? 1UL : 0)
+            {
+                Data = command,
+            }
+        );
         _last = new AppliedState(entry.Index, entry.Term);
         _pendingEntries++;
         _bytesSinceTick += entry.CostBytes;
@@ -209,7 +226,10 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
 
     private void ReportFacts()
     {
-        var facts = new ClusterFacts(_applier.Cluster.Members, _applier.Alarms, _applier.Auth) { OutOfMemory = _applier.OutOfMemory };
+        var facts = new ClusterFacts(_applier.Cluster.Members, _applier.Alarms, _applier.Auth)
+        {
+            OutOfMemory = _applier.OutOfMemory,
+        };
         if (facts == _facts)
             return;
         _facts = facts;
@@ -292,7 +312,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
             PostSweep(_sweepTurn);
     }
 
-    private bool MayNotPause(CompactionSweep sweep) => sweep.IsBehind || _applier.Alarms.HasNoSpace || _defragmentations.Count > 0;
+    private bool MayNotPause(CompactionSweep sweep) =>
+        sweep.IsBehind || _applier.Alarms.HasNoSpace || _defragmentations.Count > 0;
 
     private void PauseSweep(TimeSpan pause)
     {
@@ -348,7 +369,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
                 _replies.Complete(reply.Request, reply);
         }
 
-        waiting.RemoveAll(reply => reply.AnswerAfterSweepOf <= finished || !_options.Applier.IsAwaitedHere(reply.Request));
+        waiting.RemoveAll(reply =>
+            reply.AnswerAfterSweepOf <= finished || !_options.Applier.IsAwaitedHere(reply.Request)
+        );
     }
 
     // Snapshot
@@ -373,7 +396,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _changes?.OnStore(now.Store, _last.Index, now.Mvcc.Writer.Current);
         _to.Watch.Post(WatchMessage.StoreReplaced(new MvccWatchHistory(now.Mvcc), before.Mvcc.OpenView()));
         _to.Background.Post(new BackgroundMessage.StoreReplaced(now, before));
-        _to.Consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotInstalled(snapshot.Snapshot, _applier.Cluster)));
+        _to.Consensus.Post(
+            ConsensusMessage.Of(new ConsensusEvent.SnapshotInstalled(snapshot.Snapshot, _applier.Cluster))
+        );
         ReportFacts();
     }
 }

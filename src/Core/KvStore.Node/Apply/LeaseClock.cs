@@ -24,5 +24,6 @@ internal sealed class LeaseClock(NodeOptions options, Func<Instant> processClock
         return _now += passed;
     }
 
-    public void Allow(TimeSpan time) => _credit = _credit + time < options.LeaseClockCreditMax ? _credit + time : options.LeaseClockCreditMax;
+    public void Allow(TimeSpan time) =>
+        _credit = _credit + time < options.LeaseClockCreditMax ? _credit + time : options.LeaseClockCreditMax;
 }

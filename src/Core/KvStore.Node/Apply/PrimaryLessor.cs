@@ -15,7 +15,12 @@ namespace KvStore.Node;
 /// request, even if the process was stopped in between. A timer revokes expired leases on time; if it fails to run, the next tick does it.
 /// </remarks>
 internal sealed class PrimaryLessor(
-    NodeOptions options, IReplies<Reply> replies, Outbox<ConsensusMessage> consensus, WorkMeter meter, Action<TimeSpan> wakeAfter)
+    NodeOptions options,
+    IReplies<Reply> replies,
+    Outbox<ConsensusMessage> consensus,
+    WorkMeter meter,
+    Action<TimeSpan> wakeAfter
+)
 {
     // Field numbers of the lease responses.
     private const int IdField = 2;
@@ -186,9 +191,10 @@ internal sealed class PrimaryLessor(
         var auth = _applier!.Auth;
         return request switch
         {
-            NodeRequest.KeepAlive(var lease, var caller) => auth.CheckKnown(caller) ?? auth.AccessOf(caller).CheckLeaseWrite(lease, Leases),
-            NodeRequest.TimeToLive(var lease, var withKeys, var caller) =>
-                auth.CheckKnown(caller) ?? (withKeys ? auth.AccessOf(caller).CheckLeaseRead(lease, Leases) : null),
+            NodeRequest.KeepAlive(var lease, var caller) => auth.CheckKnown(caller)
+                ?? auth.AccessOf(caller).CheckLeaseWrite(lease, Leases),
+            NodeRequest.TimeToLive(var lease, var withKeys, var caller) => auth.CheckKnown(caller)
+                ?? (withKeys ? auth.AccessOf(caller).CheckLeaseRead(lease, Leases) : null),
             _ => null,
         };
     }
@@ -239,9 +245,12 @@ internal sealed class PrimaryLessor(
         var answer = new LeaseTtls { Ttls = { Capacity = renewals.Count } };
         foreach (var renewal in renewals)
         {
-            answer.Ttls.Add(Refusal(renewal) is null && Leases.Renew(renewal.Lease, now, out var ttl) is RenewOutcome.Renewed or RenewOutcome.NotFound
-                ? ttl
-                : NodeRequest.KeepAlives.AskAlone);
+            answer.Ttls.Add(
+                Refusal(renewal) is null
+                && Leases.Renew(renewal.Lease, now, out var ttl) is RenewOutcome.Renewed or RenewOutcome.NotFound
+                    ? ttl
+                    : NodeRequest.KeepAlives.AskAlone
+            );
         }
 
         _replies.Complete(id, new Reply { Request = id, Body = answer.ToByteArray() });

@@ -31,8 +31,17 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private long _restsUntil;
 
     public BackgroundLane(
-        NodeOptions options, ITraceSink trace, Func<Instant> clock, StoreCatalog catalog, OpenStore store, BackgroundOutboxes to, SnapshotSender sender, SnapshotReceiver receiver, KvHashQueue hashes,
-        StoreCopies copies)
+        NodeOptions options,
+        ITraceSink trace,
+        Func<Instant> clock,
+        StoreCatalog catalog,
+        OpenStore store,
+        BackgroundOutboxes to,
+        SnapshotSender sender,
+        SnapshotReceiver receiver,
+        KvHashQueue hashes,
+        StoreCopies copies
+    )
     {
         _options = options;
         _trace = trace;
@@ -130,7 +139,11 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
                 _hashes.Add(id, hash);
                 break;
             case NodeRequest.SendStore send:
-                _sender.Begin(new BackgroundMessage.SendSnapshot(send.To, send.Term, SnapshotRank.Voter), _store.Store, _now);
+                _sender.Begin(
+                    new BackgroundMessage.SendSnapshot(send.To, send.Term, SnapshotRank.Voter),
+                    _store.Store,
+                    _now
+                );
                 break;
             case NodeRequest.ExpectStore expect:
                 _receiver.Repair = expect.Repair;
@@ -159,7 +172,12 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     /// <summary>The time of the next tick that will have work here.</summary>
     private Instant NextTick()
     {
-        if (_sender.HasWork || _receiver.HasWork || _hashes.HasWork || _replaced.Count + _to.Consensus.Waiting + _to.Apply.Waiting > 0)
+        if (
+            _sender.HasWork
+            || _receiver.HasWork
+            || _hashes.HasWork
+            || _replaced.Count + _to.Consensus.Waiting + _to.Apply.Waiting > 0
+        )
             return _now;
         return _applied > _flushed ? _flushDue : new Instant(long.MaxValue);
     }
@@ -171,7 +189,10 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         _applied = applied.Index;
         _unflushedBytes += applied.Bytes;
         // The first flush comes early, because a store may wait for it before it merges the files that it was opened with.
-        var bytesMax = _flushed == LogIndex.Zero ? Math.Min(_options.FlushAfterBytes, _options.FirstFlushAfterBytes) : _options.FlushAfterBytes;
+        var bytesMax =
+            _flushed == LogIndex.Zero
+                ? Math.Min(_options.FlushAfterBytes, _options.FirstFlushAfterBytes)
+                : _options.FlushAfterBytes;
         if (_unflushedBytes >= bytesMax || (_applied > _flushed && _applied - _flushed >= _options.FlushAfterEntries))
             Flush();
     }

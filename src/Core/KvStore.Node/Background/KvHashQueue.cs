@@ -60,12 +60,21 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
     private Job? Begin(RequestId request, NodeRequest.HashKv hash, MvccStore store)
     {
         var (at, view) = (hash.At, store.OpenView());
-        var error = at > view.Current ? EtcdErrors.FutureRevision
+        var error =
+            at > view.Current ? EtcdErrors.FutureRevision
             : at > Revision.Zero && at < view.Compacted ? EtcdErrors.Compacted
             : null;
         if (error is null)
             return new Job(request, view, view.BeginHash(at > Revision.Zero ? at : Revision.Zero, hash.IsForMembers));
-        replies.Complete(request, new Reply { Request = request, Error = error, Revision = view.Current });
+        replies.Complete(
+            request,
+            new Reply
+            {
+                Request = request,
+                Error = error,
+                Revision = view.Current,
+            }
+        );
         view.Dispose();
         return null;
     }
@@ -76,7 +85,15 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
         body.WriteInt64Field(HashField, job.Hash.Value);
         body.WriteInt64Field(CompactRevisionField, job.Hash.CompactRevision);
         body.WriteInt64Field(HashRevisionField, job.Hash.Revision.Value);
-        replies.Complete(job.Request, new Reply { Request = job.Request, Body = body.WrittenMemory, Revision = job.View.Current });
+        replies.Complete(
+            job.Request,
+            new Reply
+            {
+                Request = job.Request,
+                Body = body.WrittenMemory,
+                Revision = job.View.Current,
+            }
+        );
     }
 
     private void EndRunning()

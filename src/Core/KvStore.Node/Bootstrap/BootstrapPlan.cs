@@ -12,17 +12,34 @@ public sealed record BootstrapPlan
 {
     /// <summary>Starts a new cluster together with the other listed members. Their records are the first entries of every member's log.</summary>
     public static BootstrapPlan Found(ClusterId cluster, MemberId self, IReadOnlyCollection<Member> founders) =>
-        new() { Cluster = cluster, Self = self, Members = founders, IsFounder = true };
+        new()
+        {
+            Cluster = cluster,
+            Self = self,
+            Members = founders,
+            IsFounder = true,
+        };
 
     /// <summary>Starts a new cluster. The ids depend only on the addresses and the token, so all founding members compute the same ones.</summary>
     /// <param name="initialCluster">The name and peer URLs of each founding member.</param>
     /// <param name="token">Distinguishes clusters with the same addresses.</param>
     /// <param name="selfName">The name of this member in the list.</param>
-    public static BootstrapPlan Found(IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> initialCluster, string token, string selfName)
+    public static BootstrapPlan Found(
+        IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> initialCluster,
+        string token,
+        string selfName
+    )
     {
         var founders = new List<Member>(initialCluster.Count);
         foreach (var (name, urls) in initialCluster)
-            founders.Add(new Member { Id = MemberIdentity.OfFounder(urls, token), Name = name, PeerUrls = urls });
+            founders.Add(
+                new Member
+                {
+                    Id = MemberIdentity.OfFounder(urls, token),
+                    Name = name,
+                    PeerUrls = urls,
+                }
+            );
         founders.Sort(static (left, right) => left.Id.CompareTo(right.Id));
         var self = founders.Find(founder => founder.Name == selfName);
         Check.That(self is not null, "the initial cluster contains this member");
@@ -31,15 +48,25 @@ public sealed record BootstrapPlan
 
     /// <summary>Joins a running cluster that has already added this member. The members come from that cluster.</summary>
     public static BootstrapPlan Join(ClusterId cluster, MemberId self, IReadOnlyCollection<Member> members) =>
-        new() { Cluster = cluster, Self = self, Members = members, IsFounder = false };
+        new()
+        {
+            Cluster = cluster,
+            Self = self,
+            Members = members,
+            IsFounder = false,
+        };
 
     /// <summary>Continues with existing data. Starting without any breaks an invariant.</summary>
     public static BootstrapPlan Restart { get; } =
-        new() { Cluster = default, Self = MemberId.None, Members = [], IsFounder = false };
+        new()
+        {
+            Cluster = default,
+            Self = MemberId.None,
+            Members = [],
+            IsFounder = false,
+        };
 
-    private BootstrapPlan()
-    {
-    }
+    private BootstrapPlan() { }
 
     public required ClusterId Cluster { get; init; }
 

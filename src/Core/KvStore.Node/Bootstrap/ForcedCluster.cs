@@ -20,7 +20,13 @@ namespace KvStore.Node;
 internal static class ForcedCluster
 {
     /// <summary>Applies the rest of the log to the store and removes all other members. The result is durable when this returns.</summary>
-    public static Former Begin(WalRecovery recovered, StartingApplier starting, IOrderedStore store, StoreCatalog catalog, NodeOptions options)
+    public static Former Begin(
+        WalRecovery recovered,
+        StartingApplier starting,
+        IOrderedStore store,
+        StoreCatalog catalog,
+        NodeOptions options
+    )
     {
         var applier = starting.Applier;
         var passedOver = ApplyAll(recovered, starting, options);
@@ -35,7 +41,8 @@ internal static class ForcedCluster
             new Term(Math.Max(recovered.HardState.Term.Value, applier.State.Term.Value) + 1),
             applier.State.Index.Next,
             isChanged ? LogEntryKind.Membership : LogEntryKind.Empty,
-            isChanged ? change.ToByteArray() : default);
+            isChanged ? change.ToByteArray() : default
+        );
         catalog.BeginLog(entry.Index, entry.Term);
         var reply = starting.Apply(entry);
         Check.That(reply.Error is null, "all other members can be removed");
@@ -56,7 +63,11 @@ internal static class ForcedCluster
             if (entry.Index <= applier.State.Index)
                 continue;
             isPassedOver &= !VotesAlone(recovered.Identity.Member, applier.Cluster.Members);
-            starting.Apply(isPassedOver ? new LogEntry(entry.Term, entry.Index, LogEntryKind.Empty, default) : MembershipCodec.OrNothing(entry));
+            starting.Apply(
+                isPassedOver
+                    ? new LogEntry(entry.Term, entry.Index, LogEntryKind.Empty, default)
+                    : MembershipCodec.OrNothing(entry)
+            );
             if (applier.BatchBytes >= options.ApplyBatchBytesMax)
                 starting.Commit();
         }
@@ -80,14 +91,19 @@ internal static class ForcedCluster
     private static MembershipCommand Change(MemberId self, MemberTable members)
     {
         if (members.Find(self) is not { } own)
-            throw new StorageException(StorageFailure.Corrupt, $"member {self} was removed from the cluster or never joined it, so its data cannot begin a new one; use another member's");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                $"member {self} was removed from the cluster or never joined it, so its data cannot begin a new one; use another member's"
+            );
         var change = new MembershipCommand { Forced = true };
         if (own.IsLearner)
             change.Steps.Add(new MembershipStep { Kind = MembershipStep.Types.Kind.Promote, Member = own.ToRecord() });
         foreach (var member in members.Members)
         {
             if (member.Id != self)
-                change.Steps.Add(new MembershipStep { Kind = MembershipStep.Types.Kind.Remove, Member = member.ToRecord() });
+                change.Steps.Add(
+                    new MembershipStep { Kind = MembershipStep.Types.Kind.Remove, Member = member.ToRecord() }
+                );
         }
 
         return change;

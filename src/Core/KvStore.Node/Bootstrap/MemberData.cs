@@ -17,11 +17,12 @@ public static class MemberData
     /// <param name="stores">Opens the store to read its last entry. Nothing is written.</param>
     /// <param name="options">The paths of the member's directories, which need not exist.</param>
     /// <exception cref="StorageException">The log is missing but the store exists, or restoring a snapshot was interrupted.</exception>
-    public static bool HasLog(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) => HasLog(files, options, () =>
-    {
-        using var store = stores.Open(StoreCatalog.Find(files, stores, options.StoreDirectory)!);
-        return $"data up to entry {MetaRecords.ReadConsistent(store).Index}";
-    });
+    public static bool HasLog(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
+        HasLog(files, options, () =>
+        {
+            using var store = stores.Open(StoreCatalog.Find(files, stores, options.StoreDirectory)!);
+            return $"data up to entry {MetaRecords.ReadConsistent(store).Index}";
+        });
 
     /// <summary>The same without opening the store, which would change its files.</summary>
     public static bool HasLog(IFileSystem files, NodeOptions options) => HasLog(files, options, static () => "data");
@@ -34,7 +35,8 @@ public static class MemberData
         {
             throw new StorageException(
                 StorageFailure.NotFound,
-                $"{options.WalDirectory}{SnapshotRestore.Unfinished}: restoring a snapshot was interrupted; delete the data directory and run the restore again");
+                $"{options.WalDirectory}{SnapshotRestore.Unfinished}: restoring a snapshot was interrupted; delete the data directory and run the restore again"
+            );
         }
 
         if (!files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
@@ -42,6 +44,8 @@ public static class MemberData
         throw new StorageException(
             StorageFailure.NotFound,
             $"{options.WalDirectory}: the log is missing, but the store in {options.StoreDirectory} has {describeStore()}: "
-            + "later entries are lost; put the log back (is its disk mounted?), or " + Remedies.Rejoin);
+                + "later entries are lost; put the log back (is its disk mounted?), or "
+                + Remedies.Rejoin
+        );
     }
 }

@@ -19,7 +19,8 @@ public static class MemberIdentity
     /// The id of a member that is added to a running cluster: a hash of its sorted peer URLs and a random number. So a member that is
     /// added again gets a new id (C2). etcd takes the time in seconds instead, which can repeat (R18).
     /// </summary>
-    public static MemberId OfAdded(IReadOnlyList<string> peerUrls, ulong drawn) => Of(peerUrls, drawn.ToString(CultureInfo.InvariantCulture));
+    public static MemberId OfAdded(IReadOnlyList<string> peerUrls, ulong drawn) =>
+        Of(peerUrls, drawn.ToString(CultureInfo.InvariantCulture));
 
     /// <summary>The id of a cluster: a hash of the ids of its founding members.</summary>
     public static ClusterId OfCluster(IEnumerable<MemberId> founders)

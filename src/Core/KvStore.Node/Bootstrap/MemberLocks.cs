@@ -12,9 +12,7 @@ public sealed class MemberLocks : IDisposable
 
     private readonly List<IDisposable> _held = [];
 
-    private MemberLocks()
-    {
-    }
+    private MemberLocks() { }
 
     /// <exception cref="StorageException"><see cref="StorageFailure.Locked"/>: the member runs.</exception>
     public static MemberLocks Take(IFileSystem files, NodeOptions given)
@@ -23,7 +21,14 @@ public sealed class MemberLocks : IDisposable
         var locks = new MemberLocks();
         try
         {
-            foreach (var path in new[] { given.WalDirectory + LockName, converted.WalDirectory + LockName, TakeoverFiles.DatabaseOf(given) })
+            foreach (
+                var path in new[]
+                {
+                    given.WalDirectory + LockName,
+                    converted.WalDirectory + LockName,
+                    TakeoverFiles.DatabaseOf(given),
+                }
+            )
                 locks.Add(files, path, files.Lock);
             // The locks of the stores show a member whose log is elsewhere than the caller thinks.
             foreach (var directory in new[] { given.StoreDirectory, converted.StoreDirectory })

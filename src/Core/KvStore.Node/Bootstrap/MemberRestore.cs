@@ -42,7 +42,12 @@ internal sealed record MemberRestore
     /// <summary>True if --force-new-cluster has removed other members.</summary>
     public bool WasForced => Former is { HadOthers: true };
 
-    public static MemberRestore Open(StartPlatform platform, NodeOptions options, BootstrapPlan plan, Func<OpenStore, Applier> makeApplier)
+    public static MemberRestore Open(
+        StartPlatform platform,
+        NodeOptions options,
+        BootstrapPlan plan,
+        Func<OpenStore, Applier> makeApplier
+    )
     {
         MakeDirectories(platform.Files, options);
         // Open the log in parallel to the store, which takes longer. They depend on each other only after both are read.
@@ -64,7 +69,9 @@ internal sealed record MemberRestore
                 throw new StorageException(
                     StorageFailure.NotFound,
                     $"{options.StoreDirectory}: the log has entries, but the store is missing; "
-                    + "put the store back (is its disk mounted?), or " + Remedies.Rejoin);
+                        + "put the store back (is its disk mounted?), or "
+                        + Remedies.Rejoin
+                );
             }
 
             ordered = platform.Stores.Open(catalog.Current);
@@ -135,7 +142,8 @@ internal sealed record MemberRestore
                 {
                     files.SyncDirectory(above);
                 }
-                catch (StorageException refused) when (refused.Failure is StorageFailure.PermissionDenied or StorageFailure.NotSupported)
+                catch (StorageException refused)
+                    when (refused.Failure is StorageFailure.PermissionDenied or StorageFailure.NotSupported)
                 {
                     // The directory belongs to another user or to the system, so this member did not create the names in it.
                 }
@@ -143,17 +151,23 @@ internal sealed record MemberRestore
         }
     }
 
-    private static string Above(string path) => path.LastIndexOf('/') switch
-    {
-        < 0 => ".",
-        0 => "/",
-        var slash => path[..slash],
-    };
+    private static string Above(string path) =>
+        path.LastIndexOf('/') switch
+        {
+            < 0 => ".",
+            0 => "/",
+            var slash => path[..slash],
+        };
 
     /// <summary>
     /// Starts to open the log and locks it at once, which keeps other processes away from all data here (D12). Call the result to wait for the log.
     /// </summary>
-    private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(StartPlatform platform, NodeOptions options, BootstrapPlan plan, bool isNew)
+    private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(
+        StartPlatform platform,
+        NodeOptions options,
+        BootstrapPlan plan,
+        bool isNew
+    )
     {
         // An existing log contains its own identity. The plan's identity is only for a member without a log.
         var identity = isNew && !plan.IsRestart ? new WalIdentity(plan.Cluster, plan.Self) : null;
@@ -161,7 +175,17 @@ internal sealed record MemberRestore
         (WriteAheadLog, WalRecovery) opened = default;
         var wait = platform.Beside("open log", () =>
         {
-            var log = WriteAheadLog.Open(platform.Files, options.WalDirectory, options.Wal with { Identity = identity }, platform.Trace, out var recovered, held);
+            var log = WriteAheadLog.Open(
+                platform.Files,
+                options.WalDirectory,
+                options.Wal with
+                {
+                    Identity = identity,
+                },
+                platform.Trace,
+                out var recovered,
+                held
+            );
             opened = (log, WithoutUnspokenEntries(recovered));
         });
         return () =>
@@ -178,7 +202,8 @@ internal sealed record MemberRestore
     /// </summary>
     private static WalRecovery WithoutUnspokenEntries(WalRecovery recovered)
     {
-        var isTorn = recovered.Start.Index == LogIndex.Zero
+        var isTorn =
+            recovered.Start.Index == LogIndex.Zero
             && recovered.HardState.Term <= FoundingLog.Term
             && recovered.HardState.Commit == LogIndex.Zero;
         return isTorn ? recovered with { HardState = default, Entries = [] } : recovered;
@@ -188,7 +213,12 @@ internal sealed record MemberRestore
         recovered.Entries.Count == 0 && recovered.Start.Index == LogIndex.Zero && recovered.HardState == default;
 
     /// <summary>Applies the entries that the store lacks and that did not fit into memory. They are committed, and stay in the log on disk.</summary>
-    private static void ApplyUnloaded(WriteAheadLog log, WalRecovery recovered, StartingApplier starting, NodeOptions options)
+    private static void ApplyUnloaded(
+        WriteAheadLog log,
+        WalRecovery recovered,
+        StartingApplier starting,
+        NodeOptions options
+    )
     {
         var (applier, entries) = (starting.Applier, new List<LogEntry>());
         var (index, term) = (applier.State.Index, applier.State.Term);
@@ -197,7 +227,8 @@ internal sealed record MemberRestore
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"the store ends at entry {index} of term {term}, but in the log that entry has term {log.TermAt(index)}: they do not belong together; "
-                + Remedies.Rejoin);
+                    + Remedies.Rejoin
+            );
         }
 
         while (applier.State.Index.Next >= log.FirstIndex && applier.State.Index < recovered.Start.Index)
@@ -219,13 +250,20 @@ internal sealed record MemberRestore
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"the store ends at entry {store.Index}, but the log starts after {log.FirstIndex.Previous}: entries are missing; "
-                + Remedies.Rejoin);
+                    + Remedies.Rejoin
+            );
         }
 
         return Reaches(recovered, store.Index, store.Term) ? recovered : recovered with { Entries = [] };
     }
 
-    private static RaftState Join(WriteAheadLog log, WalRecovery recovered, Applier applier, StoreCatalog catalog, NodeOptions options)
+    private static RaftState Join(
+        WriteAheadLog log,
+        WalRecovery recovered,
+        Applier applier,
+        StoreCatalog catalog,
+        NodeOptions options
+    )
     {
         var (applied, term) = (applier.State.Index, applier.State.Term);
         var membership = MembershipCodec.MembershipOf(applier.Cluster.Members);
@@ -249,7 +287,9 @@ internal sealed record MemberRestore
             throw new StorageException(
                 StorageFailure.Corrupt,
                 $"{options.WalDirectory}: the log ends at entry {log.LastIndex}, but the store in {options.StoreDirectory} has data up to entry {applied}: "
-                + "entries of the log are lost; " + Remedies.Rejoin);
+                    + "entries of the log are lost; "
+                    + Remedies.Rejoin
+            );
         }
 
         // This member has acknowledged nothing in that term, so it cannot have voted in it.
@@ -279,4 +319,10 @@ internal sealed record MemberRestore
 }
 
 /// <summary>The parts of <see cref="NodePlatform"/> that opening a member's data needs. Tools have no others.</summary>
-internal sealed record StartPlatform(IFileSystem Files, IOrderedStoreProvider Stores, ITraceSink Trace, Func<string, Action, Action> Beside, IChangeObserver? Changes);
+internal sealed record StartPlatform(
+    IFileSystem Files,
+    IOrderedStoreProvider Stores,
+    ITraceSink Trace,
+    Func<string, Action, Action> Beside,
+    IChangeObserver? Changes
+);

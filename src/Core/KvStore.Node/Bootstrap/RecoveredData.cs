@@ -18,7 +18,8 @@ public sealed class RecoveredData : IDisposable
     private readonly ForcedCluster.Former _former;
     private readonly StoreBatch _batch = new();
 
-    private RecoveredData(MemberRestore restored, ForcedCluster.Former former) => (_restored, _former) = (restored, former);
+    private RecoveredData(MemberRestore restored, ForcedCluster.Former former) =>
+        (_restored, _former) = (restored, former);
 
     public ClusterId Cluster => _restored.Identity.Cluster;
 
@@ -35,12 +36,17 @@ public sealed class RecoveredData : IDisposable
     public IReadOnlyList<Alarm> Alarms => _restored.Applier.Alarms.Alarms;
 
     /// <summary>The cluster of this member alone. It keeps the IDs, so that a former member that returns is told of its removal.</summary>
-    public BootstrapPlan Plan => BootstrapPlan.Found(Cluster, Self.Id, [Self]) with { Removed = _restored.Applier.Cluster.Members.Removed };
+    public BootstrapPlan Plan =>
+        BootstrapPlan.Found(Cluster, Self.Id, [Self]) with
+        {
+            Removed = _restored.Applier.Cluster.Members.Removed,
+        };
 
     public IOrderedStore Store => _restored.Store.Store;
 
     /// <summary>True if a restore or a recovery has made this a cluster of one, and the member has not run since.</summary>
-    public bool IsUnusedRestore => Members.Count == 1 && Last.Term == FoundingLog.Term && _restored.Applier.Cluster.Id != default;
+    public bool IsUnusedRestore =>
+        Members.Count == 1 && Last.Term == FoundingLog.Term && _restored.Applier.Cluster.Id != default;
 
     /// <exception cref="StorageException">The data is damaged, or its member was removed.</exception>
     public static RecoveredData Open(IFileSystem files, IOrderedStoreProvider stores, NodeOptions copy)
@@ -52,8 +58,14 @@ public sealed class RecoveredData : IDisposable
         }
 
         var restored = MemberRestore.Open(
-            new StartPlatform(files, stores, NoTrace.Instance, AtOnce, Changes: null), copy with { ForcesNewCluster = true }, BootstrapPlan.Restart,
-            store => new Applier(store.Mvcc, store.Store, copy.Applier, NoTrace.Instance));
+            new StartPlatform(files, stores, NoTrace.Instance, AtOnce, Changes: null),
+            copy with
+            {
+                ForcesNewCluster = true,
+            },
+            BootstrapPlan.Restart,
+            store => new Applier(store.Mvcc, store.Store, copy.Applier, NoTrace.Instance)
+        );
         return new RecoveredData(restored, restored.Former!);
     }
 
@@ -63,15 +75,31 @@ public sealed class RecoveredData : IDisposable
     /// <param name="onStep">Called often. It may throw to end the work.</param>
     public void Fill(IOrderedStore store, Revision revision, Action onStep)
     {
-        Check.That(revision >= Revision && revision <= StoredRevisions.RevisionMax, "a recovery keeps or raises the revision");
+        Check.That(
+            revision >= Revision && revision <= StoredRevisions.RevisionMax,
+            "a recovery keeps or raises the revision"
+        );
         var scratch = new ByteWriter();
         using (var scan = StoredRevisions.Scan(Store))
         {
             while (scan.MoveNext())
             {
                 var place = StoredRevisions.PlaceOf(scan.Key);
-                if (StoredRevisions.TryPut(_batch, place, StoredRevisions.IsTombstone(scan.Value), scan.Value, scratch, out _) is { } wrong)
-                    throw new StorageException(StorageFailure.Corrupt, $"the store is damaged at revision {place}: {wrong}");
+                if (
+                    StoredRevisions.TryPut(
+                        _batch,
+                        place,
+                        StoredRevisions.IsTombstone(scan.Value),
+                        scan.Value,
+                        scratch,
+                        out _
+                    ) is
+                    { } wrong
+                )
+                    throw new StorageException(
+                        StorageFailure.Corrupt,
+                        $"the store is damaged at revision {place}: {wrong}"
+                    );
                 WriteWhenFull(store, onStep);
             }
         }

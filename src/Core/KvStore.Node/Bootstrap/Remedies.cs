@@ -9,5 +9,6 @@ public static class Remedies
         + "stop all, and run \"kvctl member recover\" for the one with the newest data (--dry-run shows what each has), or restore a backup";
 
     /// <summary>For any damage that a start finds. The log and the store know nothing of clusters.</summary>
-    public static string AddedTo(string damage) => damage.Contains("restore", StringComparison.Ordinal) ? damage : $"{damage}; {Rejoin}";
+    public static string AddedTo(string damage) =>
+        damage.Contains("restore", StringComparison.Ordinal) ? damage : $"{damage}; {Rejoin}";
 }

@@ -31,18 +31,32 @@ public static class SnapshotRestore
     /// <param name="bump">The number that is added to the revision; see <see cref="SnapshotImport"/>.</param>
     /// <returns>The revision of the restored data.</returns>
     public static Revision Run(
-        IFileSystem files, IOrderedStoreProvider stores, ITraceSink trace, SnapshotSource source, BootstrapPlan founding, NodeOptions options, long bump) =>
-        Run(files, stores, trace, store => Fill(store, source, bump), founding, options);
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        ITraceSink trace,
+        SnapshotSource source,
+        BootstrapPlan founding,
+        NodeOptions options,
+        long bump
+    ) => Run(files, stores, trace, store => Fill(store, source, bump), founding, options);
 
     /// <summary>Writes a snapshot to an empty store, and returns its revision.</summary>
-    public static Revision Fill(IOrderedStore store, SnapshotSource source, long bump) => SnapshotImport.Run(source, store, bump);
+    public static Revision Fill(IOrderedStore store, SnapshotSource source, long bump) =>
+        SnapshotImport.Run(source, store, bump);
 
     /// <summary>Reads a snapshot as a restore does, but writes nothing. Returns the revision that a restore would have.</summary>
-    public static Revision Verify(SnapshotSource source, long bump) => SnapshotImport.Run(source, static _ => { }, bump);
+    public static Revision Verify(SnapshotSource source, long bump) =>
+        SnapshotImport.Run(source, static _ => { }, bump);
 
     /// <summary>The same for data from another source. <paramref name="fill"/> writes it to an empty store, and returns its revision.</summary>
     public static Revision Run(
-        IFileSystem files, IOrderedStoreProvider stores, ITraceSink trace, Func<IOrderedStore, Revision> fill, BootstrapPlan founding, NodeOptions options)
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        ITraceSink trace,
+        Func<IOrderedStore, Revision> fill,
+        BootstrapPlan founding,
+        NodeOptions options
+    )
     {
         Check.That(founding.IsFounder, "a snapshot is restored only to start a new cluster");
         // As in etcd, the log starts with one entry for each founding member.
@@ -78,14 +92,27 @@ public static class SnapshotRestore
         var batch = new StoreBatch();
         var members = new List<Member>(founding.Members.Count);
         foreach (var founder in founding.Members)
-            members.Add(new Member { Id = founder.Id, Name = founder.Name, PeerUrls = founder.PeerUrls });
+            members.Add(
+                new Member
+                {
+                    Id = founder.Id,
+                    Name = founder.Name,
+                    PeerUrls = founder.PeerUrls,
+                }
+            );
         MemberTable.Found(batch, founding.Cluster, members, founding.Removed);
         MetaRecords.PutConsistent(batch, index, FoundingLog.Term);
         store.Write(batch);
         store.Flush();
     }
 
-    private static void MakeLog(IFileSystem files, ITraceSink trace, BootstrapPlan founding, NodeOptions options, LogIndex index)
+    private static void MakeLog(
+        IFileSystem files,
+        ITraceSink trace,
+        BootstrapPlan founding,
+        NodeOptions options,
+        LogIndex index
+    )
     {
         var identity = new WalIdentity(founding.Cluster, founding.Self);
         var unfinished = options.WalDirectory + Unfinished;

@@ -19,7 +19,12 @@ public static class StoppedMember
 
     /// <exception cref="StorageException">There is no store, it has another layout, or another process has it open
     /// (<see cref="StorageFailure.Locked"/>).</exception>
-    public static T Read<T>(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options, Func<IOrderedStore, T> read)
+    public static T Read<T>(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        NodeOptions options,
+        Func<IOrderedStore, T> read
+    )
     {
         using var held = Hold(files, options);
         using var store = stores.Open(Find(files, stores, options));
@@ -33,13 +38,18 @@ public static class StoppedMember
     /// </summary>
     /// <returns>The sizes before and after.</returns>
     /// <exception cref="StorageException">The same reasons as for <c>Read</c>. The store is then unchanged.</exception>
-    public static (StoreSizes Before, StoreSizes After) Rewrite(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
+    public static (StoreSizes Before, StoreSizes After) Rewrite(
+        IFileSystem files,
+        IOrderedStoreProvider stores,
+        NodeOptions options
+    )
     {
         using var held = Hold(files, options);
         var present = Find(files, stores, options);
         StoreCatalog catalog;
         string path;
-        StoreSizes before, after;
+        StoreSizes before,
+            after;
         using (var store = stores.Open(present))
         {
             catalog = StoreCatalog.Open(files, stores, options.StoreDirectory);
@@ -81,7 +91,10 @@ public static class StoppedMember
 
     private static string Find(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
         StoreCatalog.Find(files, stores, options.StoreDirectory)
-        ?? throw new StorageException(StorageFailure.NotFound, $"stat {StoreCatalog.FileOf(options.StoreDirectory)}: no such file or directory");
+        ?? throw new StorageException(
+            StorageFailure.NotFound,
+            $"stat {StoreCatalog.FileOf(options.StoreDirectory)}: no such file or directory"
+        );
 
     private static IDisposable? Hold(IFileSystem files, NodeOptions options) =>
         files.Exists(options.WalDirectory) ? WriteAheadLog.Hold(files, options.WalDirectory) : null;

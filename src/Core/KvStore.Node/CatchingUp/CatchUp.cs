@@ -29,20 +29,31 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
     public TimeSpan Elapsed { get; init; }
 
     /// <summary>For the label of a metric and the field of a log line.</summary>
-    public string StageName => Stage switch
-    {
-        CatchUpStage.Snapshot => "snapshot",
-        CatchUpStage.Installing => "installing",
-        CatchUpStage.Log => "log",
-        _ => "done",
-    };
+    public string StageName =>
+        Stage switch
+        {
+            CatchUpStage.Snapshot => "snapshot",
+            CatchUpStage.Installing => "installing",
+            CatchUpStage.Log => "log",
+            _ => "done",
+        };
 
     /// <summary>Stage (1) · problem (1) · the numbers as varints. Times are seconds; the time left is one more, and 0 if it is unknown.</summary>
     internal void Write(ByteWriter writer)
     {
         writer.WriteByte((byte)Stage);
         writer.WriteByte((byte)Problem);
-        foreach (var number in (ReadOnlySpan<long>)[BytesDone, BytesLeft, EntriesLeft, BytesPerSecond, (long?)TimeLeft?.TotalSeconds + 1 ?? 0, (long)Elapsed.TotalSeconds])
+        foreach (
+            var number in (ReadOnlySpan<long>)
+                [
+                    BytesDone,
+                    BytesLeft,
+                    EntriesLeft,
+                    BytesPerSecond,
+                    (long?)TimeLeft?.TotalSeconds + 1 ?? 0,
+                    (long)Elapsed.TotalSeconds,
+                ]
+        )
             writer.WriteVarint((ulong)number);
     }
 
@@ -56,7 +67,9 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
             BytesLeft = long.CreateSaturating(reader.ReadNumber()),
             EntriesLeft = long.CreateSaturating(reader.ReadNumber()),
             BytesPerSecond = long.CreateSaturating(reader.ReadNumber()),
-            TimeLeft = reader.ReadNumber() is > 0 and var left ? TimeSpan.FromSeconds(int.CreateSaturating(left - 1)) : null,
+            TimeLeft = reader.ReadNumber() is > 0 and var left
+                ? TimeSpan.FromSeconds(int.CreateSaturating(left - 1))
+                : null,
             Elapsed = TimeSpan.FromSeconds(int.CreateSaturating(reader.ReadNumber())),
         };
         return Enum.IsDefined(read.Stage) && Enum.IsDefined(read.Problem) ? read : null;

@@ -26,7 +26,8 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
     private Instant _answeredAt = began;
 
     /// <summary>The last entry that the member has. A new leader only guesses it, until the member accepts an append.</summary>
-    public static LogIndex PositionOf(in PeerStatus peer) => peer.Match > LogIndex.Zero ? peer.Match : peer.Next.Previous;
+    public static LogIndex PositionOf(in PeerStatus peer) =>
+        peer.Match > LogIndex.Zero ? peer.Match : peer.Next.Previous;
 
     /// <summary>True if the member is down rather than behind.</summary>
     public bool IsAbandoned(Instant now) => _transfer is null && now - _answeredAt >= options.SnapshotStallTimeout;
@@ -59,7 +60,12 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
             (_delivered, _failure) = (index, null);
         else
             // A single restart of the member only delays it.
-            _failure = (outcome is CatchUpProblem.Refused or CatchUpProblem.NoAnswer && _failure is null ? CatchUpProblem.None : outcome, bytes);
+            _failure = (
+                outcome is CatchUpProblem.Refused or CatchUpProblem.NoAnswer && _failure is null
+                    ? CatchUpProblem.None
+                    : outcome,
+                bytes
+            );
     }
 
     /// <param name="peer">What raft knows of the member.</param>
@@ -77,7 +83,11 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
         Advance(StageOf(peer, position, goal), position);
         var (done, snapshotLeft, logAfter) = (_stage, _transfer) switch
         {
-            (CatchUpStage.Snapshot, { } transfer) => (transfer.BytesDone, transfer.BytesTotal - transfer.BytesDone, transfer.Index),
+            (CatchUpStage.Snapshot, { } transfer) => (
+                transfer.BytesDone,
+                transfer.BytesTotal - transfer.BytesDone,
+                transfer.Index
+            ),
             (CatchUpStage.Snapshot, null) => (0, storeBytes, raft.LastIndex),
             (CatchUpStage.Installing, _) => (0, 0, _delivered),
             _ => (_logBytesDone, 0, position),
@@ -86,7 +96,11 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
         // The size of a snapshot is an estimate, so its rest may be negative. The trend is right nevertheless.
         var last = new Sample(now, done, snapshotLeft + logLeft);
         var first = Remember(last);
-        var (seconds, received, gained) = ((now - first.Time).TotalSeconds, last.Done - first.Done, first.Left - last.Left);
+        var (seconds, received, gained) = (
+            (now - first.Time).TotalSeconds,
+            last.Done - first.Done,
+            first.Left - last.Left
+        );
         var isGaining = gained > received * GainMin;
         return new CatchUp(peer.Member, _stage)
         {
@@ -95,7 +109,10 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
             BytesLeft = Math.Max(snapshotLeft, 0) + logLeft,
             EntriesLeft = (long)(LogIndex.Max(raft.CommitIndex, position) - position),
             BytesPerSecond = seconds > 0 ? (long)(received / seconds) : 0,
-            TimeLeft = isGaining && snapshotLeft >= 0 ? TimeSpan.FromSeconds(int.CreateSaturating(Math.Ceiling(seconds * last.Left / gained))) : null,
+            TimeLeft =
+                isGaining && snapshotLeft >= 0
+                    ? TimeSpan.FromSeconds(int.CreateSaturating(Math.Ceiling(seconds * last.Left / gained)))
+                    : null,
             Elapsed = TimeSpan.FromSeconds((long)(now - _began).TotalSeconds),
         };
     }
@@ -146,7 +163,8 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
         var flows = _stage == CatchUpStage.Log || (_stage == CatchUpStage.Snapshot && _transfer is not null);
         if (flows && isJudged && (received == 0 || !isGaining))
             return received == 0 ? CatchUpProblem.NoProgress : CatchUpProblem.TooSlow;
-        var needsAnother = _stage == CatchUpStage.Snapshot && _delivered > LogIndex.Zero && _delivered.Next < raft.FirstIndex;
+        var needsAnother =
+            _stage == CatchUpStage.Snapshot && _delivered > LogIndex.Zero && _delivered.Next < raft.FirstIndex;
         return needsAnother ? CatchUpProblem.LogGone : CatchUpProblem.None;
     }
 

@@ -21,34 +21,44 @@ public enum CatchUpProblem : byte
 public static class CatchUpProblems
 {
     /// <summary>For the label of a metric and the field of a log line.</summary>
-    public static string Name(this CatchUpProblem problem) => problem switch
-    {
-        CatchUpProblem.None => "",
-        CatchUpProblem.Refused => "refused",
-        CatchUpProblem.NoAnswer => "no-answer",
-        CatchUpProblem.MemberDiskFull => "member-disk-full",
-        CatchUpProblem.LeaderDiskFull => "leader-disk-full",
-        CatchUpProblem.LeaderSuspected => "leader-corrupt",
-        CatchUpProblem.Damaged => "damaged",
-        CatchUpProblem.NoProgress => "no-progress",
-        CatchUpProblem.TooSlow => "too-slow",
-        CatchUpProblem.LogGone => "log-gone",
-        _ => throw new ArgumentOutOfRangeException(nameof(problem)),
-    };
+    public static string Name(this CatchUpProblem problem) =>
+        problem switch
+        {
+            CatchUpProblem.None => "",
+            CatchUpProblem.Refused => "refused",
+            CatchUpProblem.NoAnswer => "no-answer",
+            CatchUpProblem.MemberDiskFull => "member-disk-full",
+            CatchUpProblem.LeaderDiskFull => "leader-disk-full",
+            CatchUpProblem.LeaderSuspected => "leader-corrupt",
+            CatchUpProblem.Damaged => "damaged",
+            CatchUpProblem.NoProgress => "no-progress",
+            CatchUpProblem.TooSlow => "too-slow",
+            CatchUpProblem.LogGone => "log-gone",
+            _ => throw new ArgumentOutOfRangeException(nameof(problem)),
+        };
 
     /// <summary>What is wrong, and what to do.</summary>
-    public static string Text(this CatchUpProblem problem) => problem switch
-    {
-        CatchUpProblem.None => "",
-        CatchUpProblem.Refused => "the member has refused or lost the snapshot; read its log",
-        CatchUpProblem.NoAnswer => "the member does not answer or is stalled; check that it runs, its disk, and the network between the peer URLs",
-        CatchUpProblem.MemberDiskFull => "the member has not enough disk space for the snapshot; free space on its disk",
-        CatchUpProblem.LeaderDiskFull => "the leader has not enough disk space for a copy of the store; free space on its disk",
-        CatchUpProblem.LeaderSuspected => "the leader's data may be wrong (alarm CORRUPT); remove the member that differs, and disarm the alarm",
-        CatchUpProblem.Damaged => "the snapshot has failed the member's checks; read its log, and compare the hashes of the other members",
-        CatchUpProblem.NoProgress => "the member answers but accepts no data; check its disk and its log, and the network between the peer URLs",
-        CatchUpProblem.TooSlow => "clients write as fast as the member receives; give it a faster link or disk, or write less",
-        CatchUpProblem.LogGone => "the leader could not keep the log after the last snapshot; free space on its disk, or raise --snapshot-catchup-entries",
-        _ => throw new ArgumentOutOfRangeException(nameof(problem)),
-    };
+    public static string Text(this CatchUpProblem problem) =>
+        problem switch
+        {
+            CatchUpProblem.None => "",
+            CatchUpProblem.Refused => "the member has refused or lost the snapshot; read its log",
+            CatchUpProblem.NoAnswer =>
+                "the member does not answer or is stalled; check that it runs, its disk, and the network between the peer URLs",
+            CatchUpProblem.MemberDiskFull =>
+                "the member has not enough disk space for the snapshot; free space on its disk",
+            CatchUpProblem.LeaderDiskFull =>
+                "the leader has not enough disk space for a copy of the store; free space on its disk",
+            CatchUpProblem.LeaderSuspected =>
+                "the leader's data may be wrong (alarm CORRUPT); remove the member that differs, and disarm the alarm",
+            CatchUpProblem.Damaged =>
+                "the snapshot has failed the member's checks; read its log, and compare the hashes of the other members",
+            CatchUpProblem.NoProgress =>
+                "the member answers but accepts no data; check its disk and its log, and the network between the peer URLs",
+            CatchUpProblem.TooSlow =>
+                "clients write as fast as the member receives; give it a faster link or disk, or write less",
+            CatchUpProblem.LogGone =>
+                "the leader could not keep the log after the last snapshot; free space on its disk, or raise --snapshot-catchup-entries",
+            _ => throw new ArgumentOutOfRangeException(nameof(problem)),
+        };
 }

@@ -36,11 +36,13 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
             (_latest, _due) = ([report], _now + _reportLife);
     }
 
-    public void OnSnapshotAdvanced(MemberId to, LogIndex index, long bytes) => MeterOf(to)?.OnSnapshotAdvanced(index, bytes, StoreBytes());
+    public void OnSnapshotAdvanced(MemberId to, LogIndex index, long bytes) =>
+        MeterOf(to)?.OnSnapshotAdvanced(index, bytes, StoreBytes());
 
     public void OnSnapshotPostponed(MemberId to) => MeterOf(to)?.OnSnapshotPostponed();
 
-    public void OnSnapshotFinished(MemberId to, LogIndex index, CatchUpProblem outcome) => MeterOf(to)?.OnSnapshotFinished(index, outcome);
+    public void OnSnapshotFinished(MemberId to, LogIndex index, CatchUpProblem outcome) =>
+        MeterOf(to)?.OnSnapshotFinished(index, outcome);
 
     /// <returns>The value of <see cref="NodeStatus.CatchUpReports"/>.</returns>
     public IReadOnlyList<CatchUp> Tick(Instant now, IReadOnlyList<PeerStatus> peers)
@@ -62,7 +64,9 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
         var running = new List<(MemberId Member, CatchUpMeter Meter)>();
         foreach (var peer in peers)
         {
-            var isBehind = peer.Member != raft.Leader && peer.IsPrompt
+            var isBehind =
+                peer.Member != raft.Leader
+                && peer.IsPrompt
                 && (peer.State == ReplicationState.Snapshot || CatchUpMeter.PositionOf(peer) < _committed.Before);
             if ((isBehind ? MeterOf(peer.Member) : _meters.GetValueOrDefault(peer.Member)) is not { } meter)
                 continue;
@@ -86,13 +90,19 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
     {
         if (raft.Role != RaftRole.Leader)
             return null;
-        return _meters.TryGetValue(member, out var meter) ? meter : _meters[member] = new CatchUpMeter(options, raft, _sizes, _now);
+        return _meters.TryGetValue(member, out var meter)
+            ? meter
+            : _meters[member] = new CatchUpMeter(options, raft, _sizes, _now);
     }
 
     /// <summary>An estimate, because only a scan of the whole store could count the bytes of its records.</summary>
     private long StoreBytes()
     {
         var (applied, index) = (store.Applied, store.Applied.Index);
-        return applied.DatabaseBytes + ((index.LiveKeys + index.OldVersions) * (VersionBytes + (index.LiveKeys > 0 ? index.KeyBytes / index.LiveKeys : 0)));
+        return applied.DatabaseBytes
+            + (
+                (index.LiveKeys + index.OldVersions)
+                * (VersionBytes + (index.LiveKeys > 0 ? index.KeyBytes / index.LiveKeys : 0))
+            );
     }
 }

@@ -46,7 +46,12 @@ internal sealed class LogSizes
             return 0;
         var next = _marks.FindIndex(mark => mark.Index > index);
         // Entries before the first mark count with the average size of all later ones.
-        var (from, to) = next switch { < 0 => (_marks[^1], _last), 0 => (_marks[0], _last), _ => (_marks[next - 1], _marks[next]) };
+        var (from, to) = next switch
+        {
+            < 0 => (_marks[^1], _last),
+            0 => (_marks[0], _last),
+            _ => (_marks[next - 1], _marks[next]),
+        };
         var entryBytes = (double)(to.Total - from.Total) / (to.Index - from.Index);
         return _last.Total - to.Total + (long)(entryBytes * (to.Index - index));
     }

@@ -7,7 +7,14 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>Decides which proposals are passed to raft, wait for a leader, or are refused with etcd's errors. Owned by the Consensus lane.</summary>
-internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable peers, TxnGate txns, CommandDates dates, ConsensusLane lane)
+internal sealed class Admission(
+    NodeOptions options,
+    RaftCore raft,
+    PeerTable peers,
+    TxnGate txns,
+    CommandDates dates,
+    ConsensusLane lane
+)
 {
     private static readonly TimeSpan _tellDropsAfter = TimeSpan.FromSeconds(10);
 
@@ -43,7 +50,9 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     private bool IsBackedUp => _held.Count > 0 && _wasOverloaded && _raft.Role == RaftRole.Leader;
 
     private bool MustWait =>
-        IsLeaderRemoved || _forwarded.AreInDoubt(_raft.Term) || _forwarded.FillShare(peers.Members.Members.Count, _options.ElectionTicks);
+        IsLeaderRemoved
+        || _forwarded.AreInDoubt(_raft.Term)
+        || _forwarded.FillShare(peers.Members.Members.Count, _options.ElectionTicks);
 
     public void Propose(RequestId request, ReadOnlyMemory<byte> command, Instant now)
     {
@@ -72,7 +81,10 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
         var proposal = new HeldProposal(RequestId.None, command, now) { From = from, OnlyIn = onlyIn };
         if (IsOutdated(proposal))
             return;
-        if (IsBackedUp || ToRaft(proposal) is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded)
+        if (
+            IsBackedUp
+            || ToRaft(proposal) is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded
+        )
             Hold(proposal);
     }
 
@@ -158,7 +170,10 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
     private ProposeResult? ToRaft(in HeldProposal proposal)
     {
         _txnWaitsAt = null;
-        if (_raft.Role == RaftRole.Leader && txns.FitOf(proposal.Command.Span, _raft.UnappliedBytes) is not TxnFit.Fits and var fit)
+        if (
+            _raft.Role == RaftRole.Leader
+            && txns.FitOf(proposal.Command.Span, _raft.UnappliedBytes) is not TxnFit.Fits and var fit
+        )
         {
             _wasOverloaded = fit == TxnFit.Unknown;
             if (fit == TxnFit.TooLarge)
@@ -168,7 +183,10 @@ internal sealed class Admission(NodeOptions options, RaftCore raft, PeerTable pe
             return _wasOverloaded ? ProposeResult.Overloaded : null;
         }
 
-        var canBeRepeated = _raft.Role == RaftRole.Follower && !proposal.Request.IsNone && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
+        var canBeRepeated =
+            _raft.Role == RaftRole.Follower
+            && !proposal.Request.IsNone
+            && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
         var command = _raft.Role == RaftRole.Leader ? dates.Dated(proposal.Command) : proposal.Command;
         var result = canBeRepeated ? _raft.ForwardInTerm(command) : _raft.Propose(command);
         _wasOverloaded = result == ProposeResult.Overloaded;

@@ -18,7 +18,10 @@ internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOn
         var peers = new List<PeerStatus>();
         raft.CopyPeersTo(peers);
         for (var i = 0; i < peers.Count && answering is not null; i++)
-            peers[i] = peers[i] with { RecentlyActive = peers[i].RecentlyActive && answering.Contains(peers[i].Member) };
+            peers[i] = peers[i] with
+            {
+                RecentlyActive = peers[i].RecentlyActive && answering.Contains(peers[i].Member),
+            };
         return new ClusterHealth(self, raft.LastIndex, peers);
     }
 
@@ -29,7 +32,14 @@ internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOn
             return null;
         var peers = new List<PeerStatus>(members.Members.Count);
         foreach (var member in members.Members)
-            peers.Add(default(PeerStatus) with { Member = member.Id, IsLearner = member.IsLearner, RecentlyActive = active.Contains(member.Id) });
+            peers.Add(
+                default(PeerStatus) with
+                {
+                    Member = member.Id,
+                    IsLearner = member.IsLearner,
+                    RecentlyActive = active.Contains(member.Id),
+                }
+            );
         return new ClusterHealth(MemberId.None, LogIndex.Zero, peers);
     }
 
@@ -75,7 +85,8 @@ internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOn
         foreach (var peer in peers)
         {
             if (peer.Member == member)
-                return peer.RecentlyActive && (UInt128)peer.Match.Value * 100 >= (UInt128)leaderMatch.Value * (ulong)percent;
+                return peer.RecentlyActive
+                    && (UInt128)peer.Match.Value * 100 >= (UInt128)leaderMatch.Value * (ulong)percent;
         }
 
         return false;

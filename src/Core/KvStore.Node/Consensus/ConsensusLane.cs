@@ -49,8 +49,17 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private Instant _now;
 
     public ConsensusLane(
-        NodePlatform platform, NodeOptions options, RaftCore raft, PeerSender sender, PeerTable peers, ConsensusOutboxes outboxes,
-        StatusPublisher status, PublishedStore store, Vitals vitals, Prng prng)
+        NodePlatform platform,
+        NodeOptions options,
+        RaftCore raft,
+        PeerSender sender,
+        PeerTable peers,
+        ConsensusOutboxes outboxes,
+        StatusPublisher status,
+        PublishedStore store,
+        Vitals vitals,
+        Prng prng
+    )
     {
         _options = options;
         _raft = raft;
@@ -102,8 +111,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         {
             while (_raft.TryTakeReady(out var ready))
                 ProcessReady(ready);
-        }
-        while (_reads.TryAsk(_raft, _now)); // one question was answered, so the next one can be sent
+        } while (_reads.TryAsk(_raft, _now)); // one question was answered, so the next one can be sent
         ReportUnreachable();
         CompleteTransfer();
         _to.Flush();
@@ -350,7 +358,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         var passed = now - _now;
         _now = now;
         // Before its first snapshot, a new member is not in its own membership.
-        _status.Withdrawal = _raft.Membership.IsVoter(_self) ? null : _withdrawal ?? (_vitals.LacksDisk ? Withdrawal.ForDisk : null);
+        _status.Withdrawal = _raft.Membership.IsVoter(_self)
+            ? null
+            : _withdrawal ?? (_vitals.LacksDisk ? Withdrawal.ForDisk : null);
         _raft.Fitness = _status.Withdrawal is null ? _vitals.Fitness : Fitness.Sick;
         _raft.TakesNoEntries = _status.Withdrawal is { TakesEntries: false };
         _raft.Tick();
@@ -405,7 +415,10 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         if (applied.Change is not null)
             _raft.ApplyMembership(applied.Change);
         // N-8, C3: a restart reads the membership from the table, so raft must use the same one, even in the middle of a joint change.
-        Check.That(_raft.Membership == MembershipCodec.MembershipOf(applied.Cluster.Members), "raft and the member table have the same voters");
+        Check.That(
+            _raft.Membership == MembershipCodec.MembershipOf(applied.Cluster.Members),
+            "raft and the member table have the same voters"
+        );
         Learn(applied.Cluster);
         CloseIfRemoved();
         _changes.Propose(_peers.Members, _now);
@@ -419,7 +432,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         PublishStatus();
     }
 
-    private void UpdateLeaderRemoved() => _admission.IsLeaderRemoved = _raft.Leader != _self && _peers.Members.IsRemoved(_raft.Leader);
+    private void UpdateLeaderRemoved() =>
+        _admission.IsLeaderRemoved = _raft.Leader != _self && _peers.Members.IsRemoved(_raft.Leader);
 
     private void PublishStatus()
     {
@@ -431,7 +445,12 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private void CampaignIfAlone()
     {
         // If this member's vote is being written to disk, an election is already in progress.
-        if (_raft.Role == RaftRole.Follower && _raft.Leader.IsNone && _raft.Membership is { IsJoint: false, Voters: [var only] } && only == _self)
+        if (
+            _raft.Role == RaftRole.Follower
+            && _raft.Leader.IsNone
+            && _raft.Membership is { IsJoint: false, Voters: [var only] }
+            && only == _self
+        )
             _raft.Campaign();
     }
 
@@ -498,7 +517,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         foreach (var peer in ready.SnapshotsToSend)
         {
             _retention.OnSnapshotBegun(peer);
-            _to.Background.Post(new BackgroundMessage.SendSnapshot(peer, _raft.Term, SnapshotSender.RankOf(_peers.Members.Find(peer))));
+            _to.Background.Post(
+                new BackgroundMessage.SendSnapshot(peer, _raft.Term, SnapshotSender.RankOf(_peers.Members.Find(peer)))
+            );
         }
     }
 
@@ -522,7 +543,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
         var state = ready.HardState ?? _unwrittenState;
         _unwrittenState = null;
-        _to.Log.Post(new LogMessage.Append(state, [.. ready.EntriesToAppend], [.. ready.MessagesAfterPersist], ready.PersistMark));
+        _to.Log.Post(
+            new LogMessage.Append(state, [.. ready.EntriesToAppend], [.. ready.MessagesAfterPersist], ready.PersistMark)
+        );
     }
 
     private void ToApply(Ready ready)
@@ -537,7 +560,10 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void Install(in SnapshotMetadata snapshot)
     {
-        Check.That(_offered is { } offered && offered.Snapshot.Index == snapshot.Index, "raft installs only the offered snapshot");
+        Check.That(
+            _offered is { } offered && offered.Snapshot.Index == snapshot.Index,
+            "raft installs only the offered snapshot"
+        );
         _to.Background.Post(new BackgroundMessage.AdoptSnapshot(snapshot, _offered.Value.Path));
     }
 
@@ -578,7 +604,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         Refused(waiter.Request, error);
     }
 
-    public void Refused(RequestId request, EtcdError error) => _replies.Complete(request, Reply.Refused(request, error));
+    public void Refused(RequestId request, EtcdError error) =>
+        _replies.Complete(request, Reply.Refused(request, error));
 
-    public void Dropped(MemberId from, string what) => _trace.Emit(new TraceEvent(TraceKind.PeerFrameRefused, from.Value, Detail: what));
+    public void Dropped(MemberId from, string what) =>
+        _trace.Emit(new TraceEvent(TraceKind.PeerFrameRefused, from.Value, Detail: what));
 }

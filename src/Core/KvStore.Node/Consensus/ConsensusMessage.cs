@@ -18,13 +18,26 @@ internal readonly record struct ConsensusMessage
     public object? Event { get; private init; }
 
     public static ConsensusMessage Propose(RequestId request, ReadOnlyMemory<byte> command) =>
-        new() { Kind = ConsensusMessageKind.Propose, Request = request, Bytes = command };
+        new()
+        {
+            Kind = ConsensusMessageKind.Propose,
+            Request = request,
+            Bytes = command,
+        };
 
-    public static ConsensusMessage Ask(RequestId id, NodeRequest request) => new() { Kind = ConsensusMessageKind.Ask, Request = id, Event = request };
+    public static ConsensusMessage Ask(RequestId id, NodeRequest request) =>
+        new()
+        {
+            Kind = ConsensusMessageKind.Ask,
+            Request = id,
+            Event = request,
+        };
 
-    public static ConsensusMessage Peer(PeerArrival arrival) => new() { Kind = ConsensusMessageKind.Peer, Event = arrival };
+    public static ConsensusMessage Peer(PeerArrival arrival) =>
+        new() { Kind = ConsensusMessageKind.Peer, Event = arrival };
 
-    public static ConsensusMessage Tick(Instant now) => new() { Kind = ConsensusMessageKind.Tick, Number = (ulong)now.Ticks };
+    public static ConsensusMessage Tick(Instant now) =>
+        new() { Kind = ConsensusMessageKind.Tick, Number = (ulong)now.Ticks };
 
     public static ConsensusMessage Persisted(PersistMark mark) =>
         new() { Kind = ConsensusMessageKind.Persisted, Number = mark.Sequence };
@@ -33,12 +46,18 @@ internal readonly record struct ConsensusMessage
         new() { Kind = ConsensusMessageKind.Applied, Number = index.Value };
 
     public static ConsensusMessage ProposeAsLeader(Term term, ReadOnlyMemory<byte> command) =>
-        new() { Kind = ConsensusMessageKind.ProposeAsLeader, Bytes = command, Number = term.Value };
+        new()
+        {
+            Kind = ConsensusMessageKind.ProposeAsLeader,
+            Bytes = command,
+            Number = term.Value,
+        };
 
     public static ConsensusMessage PeerUnreachable(MemberId member) =>
         new() { Kind = ConsensusMessageKind.PeerUnreachable, Number = member.Value };
 
-    public static ConsensusMessage Of(ConsensusEvent other) => new() { Kind = ConsensusMessageKind.Event, Event = other };
+    public static ConsensusMessage Of(ConsensusEvent other) =>
+        new() { Kind = ConsensusMessageKind.Event, Event = other };
 }
 
 internal enum ConsensusMessageKind
@@ -84,7 +103,8 @@ internal abstract record ConsensusEvent
     public sealed record ClusterChanged(ClusterState Cluster) : ConsensusEvent;
 
     /// <summary>A complete snapshot was received and stored.</summary>
-    public sealed record SnapshotArrived(SnapshotMetadata Snapshot, MemberId From, Term Term, string Path) : ConsensusEvent;
+    public sealed record SnapshotArrived(SnapshotMetadata Snapshot, MemberId From, Term Term, string Path)
+        : ConsensusEvent;
 
     /// <summary>A snapshot has replaced the store.</summary>
     public sealed record SnapshotInstalled(SnapshotMetadata Snapshot, ClusterState Cluster) : ConsensusEvent;
@@ -105,7 +125,8 @@ internal abstract record ConsensusEvent
     public sealed record CatchUpReported(MemberId By, CatchUp Report) : ConsensusEvent;
 
     /// <summary>The Log lane has passed appends from disk to the network, which may have refused the last one.</summary>
-    public sealed record AppendsSent(RaftMessage First, (LogIndex Last, long Bytes)[] Sent, bool IsLost) : ConsensusEvent;
+    public sealed record AppendsSent(RaftMessage First, (LogIndex Last, long Bytes)[] Sent, bool IsLost)
+        : ConsensusEvent;
 
     /// <summary>The log on disk starts after an index. IsLong: it has more than the usual amount, for members that are behind.</summary>
     public sealed record LogTrimmed(LogIndex Start, bool IsLong) : ConsensusEvent;

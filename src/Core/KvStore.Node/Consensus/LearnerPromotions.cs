@@ -33,11 +33,19 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
                 continue;
             // A learner that has just started, or applied more than it can hold, needs a few ticks to say that it is sick.
             var health = ClusterHealth.Of(raft, self)!;
-            _soundTicks[member.Id] = health.IsActive(member.Id) ? Math.Min(_soundTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks) : 0;
+            _soundTicks[member.Id] = health.IsActive(member.Id)
+                ? Math.Min(_soundTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)
+                : 0;
             if (_soundTicks[member.Id] < options.ElectionTicks)
                 continue;
-            var promotion = MembershipQueue.WithReplaced(new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = member.Id }, members);
-            if (health.Lag(member.Id) > options.AutoPromoteLagEntriesMax || MembershipRules.Check(promotion, members, health, options) is not null)
+            var promotion = MembershipQueue.WithReplaced(
+                new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = member.Id },
+                members
+            );
+            if (
+                health.Lag(member.Id) > options.AutoPromoteLagEntriesMax
+                || MembershipRules.Check(promotion, members, health, options) is not null
+            )
                 continue;
             return promotion.Replaces == self && IsHandedOver() ? null : promotion;
         }
@@ -51,7 +59,11 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     /// </summary>
     private bool IsHandedOver()
     {
-        if (_handOvers == HandOversMax || raft.Successor is not { IsNone: false } next || !raft.TransferLeadership(next))
+        if (
+            _handOvers == HandOversMax
+            || raft.Successor is not { IsNone: false } next
+            || !raft.TransferLeadership(next)
+        )
             return false;
         _handOvers++;
         return true;

@@ -136,16 +136,18 @@ internal sealed class LogRetention
     {
         _trimDue = null;
         var (needed, wanted) = Leads ? (_forPresent, _forAbsent) : (NeededFrom, null);
-        _log.Post(new LogMessage.Trim
-        {
-            // The news of a flush may overtake that of its entries.
-            Flushed = LogIndex.Min(_flushed, _raft.AppliedIndex),
-            Start = _raft.FirstIndex.Previous,
-            NeededFrom = _options.CatchUpEntries is { } entries ? Earliest(needed, FirstOfLast(entries)) : needed,
-            WantedFrom = wanted,
-            StoreFileBytes = _storeFileBytes,
-            SnapshotBytes = Math.Max(_storeFileBytes, _store.Applied.DatabaseBytes),
-        });
+        _log.Post(
+            new LogMessage.Trim
+            {
+                // The news of a flush may overtake that of its entries.
+                Flushed = LogIndex.Min(_flushed, _raft.AppliedIndex),
+                Start = _raft.FirstIndex.Previous,
+                NeededFrom = _options.CatchUpEntries is { } entries ? Earliest(needed, FirstOfLast(entries)) : needed,
+                WantedFrom = wanted,
+                StoreFileBytes = _storeFileBytes,
+                SnapshotBytes = Math.Max(_storeFileBytes, _store.Applied.DatabaseBytes),
+            }
+        );
     }
 
     private List<PeerStatus> Peers()
@@ -164,9 +166,11 @@ internal sealed class LogRetention
         return _raft.FirstIndex == LogIndex.Zero.Next ? _options.LoneCatchUpEntries : 0;
     }
 
-    private bool IsWorthCutting(LogIndex first) => first > _raft.FirstIndex && first - _raft.FirstIndex > _options.CompactLogEvery;
+    private bool IsWorthCutting(LogIndex first) =>
+        first > _raft.FirstIndex && first - _raft.FirstIndex > _options.CompactLogEvery;
 
-    private LogIndex FirstOfLast(ulong entries) => new LogIndex(_raft.AppliedIndex.Value - Math.Min(entries, _raft.AppliedIndex.Value)).Next;
+    private LogIndex FirstOfLast(ulong entries) =>
+        new LogIndex(_raft.AppliedIndex.Value - Math.Min(entries, _raft.AppliedIndex.Value)).Next;
 
     private static LogIndex? Earliest(LogIndex? one, LogIndex? other) => one is null || other < one ? other : one;
 }

@@ -67,5 +67,6 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self)
         return new Command { MemberAttributes = attributes };
     }
 
-    private static Command VersionCommand(string version) => new() { ClusterVersion = new ClusterVersion { Version = version } };
+    private static Command VersionCommand(string version) =>
+        new() { ClusterVersion = new ClusterVersion { Version = version } };
 }

@@ -51,7 +51,11 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
             if (next.Change is null)
             {
                 var isDropped = raft.Role == RaftRole.Leader && !MayBeMade(next.Entry, members);
-                if (!isDropped && raft.ProposeMembershipForPeer(next.Entry) is not (ProposeResult.Accepted or ProposeResult.Forwarded))
+                if (
+                    !isDropped
+                    && raft.ProposeMembershipForPeer(next.Entry)
+                        is not (ProposeResult.Accepted or ProposeResult.Forwarded)
+                )
                     return;
                 _waiting.Dequeue();
                 continue;
@@ -116,7 +120,12 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
         MembershipCodec.TryDecode(entry.Span) is { } change && Refusal(WithReplaced(change, members), members) is null;
 
     private EtcdError? Refusal(MembershipRequest change, MemberTable members) =>
-        MembershipRules.Check(change, members, ClusterHealth.Of(raft, self, change.Active) ?? ClusterHealth.OfAnswers(change.Active, members), options);
+        MembershipRules.Check(
+            change,
+            members,
+            ClusterHealth.Of(raft, self, change.Active) ?? ClusterHealth.OfAnswers(change.Active, members),
+            options
+        );
 
     /// <summary>Removes the first change and refuses its request. A change from a peer has no request here; its caller has a timeout of its own.</summary>
     private void Refuse(EtcdError error)
@@ -126,5 +135,10 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
     }
 
     /// <summary>A change that was requested here, or the encoded change of a peer.</summary>
-    private readonly record struct Waiting(RequestId Request, MembershipRequest? Change, ReadOnlyMemory<byte> Entry, Instant Since);
+    private readonly record struct Waiting(
+        RequestId Request,
+        MembershipRequest? Change,
+        ReadOnlyMemory<byte> Entry,
+        Instant Since
+    );
 }

@@ -15,7 +15,12 @@ internal static class MembershipRules
     /// <param name="members">The members that this member knows.</param>
     /// <param name="health">The reachable members. Null on a follower that did not ask the leader: it answers "not leader" if a check needs this.</param>
     /// <param name="options">The limits, and whether checks are strict.</param>
-    public static EtcdError? Check(MembershipRequest request, MemberTable members, ClusterHealth? health, NodeOptions options) =>
+    public static EtcdError? Check(
+        MembershipRequest request,
+        MemberTable members,
+        ClusterHealth? health,
+        NodeOptions options
+    ) =>
         request.Kind switch
         {
             MembershipRequestKind.AddVoter => CheckAdd(members, health, options, isVoter: true),
@@ -41,7 +46,12 @@ internal static class MembershipRules
         return health.ActiveVoters < needed ? EtcdErrors.Unhealthy : null;
     }
 
-    private static EtcdError? CheckPromote(MembershipRequest request, MemberTable members, ClusterHealth? health, NodeOptions options)
+    private static EtcdError? CheckPromote(
+        MembershipRequest request,
+        MemberTable members,
+        ClusterHealth? health,
+        NodeOptions options
+    )
     {
         // Only the leader knows the progress of a learner.
         if (health is null || request.Active is not null)
@@ -70,7 +80,12 @@ internal static class MembershipRules
         return health.ActiveVoters < Quorum(voters) || without + 1 < Quorum(voters) ? EtcdErrors.Unhealthy : null;
     }
 
-    private static EtcdError? CheckRemove(MemberId member, MemberTable members, ClusterHealth? health, NodeOptions options)
+    private static EtcdError? CheckRemove(
+        MemberId member,
+        MemberTable members,
+        ClusterHealth? health,
+        NodeOptions options
+    )
     {
         if (!options.StrictReconfigCheck || members.Find(member) is not { IsLearner: false })
             return null;

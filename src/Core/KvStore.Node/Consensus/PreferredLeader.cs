@@ -29,7 +29,10 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     /// <summary>Call this after raft has handled the message. The successor sees a transfer as the order to stand, and the other voters as a forced election.</summary>
     public void OnStepped(in RaftMessage message, Instant now)
     {
-        var term = message.Kind == RaftMessageKind.TimeoutNow ? message.Term.Next : message.Force ? message.Term : Term.Zero;
+        var term =
+            message.Kind == RaftMessageKind.TimeoutNow ? message.Term.Next
+            : message.Force ? message.Term
+            : Term.Zero;
         if (term == raft.Term && term != _transfer.Term)
             (_transferBefore, _transfer) = (_transfer.Term == Term.Zero ? null : _transfer.At, (term, now));
     }
@@ -40,7 +43,10 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
             _committed = (_committed.Next, raft.CommitIndex, now + (options.ElectionTimeout / 2));
         if (raft.Role != RaftRole.Leader)
             _attempts = 0;
-        var best = raft.Role == RaftRole.Leader && !raft.IsTransferring && !raft.Membership.IsJoint ? Best(peers) : MemberId.None;
+        var best =
+            raft.Role == RaftRole.Leader && !raft.IsTransferring && !raft.Membership.IsJoint
+                ? Best(peers)
+                : MemberId.None;
         if (best != _candidate.Member)
             _candidate = (best, now);
         var patience = options.ElectionTimeout * (SoundTimeouts << Math.Min(_attempts, DoublingsMax));
@@ -52,7 +58,8 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     /// The first cause lets `move-leader` hold. The second one stops a link that flaps: its leaders come by election, and each would hand over again.
     /// </summary>
     private bool IsHeld(Instant now) =>
-        (_transfer.Term == raft.Term && now - _transfer.At < options.TransferHold) || (_transferBefore is { } before && now - before < 2 * options.TransferHold);
+        (_transfer.Term == raft.Term && now - _transfer.At < options.TransferHold)
+        || (_transferBefore is { } before && now - before < 2 * options.TransferHold);
 
     /// <summary>Among equals the present candidate stays, so that its time counts.</summary>
     private MemberId Best(IReadOnlyList<PeerStatus> peers)
@@ -61,7 +68,11 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
         foreach (var peer in peers)
         {
             var priority = network.PriorityOf(peer.Member);
-            if (peer.Member != raft.Leader && (priority > highest || (priority == highest && !best.IsNone && peer.Member == _candidate.Member)) && IsSound(peer))
+            if (
+                peer.Member != raft.Leader
+                && (priority > highest || (priority == highest && !best.IsNone && peer.Member == _candidate.Member))
+                && IsSound(peer)
+            )
                 (best, highest) = (peer.Member, priority);
         }
 
@@ -69,6 +80,8 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     }
 
     /// <summary>A member that the alarm CORRUPT names would hand the leadership back.</summary>
-    private bool IsSound(in PeerStatus peer) => peer is { IsLearner: false, IsPrompt: true, Fitness: Fitness.Fit, State: ReplicationState.Replicate }
-        && peer.Match >= _committed.Due && !store.Applied.IsNamedCorrupt(peer.Member);
+    private bool IsSound(in PeerStatus peer) =>
+        peer is { IsLearner: false, IsPrompt: true, Fitness: Fitness.Fit, State: ReplicationState.Replicate }
+        && peer.Match >= _committed.Due
+        && !store.Applied.IsNamedCorrupt(peer.Member);
 }

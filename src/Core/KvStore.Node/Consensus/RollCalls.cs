@@ -16,7 +16,10 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
     private static readonly TimeSpan _patienceMax = TimeSpan.FromSeconds(3);
 
     private readonly Queue<Open> _open = new();
-    private readonly TimeSpan _patience = options.TickInterval * options.ElectionTicks is var election && election < _patienceMax ? election : _patienceMax;
+    private readonly TimeSpan _patience =
+        options.TickInterval * options.ElectionTicks is var election && election < _patienceMax
+            ? election
+            : _patienceMax;
 
     public bool AreOpen => _open.Count > 0;
 

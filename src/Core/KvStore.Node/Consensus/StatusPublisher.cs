@@ -111,8 +111,12 @@ internal sealed class StatusPublisher
     /// terms. A learner counts as another member, because it may learn of its promotion before the leader does.
     /// </summary>
     private static bool AnswersAlone(RaftCore raft, ClusterState cluster) =>
-        raft.Role == RaftRole.Leader && cluster.Members.Members.Count == 1 && cluster.Members.Find(raft.Leader) is not null
-        && !raft.Membership.IsJoint && raft.AppliedIndex == raft.CommitIndex && raft.TermAt(raft.CommitIndex) == raft.Term;
+        raft.Role == RaftRole.Leader
+        && cluster.Members.Members.Count == 1
+        && cluster.Members.Find(raft.Leader) is not null
+        && !raft.Membership.IsJoint
+        && raft.AppliedIndex == raft.CommitIndex
+        && raft.TermAt(raft.CommitIndex) == raft.Term;
 
     private NodeRole RoleOf(RaftCore raft)
     {

@@ -12,7 +12,11 @@ internal sealed class TxnGate(NodeOptions options, PublishedStore store)
     /// <param name="unappliedBytes">The entries that the store may lack. They cannot make values larger by more than their own size.</param>
     public TxnFit FitOf(ReadOnlySpan<byte> command, long unappliedBytes)
     {
-        if (!CommandFields.TryRead(command, out var fields) || fields.Kind != CommandKind.Txn || !TxnFields.TryRead(fields.Operation, out var txn))
+        if (
+            !CommandFields.TryRead(command, out var fields)
+            || fields.Kind != CommandKind.Txn
+            || !TxnFields.TryRead(fields.Operation, out var txn)
+        )
             return TxnFit.Fits;
         var bytesMax = options.Entries.TxnBytesMax;
         if (TxnWrites.BytesAtMost(txn, options.CommandBytesMax) <= bytesMax)
@@ -20,7 +24,9 @@ internal sealed class TxnGate(NodeOptions options, PublishedStore store)
         using var view = store.Current.Mvcc.OpenView();
         var bytes = TxnWrites.BytesIn(view, txn);
         // With this allowance, a transaction of nearly the largest size need not wait for a moment without writes.
-        return bytes > bytesMax ? TxnFit.TooLarge : bytes + unappliedBytes - bytesMax > bytesMax / 2 ? TxnFit.Unknown : TxnFit.Fits;
+        return bytes > bytesMax ? TxnFit.TooLarge
+            : bytes + unappliedBytes - bytesMax > bytesMax / 2 ? TxnFit.Unknown
+            : TxnFit.Fits;
     }
 }
 

@@ -43,7 +43,9 @@ public sealed class Acquaintances
         _opened = opened;
         _run = NewId(prng);
         // The file may be all that is left of an earlier directory at this path.
-        var isOwn = stored?.Member == opened.Self.Value && !opened.IsNew
+        var isOwn =
+            stored?.Member == opened.Self.Value
+            && !opened.IsNew
             && (opened.RestoredAt == Revision.Zero || opened.RestoredAt.Value == stored.RestoredAt);
         _own = isOwn ? stored!.Clone() : Begin(opened, prng);
         // The file may be older than etcd's files beside it.
@@ -81,13 +83,24 @@ public sealed class Acquaintances
 
     /// <summary>Only the IDs of this member, for calls, which are frequent. It changes only with <see cref="History"/>.</summary>
     public Introduction IntroduceBriefly() =>
-        new() { Member = _own.Member, Directory = _own.Directory, History = _own.History, RestoredAt = _own.RestoredAt, IsFounded = _own.IsFounded };
+        new()
+        {
+            Member = _own.Member,
+            Directory = _own.Directory,
+            History = _own.History,
+            RestoredAt = _own.RestoredAt,
+            IsFounded = _own.IsFounded,
+        };
 
     public Introduction Introduce(NodeStatus status)
     {
         Update(status);
         var introduction = IntroduceBriefly();
-        (introduction.Run, introduction.Applied, introduction.LogEnd) = (_run, status.AppliedIndex.Value, LogEnd(status));
+        (introduction.Run, introduction.Applied, introduction.LogEnd) = (
+            _run,
+            status.AppliedIndex.Value,
+            LogEnd(status)
+        );
         foreach (var known in _own.Others)
         {
             if (!IsRemoved(status, known.Member))
@@ -126,8 +139,14 @@ public sealed class Acquaintances
         if (peer is not null)
             Learn(peer, status);
         Check.That(history == 0 || History == history, "a member stays in its history");
-        Check.That(History == 0 || peer is null or { History: 0 } || peer.History == History, "a member learns only from its own history");
-        Check.That(NeededFor(from) <= LastNewId && LastNewId <= Changes, "a peer waits only for a change that will be stored");
+        Check.That(
+            History == 0 || peer is null or { History: 0 } || peer.History == History,
+            "a member learns only from its own history"
+        );
+        Check.That(
+            NeededFor(from) <= LastNewId && LastNewId <= Changes,
+            "a peer waits only for a change that will be stored"
+        );
         return verdict;
     }
 
@@ -164,7 +183,9 @@ public sealed class Acquaintances
             return PeerVerdict.DirectoryIsOld;
         // A joining member has nothing to compare yet. A leftover of another history may answer it, but does not list it.
         var isJoining = _opened.IsNew && History == 0 && status.AppliedIndex == LogIndex.Zero;
-        return isJoining && peer.History != 0 && ofUs is not { IsListed: true } ? PeerVerdict.NotYet : PeerVerdict.Admitted;
+        return isJoining && peer.History != 0 && ofUs is not { IsListed: true }
+            ? PeerVerdict.NotYet
+            : PeerVerdict.Admitted;
     }
 
     /// <summary>Notes how the peer's address has answered. A restore with a new token gives the cluster another ID.</summary>
@@ -215,7 +236,13 @@ public sealed class Acquaintances
 
     private static Introduction Begin(OpenedData opened, Prng prng)
     {
-        var own = new Introduction { Member = opened.Self.Value, Directory = NewId(prng), RestoredAt = opened.RestoredAt.Value, IsFounded = opened.HasFounded };
+        var own = new Introduction
+        {
+            Member = opened.Self.Value,
+            Directory = NewId(prng),
+            RestoredAt = opened.RestoredAt.Value,
+            IsFounded = opened.HasFounded,
+        };
         foreach (var member in opened.RestoredMembers)
         {
             if (member != opened.Self)
@@ -235,7 +262,8 @@ public sealed class Acquaintances
     private bool IsOfAnotherRestore(Introduction peer, Acquaintance? known, Acquaintance? ofUs)
     {
         var shouldBeAlike = known is { IsRestoredToo: true } || ofUs is { IsRestoredToo: true };
-        return (shouldBeAlike && peer.RestoredAt != _own.RestoredAt) || (peer.RestoredAt != 0 && IsAnother(known, peer.Directory));
+        return (shouldBeAlike && peer.RestoredAt != _own.RestoredAt)
+            || (peer.RestoredAt != 0 && IsAnother(known, peer.Directory));
     }
 
     /// <summary>Raft follows a leader that it does not know yet. But that may be a member which the cluster before the restore had added.</summary>
@@ -251,7 +279,16 @@ public sealed class Acquaintances
                 ForgetConflictsWith(peer);
         }
 
-        Learn(new Acquaintance { Member = peer.Member, Directory = peer.Directory, Applied = peer.Applied, Run = peer.Run }, status);
+        Learn(
+            new Acquaintance
+            {
+                Member = peer.Member,
+                Directory = peer.Directory,
+                Applied = peer.Applied,
+                Run = peer.Run,
+            },
+            status
+        );
         foreach (var other in peer.Others)
             Learn(other, status);
     }
@@ -310,10 +347,12 @@ public sealed class Acquaintances
 
     private ulong LogEnd(NodeStatus status) => LogIndex.Max(_opened.LogEnd, status.AppliedIndex).Value;
 
-    private static bool IsAnother(Acquaintance? known, ulong directory) => known is { Directory: not 0 } && known.Directory != directory;
+    private static bool IsAnother(Acquaintance? known, ulong directory) =>
+        known is { Directory: not 0 } && known.Directory != directory;
 
     /// <summary>etcd has no IDs of directories. But a member that had one of etcd's cannot be in one that began empty.</summary>
-    private static bool LacksEtcdData(Acquaintance? known, Introduction member) => known is { HasEtcdDirectory: true } && member.IsFounded;
+    private static bool LacksEtcdData(Acquaintance? known, Introduction member) =>
+        known is { HasEtcdDirectory: true } && member.IsFounded;
 
     private static Acquaintance FindOrAdd(Introduction introduction, ulong member)
     {

@@ -29,11 +29,15 @@ public sealed class IdentityFile(IFileSystem files, NodeOptions options)
         using var file = files.Open(Path);
         var buffer = new byte[Math.Min(file.Length, FileBytesMax)];
         var bytes = buffer.AsSpan(0, file.ReadAt(0, buffer));
-        if (bytes.Length > SumBytes && Crc32C.Of(bytes[..^SumBytes]) == BinaryPrimitives.ReadUInt32LittleEndian(bytes[^SumBytes..]))
+        if (
+            bytes.Length > SumBytes
+            && Crc32C.Of(bytes[..^SumBytes]) == BinaryPrimitives.ReadUInt32LittleEndian(bytes[^SumBytes..])
+        )
             return Introduction.Parser.ParseFrom(bytes[..^SumBytes]);
         throw new StorageException(
             StorageFailure.Corrupt,
-            $"{Path}: the file is damaged: its checksum does not match; {Remedies.Rejoin}");
+            $"{Path}: the file is damaged: its checksum does not match; {Remedies.Rejoin}"
+        );
     }
 
     /// <summary>The file is durable when this returns. After a failure, the old or the new file is there.</summary>

@@ -40,7 +40,9 @@ public sealed record OpenedData
     internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan, NodeOptions options)
     {
         var raft = restored.Raft;
-        var (end, term) = raft.Entries is [.., var last] ? (last.Index, last.Term) : (raft.Start.Index, raft.Start.Term);
+        var (end, term) = raft.Entries is [.., var last]
+            ? (last.Index, last.Term)
+            : (raft.Start.Index, raft.Start.Term);
         var hasHadLeader = term > FoundingLog.Term;
         var cluster = restored.Applier.Cluster;
         // Only a restore writes the cluster's ID into a store.
@@ -55,9 +57,13 @@ public sealed record OpenedData
             IsNew = restored.IsNew,
             HasFounded = restored.IsNew && plan.IsFounder && !isRestored,
             HasHadLeader = hasHadLeader,
-            BeginsAlone = restored.WasForced || members.Count == 1 || (restored.IsNew && plan is { IsFounder: true, Members.Count: 1 }),
+            BeginsAlone =
+                restored.WasForced
+                || members.Count == 1
+                || (restored.IsNew && plan is { IsFounder: true, Members.Count: 1 }),
             WasForced = restored.WasForced,
-            RemovedIfForced = options.ForcesNewCluster && cluster.History == 0 ? (uint)cluster.Members.Removed.Count : 0,
+            RemovedIfForced =
+                options.ForcesNewCluster && cluster.History == 0 ? (uint)cluster.Members.Removed.Count : 0,
             RestoredAt = isRestored ? restored.Store.Mvcc.Writer.Current : Revision.Zero,
             RestoredMembers = members,
         };

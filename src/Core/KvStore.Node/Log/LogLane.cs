@@ -14,8 +14,13 @@ namespace KvStore.Node;
 /// log on disk is then unknown.
 /// </remarks>
 internal sealed class LogLane(
-    WriteAheadLog log, LogTrimmer trimmer, PeerSender sender, Outbox<ConsensusMessage> consensus, WorkMeter meter, FirstPromise first)
-    : ILaneHandler<LogMessage>
+    WriteAheadLog log,
+    LogTrimmer trimmer,
+    PeerSender sender,
+    Outbox<ConsensusMessage> consensus,
+    WorkMeter meter,
+    FirstPromise first
+) : ILaneHandler<LogMessage>
 {
     /// <summary>All members remove a long log at the same time, and no write is synced meanwhile.</summary>
     private const int RemovalsPerBatch = 4;
@@ -82,8 +87,13 @@ internal sealed class LogLane(
     private void SendAppends(in DiskAppends request)
     {
         var (append, sent, bytes, isLost) = (request.First, new List<(LogIndex Last, long Bytes)>(), 0L, false);
-        while (!isLost && sent.Count < request.AppendsMax && bytes < request.BytesMax
-            && Read(append.Index.Next, request.Last, Math.Min(request.AppendBytesMax, request.BytesMax - bytes)) is [.., var last] entries)
+        while (
+            !isLost
+            && sent.Count < request.AppendsMax
+            && bytes < request.BytesMax
+            && Read(append.Index.Next, request.Last, Math.Min(request.AppendBytesMax, request.BytesMax - bytes))
+                is [.., var last] entries
+        )
         {
             isLost = !_sender.Send(append with { Entries = entries });
             sent.Add((last.Index, Count(entries)));

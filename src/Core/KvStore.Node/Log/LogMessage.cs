@@ -7,7 +7,8 @@ namespace KvStore.Node;
 internal abstract record LogMessage
 {
     /// <summary>One Ready: write and sync it, then send the messages that depend on the sync and report the mark.</summary>
-    public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark Mark) : LogMessage;
+    public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark Mark)
+        : LogMessage;
 
     /// <summary>Read entries for a member that is behind, and send them. Answer with AppendsSent.</summary>
     public sealed record SendAppends(DiskAppends Request) : LogMessage;

@@ -13,7 +13,10 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
     /// <summary>Moves the mark and the start of the log. True if more than the usual amount stays, so that the question must be asked again.</summary>
     public bool Trim(LogMessage.Trim trim)
     {
-        var (flushed, start) = (LogIndex.Max(trim.Flushed, log.Mark), LogIndex.Max(trim.Start, log.FirstIndex.Previous));
+        var (flushed, start) = (
+            LogIndex.Max(trim.Flushed, log.Mark),
+            LogIndex.Max(trim.Start, log.FirstIndex.Previous)
+        );
         var (spare, isLong) = (default(long?), false);
         foreach (var cut in log.Cuts())
         {
@@ -29,7 +32,10 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
                 if (isLong)
                     break;
                 if (IsLost(trim.NeededFrom) || IsLost(trim.WantedFrom))
-                    GiveUp(cut.Index, held > spare ? "not enough free disk space" : "a snapshot is smaller than these entries");
+                    GiveUp(
+                        cut.Index,
+                        held > spare ? "not enough free disk space" : "a snapshot is smaller than these entries"
+                    );
             }
 
             start = cut.Index;
@@ -47,13 +53,15 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
         log.MarkFlushed(log.Mark, start: log.Mark);
     }
 
-    private void GiveUp(LogIndex upTo, string reason) => trace.Emit(new TraceEvent(TraceKind.WalGivenUp, upTo.Next.Value, Detail: reason));
+    private void GiveUp(LogIndex upTo, string reason) =>
+        trace.Emit(new TraceEvent(TraceKind.WalGivenUp, upTo.Next.Value, Detail: reason));
 
     private long SpareBytes(long heldBytes, long storeFileBytes)
     {
         var disk = files.SpaceOf(options.WalDirectory);
         // Two disks of the same size count as one, which errs on the safe side.
-        var hasOwnDisk = !options.WalDirectory.StartsWith(options.MemberDirectory, StringComparison.Ordinal)
+        var hasOwnDisk =
+            !options.WalDirectory.StartsWith(options.MemberDirectory, StringComparison.Ordinal)
             && files.SpaceOf(options.StoreDirectory).TotalBytes != disk.TotalBytes;
         return disk.SpareBytes(heldBytes, options.Wal.SegmentBytes, hasOwnDisk ? 0 : storeFileBytes);
     }

@@ -153,14 +153,20 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
         };
         return !reader.IsBroken
             && kind is > RaftMessageKind.None and <= RaftMessageKind.Commit
-            && message.Fitness <= Fitness.Sick && flags == FlagsOf(message)
+            && message.Fitness <= Fitness.Sick
+            && flags == FlagsOf(message)
             && message.Index.Value < ulong.MaxValue - (ulong)message.Entries.Length
             && EntriesFit(message);
     }
 
-    private static byte FlagsOf(in RaftMessage message) => (byte)(
-        (message.Reject ? RejectFlag : 0) | (message.Force ? ForceFlag : 0) | (message.IsFull ? FullFlag : 0)
-        | (message.Kind == RaftMessageKind.Propose && message.LogTerm != Term.Zero ? InTermFlag : 0) | ((int)message.Fitness << FitnessShift));
+    private static byte FlagsOf(in RaftMessage message) =>
+        (byte)(
+            (message.Reject ? RejectFlag : 0)
+            | (message.Force ? ForceFlag : 0)
+            | (message.IsFull ? FullFlag : 0)
+            | (message.Kind == RaftMessageKind.Propose && message.LogTerm != Term.Zero ? InTermFlag : 0)
+            | ((int)message.Fitness << FitnessShift)
+        );
 
     private static LogEntry[] ReadEntries(ref FrameReader reader)
     {
@@ -171,7 +177,11 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
         for (var i = 0; i < count; i++)
         {
             entries[i] = new LogEntry(
-                new Term(reader.ReadNumber()), new LogIndex(reader.ReadNumber()), (LogEntryKind)reader.ReadByte(), reader.ReadBytes());
+                new Term(reader.ReadNumber()),
+                new LogIndex(reader.ReadNumber()),
+                (LogEntryKind)reader.ReadByte(),
+                reader.ReadBytes()
+            );
         }
 
         return entries;

@@ -16,11 +16,14 @@ internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
     public bool Send(in RaftMessage message)
     {
         var isTooNew = (message.Fitness != Fitness.Fit || message.IsFull) && !Knows(message.To, PeerFeatures.Fitness);
-        var frame = isTooNew ? _codec.Encode(message with { Fitness = Fitness.Fit, IsFull = false }) : _codec.Encode(message);
+        var frame = isTooNew
+            ? _codec.Encode(message with { Fitness = Fitness.Fit, IsFull = false })
+            : _codec.Encode(message);
         return _network.TrySend(message.To, message.IsControl ? PeerChannel.Control : PeerChannel.Log, frame);
     }
 
-    public bool Send(MemberId to, SnapshotPart part) => _network.TrySend(to, PeerChannel.Snapshot, _codec.Encode(to, part));
+    public bool Send(MemberId to, SnapshotPart part) =>
+        _network.TrySend(to, PeerChannel.Snapshot, _codec.Encode(to, part));
 
     public void Send(CatchUp report)
     {

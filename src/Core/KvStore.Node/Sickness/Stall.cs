@@ -19,30 +19,32 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
     public bool SendsClientsAway => Kind == StallKind.Consensus || (HasSoundPeer && Kind != StallKind.Commit);
 
     /// <summary>The name of the kind in metrics and in the log.</summary>
-    public string Part => Kind switch
-    {
-        StallKind.Consensus => "consensus",
-        StallKind.Log => "log",
-        StallKind.Apply => "apply",
-        StallKind.Watch => "watch",
-        StallKind.Snapshot => "snapshot",
-        StallKind.Backlog => "backlog",
-        _ => "commit",
-    };
+    public string Part =>
+        Kind switch
+        {
+            StallKind.Consensus => "consensus",
+            StallKind.Log => "log",
+            StallKind.Apply => "apply",
+            StallKind.Watch => "watch",
+            StallKind.Snapshot => "snapshot",
+            StallKind.Backlog => "backlog",
+            _ => "commit",
+        };
 
     /// <summary>For operators, in health checks and in the status.</summary>
     public string Text => string.Create(CultureInfo.InvariantCulture, $"{Cause} for {(long)Duration.TotalSeconds}s");
 
-    public string Cause => Kind switch
-    {
-        StallKind.Consensus => "the consensus thread has not advanced",
-        StallKind.Log => "the write-ahead log has not synced",
-        StallKind.Apply => "applying to the store has not advanced",
-        StallKind.Watch => "sending events to watchers has not advanced",
-        StallKind.Snapshot => "storing the leader's snapshot has not advanced",
-        StallKind.Backlog => "too many entries have waited to be applied",
-        _ => "no majority has stored new entries",
-    };
+    public string Cause =>
+        Kind switch
+        {
+            StallKind.Consensus => "the consensus thread has not advanced",
+            StallKind.Log => "the write-ahead log has not synced",
+            StallKind.Apply => "applying to the store has not advanced",
+            StallKind.Watch => "sending events to watchers has not advanced",
+            StallKind.Snapshot => "storing the leader's snapshot has not advanced",
+            StallKind.Backlog => "too many entries have waited to be applied",
+            _ => "no majority has stored new entries",
+        };
 }
 
 /// <summary>What can stall. If several do, the first is the cause of the later ones.</summary>

@@ -35,11 +35,18 @@ internal sealed class Vitals
     {
         _options = options;
         for (var i = 0; i < _timers.Length; i++)
-            _timers[i] = new StallTimer(options, options.ElectionTimeout * ((StallKind)i == StallKind.Snapshot ? SnapshotTimeouts - 1 : 0));
+            _timers[i] = new StallTimer(
+                options,
+                options.ElectionTimeout * ((StallKind)i == StallKind.Snapshot ? SnapshotTimeouts - 1 : 0)
+            );
     }
 
     /// <summary>Set by <see cref="SnapshotRoom"/> while a learner pauses after a snapshot that did not fit.</summary>
-    public bool LacksDisk { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+    public bool LacksDisk
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
 
     public WorkMeter Consensus { get; } = new();
 
@@ -54,9 +61,10 @@ internal sealed class Vitals
     public Fitness Fitness => _verdict.Fitness;
 
     /// <summary>The thread of the ticks may run the Consensus lane. If that lane never returns, there are no more verdicts.</summary>
-    public Stall? StallAt(Instant now) => now - new Instant(Volatile.Read(ref _tickedAt)) is var silence && silence > _options.RequestTimeout
-        ? new Stall(StallKind.Consensus, silence)
-        : _verdict.Stall;
+    public Stall? StallAt(Instant now) =>
+        now - new Instant(Volatile.Read(ref _tickedAt)) is var silence && silence > _options.RequestTimeout
+            ? new Stall(StallKind.Consensus, silence)
+            : _verdict.Stall;
 
     /// <summary>Call this before the part is posted. Any thread.</summary>
     public void OnSnapshotPart() => Volatile.Write(ref _partArrivedAt, Background.Reading.Batches);
@@ -73,13 +81,23 @@ internal sealed class Vitals
         Timer(StallKind.Apply).Tick(passed, hasWork: true, Apply.Reading);
         Timer(StallKind.Watch).Tick(passed, hasWork: true, Watch.Reading);
         var hasPart = !status.IsLeader && Volatile.Read(ref _partArrivedAt) == Background.Reading.Batches;
-        Timer(StallKind.Snapshot).Tick(passed, hasPart || status.IsInstalling, (Background.Reading.Batches, Apply.Reading.Steps));
-        Timer(StallKind.Backlog).Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
-        Timer(StallKind.Commit).Tick(passed, status.HasLeader && status.LastIndex > status.CommitIndex, ((long)status.CommitIndex.Value, 0));
+        Timer(StallKind.Snapshot)
+            .Tick(passed, hasPart || status.IsInstalling, (Background.Reading.Batches, Apply.Reading.Steps));
+        Timer(StallKind.Backlog)
+            .Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
+        Timer(StallKind.Commit)
+            .Tick(
+                passed,
+                status.HasLeader && status.LastIndex > status.CommitIndex,
+                ((long)status.CommitIndex.Value, 0)
+            );
         var (fitness, stall) = (JudgeFitness(), FirstStall());
         Check.That(fitness != Fitness.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
         // A member whose stall makes it only slow must not take the others for better if they are the same.
-        var worst = fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts ? Fitness.Slow : Fitness.Fit;
+        var worst =
+            fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts
+                ? Fitness.Slow
+                : Fitness.Fit;
         // Disks that stalled together do not return in the same tick, so another member must have been sound for a while.
         _soundPeerFor = status.FitnessOfOthers <= worst ? _soundPeerFor + passed : TimeSpan.Zero;
         if (stall is { } found && _soundPeerFor >= _options.ElectionTimeout)
@@ -95,7 +113,12 @@ internal sealed class Vitals
         var (log, apply) = (Timer(StallKind.Log), Timer(StallKind.Apply));
         if (log.Stalled is not null || apply.Stalled is not null)
             return Fitness.Sick;
-        return log.IsSlow || apply.IsSlow || (Timer(StallKind.Watch).Stalled ?? Timer(StallKind.Backlog).Stalled) is not null ? Fitness.Slow : Fitness.Fit;
+        return
+            log.IsSlow
+            || apply.IsSlow
+            || (Timer(StallKind.Watch).Stalled ?? Timer(StallKind.Backlog).Stalled) is not null
+            ? Fitness.Slow
+            : Fitness.Fit;
     }
 
     private Stall? FirstStall()

@@ -9,5 +9,9 @@ namespace KvStore.Node;
 public sealed record Withdrawal(string Reason, bool TakesEntries)
 {
     /// <summary>The node finds this cause itself; its host tells it the others.</summary>
-    public static Withdrawal ForDisk { get; } = new("the leader's snapshot does not fit on its disk: free space there, or enlarge the disk", TakesEntries: true);
+    public static Withdrawal ForDisk { get; } =
+        new(
+            "the leader's snapshot does not fit on its disk: free space there, or enlarge the disk",
+            TakesEntries: true
+        );
 }

@@ -57,12 +57,13 @@ internal sealed record EtcdDatabase
             Removed = new List<string>(Records(source, EtcdFile.RemovedMembers).Keys).ConvertAll(EtcdJson.ParseId),
         };
 
-        ulong Number(ReadOnlySpan<byte> key) => meta.GetValueOrDefault(Encoding.ASCII.GetString(key)) switch
-        {
-            null => 0,
-            [< 0x80, _, _, _, _, _, _, _] number => BinaryPrimitives.ReadUInt64BigEndian(number),
-            _ => throw EtcdRefusals.Damaged($"{path}: its position in the log is invalid"),
-        };
+        ulong Number(ReadOnlySpan<byte> key) =>
+            meta.GetValueOrDefault(Encoding.ASCII.GetString(key)) switch
+            {
+                null => 0,
+                [< 0x80, _, _, _, _, _, _, _] number => BinaryPrimitives.ReadUInt64BigEndian(number),
+                _ => throw EtcdRefusals.Damaged($"{path}: its position in the log is invalid"),
+            };
     }
 
     private static SortedDictionary<string, byte[]> Records(SnapshotSource source, string name)

@@ -35,11 +35,21 @@ public sealed class EtcdDirectory
         Tail = tail;
         // etcd writes entries before the hard state, and may apply them before both. It has not voted in a term that it has not written.
         var lastTerm = tail.Count > 0 ? tail[^1].Term : database.Term;
-        var state = log.HardState.Term < lastTerm ? log.HardState with { Term = lastTerm, Vote = MemberId.None } : log.HardState;
+        var state =
+            log.HardState.Term < lastTerm
+                ? log.HardState with
+                {
+                    Term = lastTerm,
+                    Vote = MemberId.None,
+                }
+                : log.HardState;
         HardState = state with { Commit = LogIndex.Max(state.Commit, database.Index) };
         Check.That(tail.Count == 0 || tail[0].Index == Applied.Next, "the converted log continues etcd's database");
         Check.That(HardState.Commit <= Applied + (ulong)tail.Count, "the converted member has every committed entry");
-        Check.That(HardState.Term > log.HardState.Term || HardState.Vote == log.HardState.Vote, "a vote is kept for its term");
+        Check.That(
+            HardState.Term > log.HardState.Term || HardState.Vote == log.HardState.Vote,
+            "a vote is kept for its term"
+        );
     }
 
     public WalIdentity Identity { get; }
@@ -62,30 +72,32 @@ public sealed class EtcdDirectory
     public IReadOnlyList<LogEntry> Tail { get; }
 
     /// <summary>The free space that a conversion needs at most: a fifth more than the database, as measured with small keys, and a segment.</summary>
-    public static long SpaceFor(long databaseBytes) => databaseBytes + (databaseBytes / 5) + new WalOptions().SegmentBytes;
+    public static long SpaceFor(long databaseBytes) =>
+        databaseBytes + (databaseBytes / 5) + new WalOptions().SegmentBytes;
 
     /// <summary>Takes the two locks that a running etcd holds. An etcd that starts meanwhile waits for them.</summary>
     /// <exception cref="StorageException"><see cref="StorageFailure.Locked"/>: another process uses the directory.</exception>
     public static IDisposable Hold(IFileSystem files, NodeOptions etcd) => Explained(etcd, () =>
-    {
-        var database = files.Lock(TakeoverFiles.DatabaseOf(etcd));
-        try
         {
-            // etcd gives up the first lock for a moment when it replaces its database.
-            return new Locks(database, files.LockContents(EtcdLog.Segments(files, etcd.WalDirectory)[^1]));
-        }
-        catch
-        {
-            database.Dispose();
-            throw;
-        }
-    });
+            var database = files.Lock(TakeoverFiles.DatabaseOf(etcd));
+            try
+            {
+                // etcd gives up the first lock for a moment when it replaces its database.
+                return new Locks(database, files.LockContents(EtcdLog.Segments(files, etcd.WalDirectory)[^1]));
+            }
+            catch
+            {
+                database.Dispose();
+                throw;
+            }
+        });
 
     /// <summary>Reads and checks the log, the members and the version. Changes nothing.</summary>
     /// <param name="files">The disk.</param>
     /// <param name="etcd">etcd's directories, and its flags for the election timeout and the number of learners.</param>
     /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
-    public static EtcdDirectory Read(IFileSystem files, NodeOptions etcd) => Explained(etcd, () => Read(files, etcd, isInUse: false));
+    public static EtcdDirectory Read(IFileSystem files, NodeOptions etcd) =>
+        Explained(etcd, () => Read(files, etcd, isInUse: false));
 
     /// <summary>Reads all that a conversion reads, including every record of the database, and writes nothing. etcd may run meanwhile.</summary>
     /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
@@ -125,31 +137,41 @@ public sealed class EtcdDirectory
     /// <param name="stores">Creates the store.</param>
     /// <param name="onWritten">Called with the bytes that were written to the store so far. May throw, to end the conversion.</param>
     /// <returns>The revision of the store.</returns>
-    public Revision Convert(IOrderedStoreProvider stores, Action<long> onWritten) => Explained(_etcd, () =>
-    {
-        Check.That(TakeoverFiles.Find(_files, _etcd) == DirectoryOwner.Etcd, "a member that has voted or appended is never converted again");
-        var own = TakeoverFiles.Converted(_etcd);
-        try
-        {
-            Remove(own);
-            MemberRestore.MakeDirectories(_files, own);
-            _files.SyncDirectory(_etcd.StoreDirectory);
-            WriteLog(own);
-            return WriteStore(stores, own, onWritten);
-        }
-        catch (Exception failed) when (failed is StorageException or OperationCanceledException)
-        {
-            // etcd needs the space if the operator goes back.
-            Remove(own);
-            throw;
-        }
-    }, DatabaseBytes);
+    public Revision Convert(IOrderedStoreProvider stores, Action<long> onWritten) =>
+        Explained(
+            _etcd,
+            () =>
+            {
+                Check.That(
+                    TakeoverFiles.Find(_files, _etcd) == DirectoryOwner.Etcd,
+                    "a member that has voted or appended is never converted again"
+                );
+                var own = TakeoverFiles.Converted(_etcd);
+                try
+                {
+                    Remove(own);
+                    MemberRestore.MakeDirectories(_files, own);
+                    _files.SyncDirectory(_etcd.StoreDirectory);
+                    WriteLog(own);
+                    return WriteStore(stores, own, onWritten);
+                }
+                catch (Exception failed) when (failed is StorageException or OperationCanceledException)
+                {
+                    // etcd needs the space if the operator goes back.
+                    Remove(own);
+                    throw;
+                }
+            },
+            DatabaseBytes
+        );
 
     private static EtcdDirectory Read(IFileSystem files, NodeOptions etcd, bool isInUse)
     {
         var database = EtcdDatabase.Read(files, TakeoverFiles.DatabaseOf(etcd), isInUse);
         var applied = database.Index;
-        var log = EtcdLog.Read(files, etcd.WalDirectory, applied, (index, data) => index > applied || EtcdRequests.IsAboutMembersOrV2(data));
+        var log = EtcdLog.Read(files, etcd.WalDirectory, applied, (index, data) =>
+            index > applied || EtcdRequests.IsAboutMembersOrV2(data)
+        );
         // etcd has taken a snapshot while its log was read. It saves its database before that.
         if (isInUse && log.Snapshot.Index > applied)
             database = EtcdDatabase.Read(files, database.Path, isInUse);
@@ -157,7 +179,9 @@ public sealed class EtcdDirectory
             database = Received(files, etcd, log.Snapshot.Index, isInUse);
         RefuseVersion(database, log);
         if (log.TermAt(database.Index) is { } term && term != database.Term)
-            throw EtcdRefusals.Unsettled($"entry {database.Index} has term {database.Term} in its database, but term {term} in its log");
+            throw EtcdRefusals.Unsettled(
+                $"entry {database.Index} has term {database.Term} in its database, but term {term} in its log"
+            );
         return new EtcdDirectory(files, etcd, database, log);
     }
 
@@ -184,7 +208,10 @@ public sealed class EtcdDirectory
             }
         }
 
-        throw new StorageException(StorageFailure.Io, $"etcd changed its files whenever they were read ({last}); try again, or while this etcd is stopped");
+        throw new StorageException(
+            StorageFailure.Io,
+            $"etcd changed its files whenever they were read ({last}); try again, or while this etcd is stopped"
+        );
     }
 
     /// <summary>etcd had received a snapshot, and ended before it replaced its database with it.</summary>
@@ -193,7 +220,9 @@ public sealed class EtcdDirectory
         var path = $"{etcd.StoreDirectory}/{index.Value:x16}.snap.db";
         if (files.Exists(path) && EtcdDatabase.Read(files, path, isInUse) is var received && received.Index >= index)
             return received;
-        throw EtcdRefusals.Damaged($"its log starts after entry {index}, but neither its database nor {path} has that entry");
+        throw EtcdRefusals.Damaged(
+            $"its log starts after entry {index}, but neither its database nor {path} has that entry"
+        );
     }
 
     private static void RefuseVersion(EtcdDatabase database, EtcdLog log)
@@ -201,7 +230,10 @@ public sealed class EtcdDirectory
         if (database.Index == LogIndex.Zero)
             throw EtcdRefusals.Unsettled("etcd has not applied any entry yet");
         // etcd 3.4 applies some entries without saving its index. A directory that a later etcdutl has just restored has no such entries.
-        if (database.Term == Term.Zero || (database.Version == new Version(3, 4) && log.HardState.Term > FoundingLog.Term))
+        if (
+            database.Term == Term.Zero
+            || (database.Version == new Version(3, 4) && log.HardState.Term > FoundingLog.Term)
+        )
             throw EtcdRefusals.TooOld();
         if (database.Version > new Version(3, 7))
             throw EtcdRefusals.TooNew(database.Version.ToString());
@@ -217,7 +249,16 @@ public sealed class EtcdDirectory
 
     private void WriteLog(NodeOptions own)
     {
-        using var log = WriteAheadLog.Open(_files, own.WalDirectory, own.Wal with { Identity = Identity }, NoTrace.Instance, out _);
+        using var log = WriteAheadLog.Open(
+            _files,
+            own.WalDirectory,
+            own.Wal with
+            {
+                Identity = Identity,
+            },
+            NoTrace.Instance,
+            out _
+        );
         log.MarkSnapshot(_database.Index, _database.Term);
         log.Append(HardState, Tail);
         log.Sync();
@@ -266,12 +307,17 @@ public sealed class EtcdDirectory
             var remedy = failed.Failure switch
             {
                 StorageFailure.Locked => "; etcd or another KvStore still runs on it: stop that process first",
-                StorageFailure.Corrupt => "; remove this member from the cluster and add it again with an empty directory, or restore a snapshot",
-                StorageFailure.NoSpace => $"; the conversion needs up to {SpaceFor(databaseBytes) / 1_000_000} MB: free that space, or start etcd again",
+                StorageFailure.Corrupt =>
+                    "; remove this member from the cluster and add it again with an empty directory, or restore a snapshot",
+                StorageFailure.NoSpace =>
+                    $"; the conversion needs up to {SpaceFor(databaseBytes) / 1_000_000} MB: free that space, or start etcd again",
                 _ => "",
             };
             throw new StorageException(
-                failed.Failure, $"cannot take over etcd's data directory {etcd.DataDirectory}, and its files are unchanged: {failed.Message}{remedy}", failed);
+                failed.Failure,
+                $"cannot take over etcd's data directory {etcd.DataDirectory}, and its files are unchanged: {failed.Message}{remedy}",
+                failed
+            );
         }
     }
 

@@ -13,35 +13,43 @@ internal static class EtcdJson
     private static readonly JsonDocumentOptions Deep = new() { MaxDepth = 10_000 };
 
     /// <summary>A member, or a part of its fields, as in the bucket, in the v2 store and in a membership change.</summary>
-    public static (Member Member, bool IsPromotion) ReadMember(MemberId id, byte[] json) => Read(json, $"the record of member {id}", root =>
-    {
-        var member = new Member
+    public static (Member Member, bool IsPromotion) ReadMember(MemberId id, byte[] json) =>
+        Read(json, $"the record of member {id}", root =>
         {
-            Id = id,
-            Name = Find(root, "name")?.GetString() ?? "",
-            PeerUrls = Texts(root, "peerURLs"),
-            ClientUrls = Texts(root, "clientURLs"),
-            IsLearner = Find(root, "isLearner")?.GetBoolean() ?? false,
-        };
-        return (member, Find(root, "isPromote")?.GetBoolean() ?? false);
-    });
+            var member = new Member
+            {
+                Id = id,
+                Name = Find(root, "name")?.GetString() ?? "",
+                PeerUrls = Texts(root, "peerURLs"),
+                ClientUrls = Texts(root, "clientURLs"),
+                IsLearner = Find(root, "isLearner")?.GetBoolean() ?? false,
+            };
+            return (member, Find(root, "isPromote")?.GetBoolean() ?? false);
+        });
 
-    public static bool IsDowngrading(byte[] json) => Read(json, "the record of a downgrade", root => Find(root, "enabled")?.GetBoolean() ?? false);
+    public static bool IsDowngrading(byte[] json) =>
+        Read(json, "the record of a downgrade", root => Find(root, "enabled")?.GetBoolean() ?? false);
 
     /// <summary>The members in a snapshot of the v2 store. Refuses a store with keys of users.</summary>
-    public static (List<Member> Members, List<MemberId> Removed) ReadV2Store(byte[] json) => Read(json, "the v2 store", store =>
-    {
-        var root = store.GetProperty("Root");
-        if (Children(root, "1") is [var key, ..])
-            throw EtcdRefusals.V2Keys("/" + key.Name);
-        var members = Children(root, "0", "members").ConvertAll(static node =>
+    public static (List<Member> Members, List<MemberId> Removed) ReadV2Store(byte[] json) =>
+        Read(json, "the v2 store", store =>
         {
-            var id = ParseId(node.Name);
-            var named = ReadMember(id, ValueOf(node.Value, "attributes")).Member;
-            return ReadMember(id, ValueOf(node.Value, "raftAttributes")).Member with { Name = named.Name, ClientUrls = named.ClientUrls };
+            var root = store.GetProperty("Root");
+            if (Children(root, "1") is [var key, ..])
+                throw EtcdRefusals.V2Keys("/" + key.Name);
+            var members = Children(root, "0", "members")
+                .ConvertAll(static node =>
+                {
+                    var id = ParseId(node.Name);
+                    var named = ReadMember(id, ValueOf(node.Value, "attributes")).Member;
+                    return ReadMember(id, ValueOf(node.Value, "raftAttributes")).Member with
+                    {
+                        Name = named.Name,
+                        ClientUrls = named.ClientUrls,
+                    };
+                });
+            return (members, Children(root, "0", "removed_members").ConvertAll(static node => ParseId(node.Name)));
         });
-        return (members, Children(root, "0", "removed_members").ConvertAll(static node => ParseId(node.Name)));
-    });
 
     public static MemberId ParseId(string text) =>
         ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) && id != 0
@@ -86,6 +94,10 @@ internal static class EtcdJson
         return Find(children, path[0]) is { } child ? Children(child, path[1..]) : [];
     }
 
-    private static byte[] ValueOf(JsonElement directory, string key) => Encoding.UTF8.GetBytes(
-        Find(directory, "Children") is { } children && Find(children, key) is { } node ? node.GetProperty("Value").GetString() ?? "" : "{}");
+    private static byte[] ValueOf(JsonElement directory, string key) =>
+        Encoding.UTF8.GetBytes(
+            Find(directory, "Children") is { } children && Find(children, key) is { } node
+                ? node.GetProperty("Value").GetString() ?? ""
+                : "{}"
+        );
 }

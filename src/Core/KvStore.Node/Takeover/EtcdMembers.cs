@@ -47,11 +47,20 @@ internal static class EtcdMembers
     private static MemberTable Apply(MemberTable table, in LogEntry entry)
     {
         if (entry.Kind == LogEntryKind.Membership)
-            return table.TryChange(MembershipCommand.Parser.ParseFrom(entry.Data.Span), out var changed) is null ? changed : table;
+            return table.TryChange(MembershipCommand.Parser.ParseFrom(entry.Data.Span), out var changed) is null
+                ? changed
+                : table;
         if (Command.Parser.ParseFrom(entry.Data.Span).MemberAttributes is not { } named)
             return table;
-        var members = new List<Member>(table.Members).ConvertAll(
-            member => member.Id.Value == named.MemberId ? member with { Name = named.Name, ClientUrls = [.. named.ClientUrls] } : member);
+        var members = new List<Member>(table.Members).ConvertAll(member =>
+            member.Id.Value == named.MemberId
+                ? member with
+                {
+                    Name = named.Name,
+                    ClientUrls = [.. named.ClientUrls],
+                }
+                : member
+        );
         return new MemberTable(members, table.Removed);
     }
 
@@ -65,8 +74,11 @@ internal static class EtcdMembers
             throw EtcdRefusals.Damaged($"{path} is missing");
         using var file = files.OpenForReading(path);
         var bytes = new byte[Math.Min(file.Length, Array.MaxLength)];
-        if (!EtcdMessage.TryRead(bytes.AsSpan(0, file.ReadAt(0, bytes)), out var outer) || Crc32C.Of(outer.Bytes(2)) != outer.Number(1)
-            || !EtcdMessage.TryRead(outer.Bytes(2), out var inner))
+        if (
+            !EtcdMessage.TryRead(bytes.AsSpan(0, file.ReadAt(0, bytes)), out var outer)
+            || Crc32C.Of(outer.Bytes(2)) != outer.Number(1)
+            || !EtcdMessage.TryRead(outer.Bytes(2), out var inner)
+        )
         {
             throw EtcdRefusals.Damaged($"{path} is damaged: its checksum does not match");
         }
@@ -91,10 +103,14 @@ internal static class EtcdMembers
     private static MemberTable Table(List<Member> members, List<MemberId> removed)
     {
         var ids = new HashSet<MemberId>(removed);
-        return members.TrueForAll(member => ids.Add(member.Id)) ? new MemberTable(members, removed) : throw Disagreement();
+        return members.TrueForAll(member => ids.Add(member.Id))
+            ? new MemberTable(members, removed)
+            : throw Disagreement();
     }
 
-    private static StorageException Disagreement() => EtcdRefusals.Unsupported(
-        "its list of members differs from the voters and learners of its raft; remove the members that etcd lists wrongly, "
-        + "or move the data with a snapshot");
+    private static StorageException Disagreement() =>
+        EtcdRefusals.Unsupported(
+            "its list of members differs from the voters and learners of its raft; remove the members that etcd lists wrongly, "
+                + "or move the data with a snapshot"
+        );
 }

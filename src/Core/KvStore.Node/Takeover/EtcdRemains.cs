@@ -16,7 +16,9 @@ public static class EtcdRemains
     /// <summary>Earlier releases wrote another note with the same beginning.</summary>
     private const string NoteStart = "KvStore has taken over this directory";
 
-    private const string Note = NoteStart + ", so this file is no database. Take backups with \"kvctl snapshot save\". Do not delete this file.\n";
+    private const string Note =
+        NoteStart
+        + ", so this file is no database. Take backups with \"kvctl snapshot save\". Do not delete this file.\n";
 
     /// <summary>True for the note, also for a copy of it.</summary>
     public static bool IsNote(IFile file)
@@ -40,7 +42,10 @@ public static class EtcdRemains
 
     /// <summary>True until <see cref="Remove"/> has ended.</summary>
     public static bool Exist(IFileSystem files, NodeOptions etcd) =>
-        Paths(files, etcd.StoreDirectory, IsLeftInStore).Count + Paths(files, etcd.WalDirectory, IsLeftInLog).Count + FailedLogs(files, etcd).Count > 0;
+        Paths(files, etcd.StoreDirectory, IsLeftInStore).Count
+            + Paths(files, etcd.WalDirectory, IsLeftInLog).Count
+            + FailedLogs(files, etcd).Count
+        > 0;
 
     /// <summary>Gives the database another name, and puts the note in its place. Call this again after a crash.</summary>
     internal static void RetireDatabase(IFileSystem files, NodeOptions etcd)
@@ -70,7 +75,9 @@ public static class EtcdRemains
     internal static string LastStepBack(IFileSystem files, NodeOptions etcd)
     {
         var (old, database) = (OldDatabaseOf(etcd), TakeoverFiles.DatabaseOf(etcd));
-        return files.Exists(old) ? $", and rename {old} to {database}" : HasNote(files, etcd) ? $", and also {database}" : "";
+        return files.Exists(old) ? $", and rename {old} to {database}"
+            : HasNote(files, etcd) ? $", and also {database}"
+            : "";
     }
 
     private static void SetAside(IFileSystem files, NodeOptions etcd)
@@ -97,9 +104,15 @@ public static class EtcdRemains
 
     /// <summary>"db.tmp…" is of an interrupted defragmentation, and "tmp…" of a snapshot that was being received.</summary>
     private static bool IsLeftInStore(string name) =>
-        name == OldName || Starts(name, "db.tmp") || Starts(name, "tmp") || Ends(name, ".snap") || Ends(name, ".snap.db") || Ends(name, ".snap.broken");
+        name == OldName
+        || Starts(name, "db.tmp")
+        || Starts(name, "tmp")
+        || Ends(name, ".snap")
+        || Ends(name, ".snap.db")
+        || Ends(name, ".snap.broken");
 
-    private static bool IsLeftInLog(string name) => Ends(name, ".wal") || Ends(name, ".wal.broken") || Ends(name, ".tmp");
+    private static bool IsLeftInLog(string name) =>
+        Ends(name, ".wal") || Ends(name, ".wal.broken") || Ends(name, ".tmp");
 
     /// <summary>The directories of logs that etcd could not finish creating.</summary>
     private static List<string> FailedLogs(IFileSystem files, NodeOptions etcd) =>

@@ -24,15 +24,26 @@ internal static class EtcdRequests
     private const int DowngradeField = 1302;
 
     /// <summary>True for a request to the v2 store, and for one that names a member.</summary>
-    public static bool IsAboutMembersOrV2(ReadOnlySpan<byte> data) => TryFindOperation(data, out var field, out _) && field is V2Field or AttributesField;
+    public static bool IsAboutMembersOrV2(ReadOnlySpan<byte> data) =>
+        TryFindOperation(data, out var field, out _) && field is V2Field or AttributesField;
 
     /// <exception cref="StorageException">The entry has no equivalent, or is damaged.</exception>
     public static LogEntry Translate(in EtcdEntry entry, NodeOptions options)
     {
         if (entry.IsMembership)
-            return new LogEntry(entry.Term, entry.Index, LogEntryKind.Membership, ChangeOf(entry, options.LearnersMax).ToByteArray());
+            return new LogEntry(
+                entry.Term,
+                entry.Index,
+                LogEntryKind.Membership,
+                ChangeOf(entry, options.LearnersMax).ToByteArray()
+            );
         var command = entry.Data.Length == 0 ? null : CommandOf(entry, options);
-        return new LogEntry(entry.Term, entry.Index, command is null ? LogEntryKind.Empty : LogEntryKind.Command, command);
+        return new LogEntry(
+            entry.Term,
+            entry.Index,
+            command is null ? LogEntryKind.Empty : LogEntryKind.Command,
+            command
+        );
     }
 
     /// <summary>etcd also logs changes that it then refuses. They are refused here by the same rules, with the same limit of learners.</summary>
@@ -41,7 +52,10 @@ internal static class EtcdRequests
         if (!EtcdMessage.TryRead(entry.Data, out var change) || change.Number(2) > 3 || change.Number(3) == 0)
             throw Unreadable(entry);
         var id = new MemberId(change.Number(3));
-        var (member, isPromotion) = change.Number(2) == 1 ? (new Member { Id = id }, false) : EtcdJson.ReadMember(id, change.Bytes(4).ToArray());
+        var (member, isPromotion) =
+            change.Number(2) == 1
+                ? (new Member { Id = id }, false)
+                : EtcdJson.ReadMember(id, change.Bytes(4).ToArray());
         var kind = change.Number(2) switch
         {
             1 => StepKind.Remove,
@@ -57,12 +71,18 @@ internal static class EtcdRequests
 
     private static byte[]? CommandOf(in EtcdEntry entry, NodeOptions options)
     {
-        if (!TryFindOperation(entry.Data, out var field, out var operation) || !EtcdMessage.TryRead(entry.Data, out var request))
+        if (
+            !TryFindOperation(entry.Data, out var field, out var operation)
+            || !EtcdMessage.TryRead(entry.Data, out var request)
+        )
             throw Unreadable(entry);
         // A request of the v2 API stands alone, with its method in field 2, or is wrapped in that field.
         if (field == V2Field)
             return CommandOfV2(entry, IsV2Method(operation) ? entry.Data : operation);
-        if (!EtcdMessage.TryRead(operation, out var fields) || !EtcdMessage.TryRead(request.Bytes(HeaderField), out var header))
+        if (
+            !EtcdMessage.TryRead(operation, out var fields)
+            || !EtcdMessage.TryRead(request.Bytes(HeaderField), out var header)
+        )
             throw Unreadable(entry);
         if (field == AttributesField)
             return AttributesOf(entry, fields);
@@ -70,7 +90,8 @@ internal static class EtcdRequests
             throw EtcdRefusals.Downgrade();
         if (ChangesNothing(field))
             return null;
-        var kind = KindOf(field) ?? throw EtcdRefusals.OfEntry(entry.Index, $"has a request of the unknown type {field}");
+        var kind = KindOf(field)
+            ?? throw EtcdRefusals.OfEntry(entry.Index, $"has a request of the unknown type {field}");
         if (HasPlainPassword(kind, fields))
             throw EtcdRefusals.OfEntry(entry.Index, "has a password that is not hashed, as etcd 3.4 logs it");
 
@@ -79,14 +100,23 @@ internal static class EtcdRequests
         // A revocation without an ID would count as an expiry, whose permission is not checked.
         var id = new RequestId(Math.Max(header.Number(1), 1));
         var command = new ByteWriter(operation.Length + 64);
-        CommandWriter.Write(command, id, caller.WrittenSpan, kind, kind switch
-        {
-            CommandKind.LeaseGrant => WithLeastTtl(fields, options),
-            // The first field is a name. The second is a role, or a password that is not used.
-            CommandKind.UserAdd or CommandKind.UserChangePassword or CommandKind.UserGrantRole or CommandKind.UserRevokeRole => NameText.In(operation, 1, 2),
-            >= CommandKind.UserAdd and <= CommandKind.RoleRevokePermission => NameText.In(operation, 1),
-            _ => operation,
-        });
+        CommandWriter.Write(
+            command,
+            id,
+            caller.WrittenSpan,
+            kind,
+            kind switch
+            {
+                CommandKind.LeaseGrant => WithLeastTtl(fields, options),
+                // The first field is a name. The second is a role, or a password that is not used.
+                CommandKind.UserAdd
+                or CommandKind.UserChangePassword
+                or CommandKind.UserGrantRole
+                or CommandKind.UserRevokeRole => NameText.In(operation, 1, 2),
+                >= CommandKind.UserAdd and <= CommandKind.RoleRevokePermission => NameText.In(operation, 1),
+                _ => operation,
+            }
+        );
         return command.ToArray();
     }
 
@@ -107,45 +137,52 @@ internal static class EtcdRequests
     /// Reads, a log-in (its token ends, as at any restart), a cancelled downgrade and its test. Also the cluster version, which the
     /// first leader sets.
     /// </summary>
-    private static bool ChangesNothing(int field) => field is 3 or 1012 or 1013 or 1102 or 1106 or 1107 or 1202 or 1300 or DowngradeField or 9900;
+    private static bool ChangesNothing(int field) =>
+        field is 3 or 1012 or 1013 or 1102 or 1106 or 1107 or 1202 or 1300 or DowngradeField or 9900;
 
-    private static CommandKind? KindOf(int field) => field switch
-    {
-        4 => CommandKind.Put,
-        5 => CommandKind.DeleteRange,
-        6 => CommandKind.Txn,
-        7 => CommandKind.Compaction,
-        8 => CommandKind.LeaseGrant,
-        9 => CommandKind.LeaseRevoke,
-        10 => CommandKind.Alarm,
-        11 => CommandKind.LeaseCheckpoint,
-        1000 => CommandKind.AuthEnable,
-        1011 => CommandKind.AuthDisable,
-        1100 => CommandKind.UserAdd,
-        1101 => CommandKind.UserDelete,
-        1103 => CommandKind.UserChangePassword,
-        1104 => CommandKind.UserGrantRole,
-        1105 => CommandKind.UserRevokeRole,
-        1200 => CommandKind.RoleAdd,
-        1201 => CommandKind.RoleDelete,
-        1203 => CommandKind.RoleGrantPermission,
-        1204 => CommandKind.RoleRevokePermission,
-        _ => null,
-    };
+    private static CommandKind? KindOf(int field) =>
+        field switch
+        {
+            4 => CommandKind.Put,
+            5 => CommandKind.DeleteRange,
+            6 => CommandKind.Txn,
+            7 => CommandKind.Compaction,
+            8 => CommandKind.LeaseGrant,
+            9 => CommandKind.LeaseRevoke,
+            10 => CommandKind.Alarm,
+            11 => CommandKind.LeaseCheckpoint,
+            1000 => CommandKind.AuthEnable,
+            1011 => CommandKind.AuthDisable,
+            1100 => CommandKind.UserAdd,
+            1101 => CommandKind.UserDelete,
+            1103 => CommandKind.UserChangePassword,
+            1104 => CommandKind.UserGrantRole,
+            1105 => CommandKind.UserRevokeRole,
+            1200 => CommandKind.RoleAdd,
+            1201 => CommandKind.RoleDelete,
+            1203 => CommandKind.RoleGrantPermission,
+            1204 => CommandKind.RoleRevokePermission,
+            _ => null,
+        };
 
     private static bool HasPlainPassword(CommandKind kind, EtcdMessage request)
     {
         if (kind is not (CommandKind.UserAdd or CommandKind.UserChangePassword) || request.Bytes(2).IsEmpty)
             return false;
         // A password is neither hashed nor used if the change brings a hash too, or if the new user has the option "no password".
-        return kind == CommandKind.UserChangePassword ? request.Bytes(3).IsEmpty : !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
+        return kind == CommandKind.UserChangePassword
+            ? request.Bytes(3).IsEmpty
+            : !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
     }
 
     /// <summary>etcd raises a short TTL when it applies a grant; KvStore does it before the log.</summary>
     private static byte[] WithLeastTtl(EtcdMessage grant, NodeOptions options)
     {
         var raised = new ByteWriter(24);
-        raised.WriteInt64Field(1, Math.Max((long)grant.Number(1), LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval)));
+        raised.WriteInt64Field(
+            1,
+            Math.Max((long)grant.Number(1), LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval))
+        );
         raised.WriteInt64Field(2, (long)grant.Number(2));
         return raised.ToArray();
     }
@@ -153,7 +190,7 @@ internal static class EtcdRequests
     private static byte[] AttributesOf(in EtcdEntry entry, EtcdMessage request)
     {
         var attributes = new MemberAttributes { MemberId = request.Number(1) };
-        for (var rest = request.Bytes(2); !rest.IsEmpty;)
+        for (var rest = request.Bytes(2); !rest.IsEmpty; )
         {
             if (!Wire.TryReadField(ref rest, out var field, out _, out _, out var text))
                 throw Unreadable(entry);
@@ -167,7 +204,8 @@ internal static class EtcdRequests
     }
 
     private static bool IsV2Method(ReadOnlySpan<byte> text) =>
-        text.Length <= "DELETE".Length && Encoding.ASCII.GetString(text) is "PUT" or "POST" or "DELETE" or "QGET" or "SYNC";
+        text.Length <= "DELETE".Length
+        && Encoding.ASCII.GetString(text) is "PUT" or "POST" or "DELETE" or "QGET" or "SYNC";
 
     /// <summary>The v2 store has the cluster's own records under /0, the keys of users under /1, and the v2 API's permissions under /2.</summary>
     private static byte[]? CommandOfV2(in EtcdEntry entry, ReadOnlySpan<byte> encoded)
@@ -182,8 +220,17 @@ internal static class EtcdRequests
         if (!ulong.TryParse(member, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id))
             throw Unreadable(entry);
         var named = EtcdJson.ReadMember(new MemberId(id), request.Bytes(4).ToArray()).Member;
-        return new Command { MemberAttributes = new MemberAttributes { MemberId = id, Name = named.Name, ClientUrls = { named.ClientUrls } } }.ToByteArray();
+        return new Command
+        {
+            MemberAttributes = new MemberAttributes
+            {
+                MemberId = id,
+                Name = named.Name,
+                ClientUrls = { named.ClientUrls },
+            },
+        }.ToByteArray();
     }
 
-    private static StorageException Unreadable(in EtcdEntry entry) => EtcdRefusals.OfEntry(entry.Index, "cannot be read");
+    private static StorageException Unreadable(in EtcdEntry entry) =>
+        EtcdRefusals.OfEntry(entry.Index, "cannot be read");
 }

@@ -25,14 +25,20 @@ public static class TakeoverFiles
 
     /// <summary>The directories of the converted log and store.</summary>
     public static NodeOptions Converted(NodeOptions etcd) =>
-        etcd with { WalDirectory = ConvertedLog(etcd.WalDirectory), StoreDirectory = etcd.StoreDirectory + Subdirectory };
+        etcd with
+        {
+            WalDirectory = ConvertedLog(etcd.WalDirectory),
+            StoreDirectory = etcd.StoreDirectory + Subdirectory,
+        };
 
     /// <summary>The directory of the converted log.</summary>
     public static string ConvertedLog(string walDirectory) => walDirectory + Subdirectory;
 
     /// <summary>The directories that a starting member uses. Call this after <see cref="Find"/>, and after the conversion if one is due.</summary>
     public static NodeOptions InUse(IFileSystem files, NodeOptions given) =>
-        IsTakenOver(files, given) || (HasStore(files, Converted(given)) && !HasStore(files, given)) ? Converted(given) : given;
+        IsTakenOver(files, given) || (HasStore(files, Converted(given)) && !HasStore(files, given))
+            ? Converted(given)
+            : given;
 
     /// <summary>Changes nothing.</summary>
     /// <exception cref="StorageException">Parts are missing, or belong to different members. The message has the remedy.</exception>
@@ -40,13 +46,19 @@ public static class TakeoverFiles
     {
         var own = Converted(given);
         var (marker, database) = (MarkerOf(given), DatabaseOf(given));
-        var (isMarked, wasTaken) = (files.Exists(marker), files.Exists(TakenIn(own.StoreDirectory)) || files.Exists(TakenIn(own.WalDirectory)));
+        var (isMarked, wasTaken) = (
+            files.Exists(marker),
+            files.Exists(TakenIn(own.StoreDirectory)) || files.Exists(TakenIn(own.WalDirectory))
+        );
         if (IsTakenOver(files, given))
         {
-            return isMarked || !EtcdLog.Exists(files, given.WalDirectory) ? DirectoryOwner.TakenOver : throw Refuse(
-                $"KvStore had taken over {given.DataDirectory}, but {marker} was deleted, so etcd may have run since. To continue with KvStore's data, "
-                + $"create that file again. To continue with etcd's and lose what KvStore wrote, delete {own.StoreDirectory} and {own.WalDirectory}"
-                + EtcdRemains.LastStepBack(files, given));
+            return isMarked || !EtcdLog.Exists(files, given.WalDirectory)
+                ? DirectoryOwner.TakenOver
+                : throw Refuse(
+                    $"KvStore had taken over {given.DataDirectory}, but {marker} was deleted, so etcd may have run since. To continue with KvStore's data, "
+                        + $"create that file again. To continue with etcd's and lose what KvStore wrote, delete {own.StoreDirectory} and {own.WalDirectory}"
+                        + EtcdRemains.LastStepBack(files, given)
+                );
         }
 
         var hasEtcdLog = EtcdLog.Exists(files, given.WalDirectory);
@@ -56,8 +68,9 @@ public static class TakeoverFiles
         {
             throw Refuse(
                 $"KvStore had taken over from etcd here, but its store {own.StoreDirectory} is missing; put it back (is its disk mounted?). "
-                + $"To continue without what KvStore wrote, delete {marker}, {own.StoreDirectory} and {own.WalDirectory}"
-                + EtcdRemains.LastStepBack(files, given));
+                    + $"To continue without what KvStore wrote, delete {marker}, {own.StoreDirectory} and {own.WalDirectory}"
+                    + EtcdRemains.LastStepBack(files, given)
+            );
         }
 
         return (hasEtcdLog, hasDatabase) switch
@@ -65,13 +78,16 @@ public static class TakeoverFiles
             (true, true) => DirectoryOwner.Etcd,
             (false, false) when HasStore(files, own) && !HasStore(files, given) => throw Refuse(
                 $"etcd's files in {given.DataDirectory} were deleted before KvStore took over; "
-                + $"to continue with their conversion, create the file {marker}"),
+                    + $"to continue with their conversion, create the file {marker}"
+            ),
             (false, false) => DirectoryOwner.KvStore,
             (true, false) => throw Refuse(
-                $"{given.WalDirectory} has a log of etcd, but {given.DataDirectory} has no database of etcd; give --data-dir and --wal-dir as etcd had them"),
+                $"{given.WalDirectory} has a log of etcd, but {given.DataDirectory} has no database of etcd; give --data-dir and --wal-dir as etcd had them"
+            ),
             (false, true) => throw Refuse(
                 $"{database} is a database of etcd, but {given.WalDirectory} has no log of etcd; give --wal-dir as etcd had it. "
-                + $"If the log is lost, run \"kvctl snapshot restore {database} --skip-hash-check --data-dir NEW\""),
+                    + $"If the log is lost, run \"kvctl snapshot restore {database} --skip-hash-check --data-dir NEW\""
+            ),
         };
     }
 
@@ -87,7 +103,9 @@ public static class TakeoverFiles
     {
         var own = Converted(etcd);
         if (!HasStore(files, own))
-            throw Refuse($"the converted store {own.StoreDirectory} is missing, so etcd's files stay the member's data; start again to convert them");
+            throw Refuse(
+                $"the converted store {own.StoreDirectory} is missing, so etcd's files stay the member's data; start again to convert them"
+            );
         Ensure(files, MarkerOf(etcd), etcd.DataDirectory);
         Ensure(files, TakenIn(own.StoreDirectory), own.StoreDirectory);
         // If the log is missing, the start says so.
@@ -97,10 +115,12 @@ public static class TakeoverFiles
     }
 
     /// <summary>True if the member was converted, and has not yet found that a majority has the same state.</summary>
-    public static bool IsUncompared(IFileSystem files, NodeOptions given) => IsConverted(files, given) && !files.Exists(ComparedOf(given));
+    public static bool IsUncompared(IFileSystem files, NodeOptions given) =>
+        IsConverted(files, given) && !files.Exists(ComparedOf(given));
 
     /// <summary>True if the member's state comes from another member: it installed a snapshot before its comparison, or joined later.</summary>
-    public static bool IsCopy(IFileSystem files, NodeOptions given) => !IsConverted(files, given) || files.Exists(CopiedOf(given));
+    public static bool IsCopy(IFileSystem files, NodeOptions given) =>
+        !IsConverted(files, given) || files.Exists(CopiedOf(given));
 
     /// <summary>Call this before a snapshot is installed. The mark stays after the comparison, because another member may compare later.</summary>
     public static void MarkCopied(IFileSystem files, NodeOptions given)
@@ -109,7 +129,8 @@ public static class TakeoverFiles
             Ensure(files, CopiedOf(given), Converted(given).StoreDirectory);
     }
 
-    public static void MarkCompared(IFileSystem files, NodeOptions etcd) => Ensure(files, ComparedOf(etcd), Converted(etcd).StoreDirectory);
+    public static void MarkCompared(IFileSystem files, NodeOptions etcd) =>
+        Ensure(files, ComparedOf(etcd), Converted(etcd).StoreDirectory);
 
     /// <summary>True if <see cref="RemoveEtcdFiles"/> would succeed for a member that has started, and would find something to remove.</summary>
     public static bool CanRemoveEtcdFiles(IFileSystem files, NodeOptions given) =>
@@ -122,18 +143,23 @@ public static class TakeoverFiles
     {
         if (Find(files, etcd) is var owner and not DirectoryOwner.TakenOver)
         {
-            throw Refuse(owner == DirectoryOwner.Etcd
-                ? $"KvStore has not taken over {etcd.DataDirectory} yet, so etcd's files are still the member's data"
-                : $"{etcd.DataDirectory} is not a directory that KvStore has taken over from etcd");
+            throw Refuse(
+                owner == DirectoryOwner.Etcd
+                    ? $"KvStore has not taken over {etcd.DataDirectory} yet, so etcd's files are still the member's data"
+                    : $"{etcd.DataDirectory} is not a directory that KvStore has taken over from etcd"
+            );
         }
 
         if (!Wal.WriteAheadLog.Exists(files, Converted(etcd).WalDirectory))
-            throw Refuse($"{etcd.WalDirectory} is not this member's log directory; give --wal-dir as the member has it");
+            throw Refuse(
+                $"{etcd.WalDirectory} is not this member's log directory; give --wal-dir as the member has it"
+            );
         if (IsUncompared(files, etcd))
         {
             throw Refuse(
                 "this member has not yet found that a majority has the same state, so etcd's files may still be needed; "
-                + "wait until it logs \"compared the state after the takeover\"");
+                    + "wait until it logs \"compared the state after the takeover\""
+            );
         }
 
         // The process that created the marker may have ended before it was durable.
@@ -147,7 +173,8 @@ public static class TakeoverFiles
     internal static string DatabaseOf(NodeOptions etcd) => etcd.StoreDirectory + "/db";
 
     /// <summary>For a caller that knows only the directory of etcd's database.</summary>
-    internal static bool WasTaken(IFileSystem files, string storeDirectory) => files.Exists(TakenIn(storeDirectory + Subdirectory));
+    internal static bool WasTaken(IFileSystem files, string storeDirectory) =>
+        files.Exists(TakenIn(storeDirectory + Subdirectory));
 
     internal static void Write(IFileSystem files, string path, string text)
     {
@@ -156,9 +183,11 @@ public static class TakeoverFiles
         file.Sync();
     }
 
-    private static bool HasStore(IFileSystem files, NodeOptions places) => files.Exists(StoreCatalog.FileOf(places.StoreDirectory));
+    private static bool HasStore(IFileSystem files, NodeOptions places) =>
+        files.Exists(StoreCatalog.FileOf(places.StoreDirectory));
 
-    private static bool IsConverted(IFileSystem files, NodeOptions given) => InUse(files, given).StoreDirectory != given.StoreDirectory;
+    private static bool IsConverted(IFileSystem files, NodeOptions given) =>
+        InUse(files, given).StoreDirectory != given.StoreDirectory;
 
     private static string ComparedOf(NodeOptions etcd) => Converted(etcd).StoreDirectory + "/compared";
 

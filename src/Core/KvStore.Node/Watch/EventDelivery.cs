@@ -78,7 +78,13 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     /// Sends a watcher the events of its range while the stream has credit. If the credit or the memory of the pass ends first, returns false, and
     /// <paramref name="unsent"/> is the first revision that was not sent.
     /// </summary>
-    public bool TryDeliver(WatchedRange range, in Recipient watcher, EventSequence events, Revision headerRevision, out Revision unsent)
+    public bool TryDeliver(
+        WatchedRange range,
+        in Recipient watcher,
+        EventSequence events,
+        Revision headerRevision,
+        out Revision unsent
+    )
     {
         unsent = default;
         var run = range.Run(events, watcher, _bytesMax);
@@ -126,7 +132,9 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
             return from;
         while (run.EndOfFragment(from, to, overhead, options.FragmentBytes) is var end && end < to)
         {
-            watcher.Stream.Send(new WatchFrame(watcher.Id, run.Content(from, end, headerRevision) with { Head = WatchHead.Fragment }));
+            watcher.Stream.Send(
+                new WatchFrame(watcher.Id, run.Content(from, end, headerRevision) with { Head = WatchHead.Fragment })
+            );
             from = end;
         }
 

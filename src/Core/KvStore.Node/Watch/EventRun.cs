@@ -37,11 +37,18 @@ internal sealed class EventRun
     public Revision CutAt { get; private init; }
 
     /// <summary>Counts the run while frames of it wait for clients. It does not keep the events in memory.</summary>
-    public HeldRun Held(bool isLive) => _held ??= new HeldRun(_offsets[^1] + (HeldRun.EventBytes * (Count + 1)), isLive);
+    public HeldRun Held(bool isLive) =>
+        _held ??= new HeldRun(_offsets[^1] + (HeldRun.EventBytes * (Count + 1)), isLive);
 
     public static int Variant(in Recipient watcher) => ((int)watcher.Filters << 1) | (watcher.WantsPrevious ? 1 : 0);
 
-    public static EventRun Of(EventSequence events, List<int> positions, WatchFilters filters, bool withPrevious, long bytesMax)
+    public static EventRun Of(
+        EventSequence events,
+        List<int> positions,
+        WatchFilters filters,
+        bool withPrevious,
+        long bytesMax
+    )
     {
         var wanted = 0;
         foreach (var position in positions)
@@ -74,7 +81,8 @@ internal sealed class EventRun
     {
         if (_revisions.Length == 0 || _revisions[0] >= revision)
             return 0;
-        int low = 0, high = _revisions.Length;
+        int low = 0,
+            high = _revisions.Length;
         while (low < high)
         {
             var middle = (low + high) / 2;
@@ -122,7 +130,10 @@ internal sealed class EventRun
     public WatchContent Content(int from, int to, Revision headerRevision)
     {
         if (_content is null || _contentFrom != from || _content.Events.Length != to - from)
-            (_content, _contentFrom) = (new(headerRevision) { Events = _pieces.AsMemory(from, to - from), EventsBytes = Bytes(from, to) }, from);
+            (_content, _contentFrom) = (
+                new(headerRevision) { Events = _pieces.AsMemory(from, to - from), EventsBytes = Bytes(from, to) },
+                from
+            );
         return _content;
     }
 

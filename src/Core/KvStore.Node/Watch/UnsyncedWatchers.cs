@@ -14,7 +14,9 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     /// <summary>One step in this many starts at the watcher that has least to catch up, so that it does not wait for a long history of others.</summary>
     private const int StepsPerShortcut = 8;
 
-    private readonly SortedSet<WatchStream> _ready = new(Comparer<WatchStream>.Create(static (left, right) => left.Place!.Value.CompareTo(right.Place!.Value)));
+    private readonly SortedSet<WatchStream> _ready = new(
+        Comparer<WatchStream>.Create(static (left, right) => left.Place!.Value.CompareTo(right.Place!.Value))
+    );
     private readonly List<WatchStream> _visited = [];
     private readonly List<WatcherState> _slice = [];
     private readonly List<KeyEvent> _events = [];
@@ -130,15 +132,27 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     }
 
     private bool MayJoin(WatcherState watcher) =>
-        _slice.Count < options.SliceWatchersMax && watcher.Next >= _slice[0].Next && watcher.Next.Value - _slice[0].Next.Value < options.SliceRevisionsMax;
+        _slice.Count < options.SliceWatchersMax
+        && watcher.Next >= _slice[0].Next
+        && watcher.Next.Value - _slice[0].Next.Value < options.SliceRevisionsMax;
 
     private void Advance(PassHistory past, Revision upTo)
     {
         var withPrevious = _slice.Exists(static watcher => watcher.WantsPrevious);
         var keys = new WantedKeys(_slice.ConvertAll(static watcher => watcher.Range.Range.Bounds));
         var next = past.View.ReadEvents(
-            keys, _slice[0].Next, upTo, options.SliceRevisionsMax, options.SliceBytesMax, withPrevious, _events);
-        Check.That(next > _slice[0].Next && next <= upTo.Next, "a read of the history returns at least one revision and none after the last requested one");
+            keys,
+            _slice[0].Next,
+            upTo,
+            options.SliceRevisionsMax,
+            options.SliceBytesMax,
+            withPrevious,
+            _events
+        );
+        Check.That(
+            next > _slice[0].Next && next <= upTo.Next,
+            "a read of the history returns at least one revision and none after the last requested one"
+        );
         var events = _events.ToArray();
         _events.Clear();
         // A large revision must not hold its memory for ever.

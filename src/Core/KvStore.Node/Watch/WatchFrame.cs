@@ -65,11 +65,15 @@ internal static class WatchHead
     public static ReadOnlyMemory<byte> Canceled { get; } = Encode(canceled: true);
 
     public static ReadOnlyMemory<byte> BeyondMemory { get; } =
-        Encode(canceled: true, reason: "kvstore: the events of one revision are too large for this member's memory: list the keys again"u8);
+        Encode(
+            canceled: true,
+            reason: "kvstore: the events of one revision are too large for this member's memory: list the keys again"u8
+        );
 
     public static ReadOnlyMemory<byte> TooMany { get; } = Refused("etcdserver: too many requests"u8);
 
-    public static ReadOnlyMemory<byte> Refused(ReadOnlySpan<byte> reason) => Encode(created: true, canceled: true, reason: reason);
+    public static ReadOnlyMemory<byte> Refused(ReadOnlySpan<byte> reason) =>
+        Encode(created: true, canceled: true, reason: reason);
 
     public static ReadOnlyMemory<byte> Compacted(Revision compacted) => Encode(canceled: true, compacted: compacted);
 
@@ -78,7 +82,8 @@ internal static class WatchHead
         bool canceled = false,
         Revision compacted = default,
         ReadOnlySpan<byte> reason = default,
-        bool fragment = false)
+        bool fragment = false
+    )
     {
         var writer = new ByteWriter(32);
         writer.WriteBoolField(CreatedField, created);

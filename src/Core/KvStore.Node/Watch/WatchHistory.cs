@@ -28,7 +28,15 @@ public interface IWatchHistoryView : IDisposable
     /// revision that was not read. <paramref name="from"/> must not be below <see cref="Compacted"/>, and <paramref name="to"/> not
     /// above <see cref="Current"/>.
     /// </summary>
-    Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events);
+    Revision ReadEvents(
+        WantedKeys keys,
+        Revision from,
+        Revision to,
+        int revisionsMax,
+        long bytesMax,
+        bool withPrevious,
+        List<KeyEvent> events
+    );
 
     /// <summary>Appends the stored KeyValue of a change. If compaction has removed it, returns false and appends nothing.</summary>
     bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
@@ -54,10 +62,18 @@ public sealed class MvccWatchHistory(MvccStore store) : IWatchHistory
 
         public Revision Compacted => view.Compacted;
 
-        public Revision ReadEvents(WantedKeys keys, Revision from, Revision to, int revisionsMax, long bytesMax, bool withPrevious, List<KeyEvent> events) =>
-            view.ReadEvents(keys, from, to, revisionsMax, bytesMax, withPrevious, events);
+        public Revision ReadEvents(
+            WantedKeys keys,
+            Revision from,
+            Revision to,
+            int revisionsMax,
+            long bytesMax,
+            bool withPrevious,
+            List<KeyEvent> events
+        ) => view.ReadEvents(keys, from, to, revisionsMax, bytesMax, withPrevious, events);
 
-        public bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination) => view.TryCopyKeyValue(revision, destination);
+        public bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination) =>
+            view.TryCopyKeyValue(revision, destination);
 
         public void Dispose() => view.Dispose();
     }

@@ -70,7 +70,9 @@ internal sealed class WatchIndex
 /// Compares keys in a dictionary. The hash has a seed, because clients choose the keys. It is not .NET's own hash, which differs in
 /// each process, because a simulation must be repeatable.
 /// </summary>
-internal sealed class KeyComparer(ulong seed) : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
+internal sealed class KeyComparer(ulong seed)
+    : IEqualityComparer<byte[]>,
+        IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
 {
     private const ulong Multiplier = 0x9E3779B97F4A7C15;
 

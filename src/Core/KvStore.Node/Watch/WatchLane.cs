@@ -361,7 +361,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         _watchers--;
     }
 
-    private static long BytesOf(in WatchMessage message) => message.Request is { } request ? request.Key.Length + request.RangeEnd.Length : 0;
+    private static long BytesOf(in WatchMessage message) =>
+        message.Request is { } request ? request.Key.Length + request.RangeEnd.Length : 0;
 
     /// <summary>As if the watcher had its range for itself.</summary>
     private static long BytesOf(in KeyInterval range) => 600 + range.From.Length + range.To.Length;
@@ -411,7 +412,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         if (_revision == _revisionAtLastTick && _history.Current is var current && current > _revision)
             FallBehind(current);
         _revisionAtLastTick = _revision;
-        long framesInFlight = 0, bytesInFlight = 0;
+        long framesInFlight = 0,
+            bytesInFlight = 0;
         foreach (var stream in _streams.Values)
         {
             if (stream.IsOver)
@@ -423,7 +425,9 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             stream.AskForCredit();
             framesInFlight += stream.FramesInFlight;
             bytesInFlight += stream.BytesInFlight;
-            var holdsOthersUp = (stream.HoldsPast && _unsynced.IsHeldUp) || (stream.HoldsLive && _held.LiveBytes > _options.LiveBytesMax);
+            var holdsOthersUp =
+                (stream.HoldsPast && _unsynced.IsHeldUp)
+                || (stream.HoldsLive && _held.LiveBytes > _options.LiveBytesMax);
             if (stream.StalledFor(now) >= _options.StallMax && holdsOthersUp)
                 stream.GiveUp();
             if (now >= stream.ProgressDue)
@@ -434,7 +438,14 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
             Close(stream);
         _over.Clear();
         _statistics = new WatchStatistics(
-            _streams.Count, _watchers, _unsynced.Count, _index.Count, _delivery.EventsSent, framesInFlight, bytesInFlight);
+            _streams.Count,
+            _watchers,
+            _unsynced.Count,
+            _index.Count,
+            _delivery.EventsSent,
+            framesInFlight,
+            bytesInFlight
+        );
     }
 
     private void NotifyProgress(WatchStream stream)

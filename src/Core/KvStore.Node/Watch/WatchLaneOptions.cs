@@ -80,7 +80,8 @@ public sealed record WatchStatistics(
     int Ranges,
     long EventsSent,
     long FramesInFlight,
-    long BytesInFlight)
+    long BytesInFlight
+)
 {
     public static readonly WatchStatistics Empty = new(0, 0, 0, 0, 0, 0, 0);
 }

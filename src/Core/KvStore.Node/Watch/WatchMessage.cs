@@ -34,34 +34,62 @@ public readonly record struct WatchMessage
     /// and then creates a watch "from now on", does not get that write as an event. If the lane is full, the batch is dropped; the
     /// lane notices the gap and reads the events from history.
     /// </summary>
-    public static WatchMessage Committed(CommittedBatch batch) => new() { Kind = WatchMessageKind.Committed, Batch = batch };
+    public static WatchMessage Committed(CommittedBatch batch) =>
+        new() { Kind = WatchMessageKind.Committed, Batch = batch };
 
     public static WatchMessage OpenStream(WatchStreamId stream, IWatchStreamSink sink) =>
-        new() { Kind = WatchMessageKind.OpenStream, Stream = stream, Sink = sink };
+        new()
+        {
+            Kind = WatchMessageKind.OpenStream,
+            Stream = stream,
+            Sink = sink,
+        };
 
-    public static WatchMessage CloseStream(WatchStreamId stream) => new() { Kind = WatchMessageKind.CloseStream, Stream = stream };
+    public static WatchMessage CloseStream(WatchStreamId stream) =>
+        new() { Kind = WatchMessageKind.CloseStream, Stream = stream };
 
     public static WatchMessage CreateWatcher(WatchStreamId stream, WatcherRequest request) =>
-        new() { Kind = WatchMessageKind.CreateWatcher, Stream = stream, Request = request };
+        new()
+        {
+            Kind = WatchMessageKind.CreateWatcher,
+            Stream = stream,
+            Request = request,
+        };
 
     public static WatchMessage CancelWatcher(WatchStreamId stream, long watchId) =>
-        new() { Kind = WatchMessageKind.CancelWatcher, Stream = stream, WatchId = watchId };
+        new()
+        {
+            Kind = WatchMessageKind.CancelWatcher,
+            Stream = stream,
+            WatchId = watchId,
+        };
 
     public static WatchMessage RequestProgress(WatchStreamId stream) =>
         new() { Kind = WatchMessageKind.RequestProgress, Stream = stream };
 
     public static WatchMessage Credit(WatchStreamId stream, WatchCredit returned) =>
-        new() { Kind = WatchMessageKind.Credit, Stream = stream, Returned = returned };
+        new()
+        {
+            Kind = WatchMessageKind.Credit,
+            Stream = stream,
+            Returned = returned,
+        };
 
     public static WatchMessage Tick(Instant now) => new() { Kind = WatchMessageKind.Tick, Now = now };
 
     /// <param name="history">That of the new store.</param>
     /// <param name="oldView">Keeps the old store open, which the lane may read until it gets this message. The lane disposes it.</param>
     public static WatchMessage StoreReplaced(IWatchHistory history, IDisposable? oldView = null) =>
-        new() { Kind = WatchMessageKind.StoreReplaced, History = history, OldView = oldView };
+        new()
+        {
+            Kind = WatchMessageKind.StoreReplaced,
+            History = history,
+            OldView = oldView,
+        };
 
     /// <summary>The lane calls <paramref name="onListed"/> with all watchers. It must not block.</summary>
-    public static WatchMessage ListWatchers(Action<ListedWatcher[]> onListed) => new() { Kind = WatchMessageKind.ListWatchers, OnListed = onListed };
+    public static WatchMessage ListWatchers(Action<ListedWatcher[]> onListed) =>
+        new() { Kind = WatchMessageKind.ListWatchers, OnListed = onListed };
 
     internal static WatchMessage CatchUp() => new() { Kind = WatchMessageKind.CatchUp };
 }
@@ -125,7 +153,8 @@ public sealed record WatcherRequest(
     WatchFilters Filters,
     bool WantsPrevious,
     bool WantsProgress,
-    bool MayFragment)
+    bool MayFragment
+)
 {
     /// <summary>The error text for the client if the caller must not watch this range; otherwise null.</summary>
     public string? Refusal { get; init; }

@@ -9,9 +9,16 @@ namespace KvStore.Node;
 /// <param name="held">Counts the events that wait for the clients of all streams.</param>
 /// <param name="options">The limits of the stream's credit.</param>
 internal sealed class WatchStream(
-    WatchStreamId id, IWatchStreamSink sink, List<WatchStream> unflushed, HeldEvents held, WatchLaneOptions options)
+    WatchStreamId id,
+    IWatchStreamSink sink,
+    List<WatchStream> unflushed,
+    HeldEvents held,
+    WatchLaneOptions options
+)
 {
-    private static readonly Comparer<WatcherState> ByPlace = Comparer<WatcherState>.Create(static (left, right) => left.Place.CompareTo(right.Place));
+    private static readonly Comparer<WatcherState> ByPlace = Comparer<WatcherState>.Create(
+        static (left, right) => left.Place.CompareTo(right.Place)
+    );
 
     // Each run, with the value of BytesWritten after its frame.
     private readonly Queue<(HeldRun Run, long End)> _runs = new();

@@ -44,7 +44,13 @@ internal sealed class WatchedRange(KeyInterval range)
 
     /// <summary>The found events in the form that this kind of watcher needs. Created when first needed.</summary>
     public EventRun Run(EventSequence events, in Recipient watcher, long bytesMax) =>
-        _runs[EventRun.Variant(watcher)] ??= EventRun.Of(events, Hits, watcher.Filters, watcher.WantsPrevious, bytesMax);
+        _runs[EventRun.Variant(watcher)] ??= EventRun.Of(
+            events,
+            Hits,
+            watcher.Filters,
+            watcher.WantsPrevious,
+            bytesMax
+        );
 
     public void AddSynced(WatcherState watcher)
     {
@@ -56,7 +62,10 @@ internal sealed class WatchedRange(KeyInterval range)
     public void RemoveSynced(WatcherState watcher)
     {
         var position = watcher.SyncedPosition;
-        Check.That(ReferenceEquals(Synced[position].Watcher, watcher), "a synced watcher has its correct position in the list");
+        Check.That(
+            ReferenceEquals(Synced[position].Watcher, watcher),
+            "a synced watcher has its correct position in the list"
+        );
         var last = Synced[^1];
         Synced[position] = last;
         last.Watcher.SyncedPosition = position;

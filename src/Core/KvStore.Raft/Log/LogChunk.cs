@@ -48,7 +48,8 @@ internal sealed class LogChunk
         Bytes += entry.CostBytes;
     }
 
-    public ReadOnlyMemory<LogEntry> Slice(LogIndex from, int count) => _entries.AsMemory((int)(from.Value - First.Value), count);
+    public ReadOnlyMemory<LogEntry> Slice(LogIndex from, int count) =>
+        _entries.AsMemory((int)(from.Value - First.Value), count);
 
     /// <summary>A copy of the chunk with only the entries up to <paramref name="last"/>.</summary>
     public LogChunk CopyUpTo(LogIndex last) => new(First, _entries.AsSpan(0, (int)(last.Value - First.Value) + 1));

@@ -16,8 +16,12 @@ internal sealed class RaftLog
 
     /// <summary>Begins with the entries after (<paramref name="startIndex"/>, <paramref name="startTerm"/>) in memory, and earlier ones on disk.</summary>
     public RaftLog(
-        LogIndex startIndex, Term startTerm, IReadOnlyList<(LogIndex First, Term Term)> earlierTerms, IReadOnlyList<LogEntry> entries,
-        int chunkEntriesMax = LogChunk.EntriesMax)
+        LogIndex startIndex,
+        Term startTerm,
+        IReadOnlyList<(LogIndex First, Term Term)> earlierTerms,
+        IReadOnlyList<LogEntry> entries,
+        int chunkEntriesMax = LogChunk.EntriesMax
+    )
     {
         _chunkEntriesMax = chunkEntriesMax;
         Reset(startIndex, startTerm);
@@ -63,8 +67,7 @@ internal sealed class RaftLog
 
     public UnstableTail Tail { get; }
 
-    public bool IsUpToDate(LogIndex index, Term term) =>
-        term > LastTerm || (term == LastTerm && index >= LastIndex);
+    public bool IsUpToDate(LogIndex index, Term term) => term > LastTerm || (term == LastTerm && index >= LastIndex);
 
     /// <summary>The last entry after the first index, up to the second, that changes the membership. Null if there is none.</summary>
     public LogIndex? LastMembershipWithin(LogIndex after, LogIndex last)
@@ -84,7 +87,8 @@ internal sealed class RaftLog
     // for election with a membership that is two changes old, whose majorities may not overlap with the current ones.
     public LogIndex CommittedByMembership()
     {
-        LogIndex last = default, beforeLast = default;
+        LogIndex last = default,
+            beforeLast = default;
         for (var index = FirstLoaded; index <= LastIndex; index = index.Next)
         {
             if (this[index].Kind == LogEntryKind.Membership)
@@ -180,7 +184,12 @@ internal sealed class RaftLog
     /// <summary>Frees applied entries, the oldest first: all up to an index, and more while the rest is above a size.</summary>
     public void Unload(LogIndex upTo, long bytesMax)
     {
-        while (_chunks is [var chunk, ..] && chunk.Last <= Applied && IsFull(chunk) && (chunk.Last <= upTo || LoadedBytes > bytesMax))
+        while (
+            _chunks is [var chunk, ..]
+            && chunk.Last <= Applied
+            && IsFull(chunk)
+            && (chunk.Last <= upTo || LoadedBytes > bytesMax)
+        )
             DropFirstChunk();
     }
 
@@ -211,7 +220,10 @@ internal sealed class RaftLog
 
     public void AppliedTo(LogIndex index)
     {
-        Check.That(index >= Applied && index <= Applying, "entries are applied in order, and only after they were handed out");
+        Check.That(
+            index >= Applied && index <= Applying,
+            "entries are applied in order, and only after they were handed out"
+        );
         var bytes = CostBytes(Applied, index);
         ApplyingBytes -= bytes;
         BacklogBytes -= bytes;

@@ -16,13 +16,29 @@ public sealed record Membership
     private readonly MemberId[] _learners = [];
     private readonly MemberId[] _learnersNext = [];
 
-    public IReadOnlyList<MemberId> Voters { get => _voters; init => _voters = Ordered(value); }
+    public IReadOnlyList<MemberId> Voters
+    {
+        get => _voters;
+        init => _voters = Ordered(value);
+    }
 
-    public IReadOnlyList<MemberId> OutgoingVoters { get => _outgoing; init => _outgoing = Ordered(value); }
+    public IReadOnlyList<MemberId> OutgoingVoters
+    {
+        get => _outgoing;
+        init => _outgoing = Ordered(value);
+    }
 
-    public IReadOnlyList<MemberId> Learners { get => _learners; init => _learners = Ordered(value); }
+    public IReadOnlyList<MemberId> Learners
+    {
+        get => _learners;
+        init => _learners = Ordered(value);
+    }
 
-    public IReadOnlyList<MemberId> LearnersNext { get => _learnersNext; init => _learnersNext = Ordered(value); }
+    public IReadOnlyList<MemberId> LearnersNext
+    {
+        get => _learnersNext;
+        init => _learnersNext = Ordered(value);
+    }
 
     /// <summary>True if the leader itself proposes to leave the joint membership as soon as the change is applied.</summary>
     public bool AutoLeave { get; init; }

@@ -12,9 +12,10 @@ internal static class MembershipChanger
     public static bool TryApply(Membership current, MembershipChange change, out Membership next, out string? why)
     {
         next = current;
-        why = change.IsLeaveJoint == current.IsJoint
-            ? null
-            : current.IsJoint ? "the joint membership must be left first" : "the membership is not joint";
+        why =
+            change.IsLeaveJoint == current.IsJoint ? null
+            : current.IsJoint ? "the joint membership must be left first"
+            : "the membership is not joint";
         if (why is not null)
             return false;
         if (change.IsLeaveJoint)
@@ -80,7 +81,11 @@ internal static class MembershipChanger
     }
 
     private static Membership Enter(
-        Membership current, MembershipTransition transition, SortedSet<MemberId> voters, SortedSet<MemberId> learners)
+        Membership current,
+        MembershipTransition transition,
+        SortedSet<MemberId> voters,
+        SortedSet<MemberId> learners
+    )
     {
         // A voter that becomes a learner keeps its vote among the outgoing voters until the joint membership ends.
         var learnersNext = new SortedSet<MemberId>(learners);
@@ -96,9 +101,6 @@ internal static class MembershipChanger
         };
     }
 
-    private static Membership Leave(Membership current) => new()
-    {
-        Voters = current.Voters,
-        Learners = [.. current.Learners, .. current.LearnersNext],
-    };
+    private static Membership Leave(Membership current) =>
+        new() { Voters = current.Voters, Learners = [.. current.Learners, .. current.LearnersNext] };
 }

@@ -20,7 +20,8 @@ internal static class Majority
     {
         if (ballots.IsEmpty)
             return VoteResult.Won;
-        int granted = 0, rejected = 0;
+        int granted = 0,
+            rejected = 0;
         foreach (var ballot in ballots)
         {
             if (ballot == Ballot.Granted)

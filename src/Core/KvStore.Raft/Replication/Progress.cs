@@ -63,14 +63,22 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 
     public Inflights Inflights { get; } = inflights;
 
-    public PeerStatus Status => new(Member, IsLearner, State, Match, Next, IsWorking, Inflights.Count, Inflights.Bytes) { IsPrompt = IsPrompt, Fitness = Fitness };
+    public PeerStatus Status =>
+        new(Member, IsLearner, State, Match, Next, IsWorking, Inflights.Count, Inflights.Bytes)
+        {
+            IsPrompt = IsPrompt,
+            Fitness = Fitness,
+        };
 
-    public bool IsPaused => _isFull || _awaitsDisk || State switch
-    {
-        ReplicationState.Probe => _probeSent,
-        ReplicationState.Replicate => Inflights.IsFull && !_mustSend,
-        _ => true,
-    };
+    public bool IsPaused =>
+        _isFull
+        || _awaitsDisk
+        || State switch
+        {
+            ReplicationState.Probe => _probeSent,
+            ReplicationState.Replicate => Inflights.IsFull && !_mustSend,
+            _ => true,
+        };
 
     /// <summary>True if the peer must get an append now, even an empty one, because earlier ones may be lost.</summary>
     public bool MustSend => _mustSend;
@@ -216,7 +224,15 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
 
 /// <summary>The replication status of a peer, as the leader knows it. A sick peer is not <c>RecentlyActive</c>, although it answers.</summary>
 public readonly record struct PeerStatus(
-    MemberId Member, bool IsLearner, ReplicationState State, LogIndex Match, LogIndex Next, bool RecentlyActive, int InflightMessages, long InflightBytes)
+    MemberId Member,
+    bool IsLearner,
+    ReplicationState State,
+    LogIndex Match,
+    LogIndex Next,
+    bool RecentlyActive,
+    int InflightMessages,
+    long InflightBytes
+)
 {
     /// <summary>True if the peer is working, and has answered within the last few ticks.</summary>
     public bool IsPrompt { get; init; }

@@ -28,7 +28,11 @@ internal sealed class ProgressTable(RaftOptions options)
         for (var i = 0; i < all.Length; i++)
         {
             all[i] = Find(members[i])
-                ?? new Progress(members[i], last.Next, new Inflights(options.InflightMessagesMax, options.InflightBytesMax));
+                ?? new Progress(
+                    members[i],
+                    last.Next,
+                    new Inflights(options.InflightMessagesMax, options.InflightBytesMax)
+                );
             all[i].IsLearner = !membership.IsVoter(members[i]);
         }
 
@@ -66,19 +70,31 @@ internal sealed class ProgressTable(RaftOptions options)
     public bool CanElect(Fitness worst, bool withOwnVote)
     {
         var self = options.Self;
-        return Reached(progress => (progress.Member == self ? withOwnVote : progress.IsPrompt && progress.Fitness <= worst) ? 1UL : 0UL) > 0;
+        return Reached(progress =>
+                (progress.Member == self ? withOwnVote : progress.IsPrompt && progress.Fitness <= worst) ? 1UL : 0UL
+            ) > 0;
     }
 
     /// <summary>The best of the other working voters: a prompt one, then a fit one, then by priority, then by its log. Null if there is none.</summary>
     public Progress? Successor(LogIndex committed)
     {
         // Proposals would wait while a preferred member catches up.
-        int Priority(Progress peer) => Math.Min(options.PriorityOf(peer.Member), peer.Next > committed ? LeaderPriority.Max : LeaderPriority.Default);
-        (bool, bool, int, ulong) Rank(Progress peer) => (peer.IsPrompt, peer.Fitness == Fitness.Fit, Priority(peer), peer.Match.Value);
+        int Priority(Progress peer) =>
+            Math.Min(
+                options.PriorityOf(peer.Member),
+                peer.Next > committed ? LeaderPriority.Max : LeaderPriority.Default
+            );
+        (bool, bool, int, ulong) Rank(Progress peer) =>
+            (peer.IsPrompt, peer.Fitness == Fitness.Fit, Priority(peer), peer.Match.Value);
         Progress? best = null;
         foreach (var peer in _all)
         {
-            if (peer.Member != options.Self && !peer.IsLearner && peer.IsWorking && (best is null || Rank(peer).CompareTo(Rank(best)) > 0))
+            if (
+                peer.Member != options.Self
+                && !peer.IsLearner
+                && peer.IsWorking
+                && (best is null || Rank(peer).CompareTo(Rank(best)) > 0)
+            )
                 best = peer;
         }
 
@@ -96,8 +112,10 @@ internal sealed class ProgressTable(RaftOptions options)
 
     private ulong Reached(Func<Progress, ulong> value)
     {
-        Span<ulong> incoming = _incoming.Length <= VotersOnStack ? stackalloc ulong[_incoming.Length] : new ulong[_incoming.Length];
-        Span<ulong> outgoing = _outgoing.Length <= VotersOnStack ? stackalloc ulong[_outgoing.Length] : new ulong[_outgoing.Length];
+        Span<ulong> incoming =
+            _incoming.Length <= VotersOnStack ? stackalloc ulong[_incoming.Length] : new ulong[_incoming.Length];
+        Span<ulong> outgoing =
+            _outgoing.Length <= VotersOnStack ? stackalloc ulong[_outgoing.Length] : new ulong[_outgoing.Length];
         for (var i = 0; i < incoming.Length; i++)
             incoming[i] = value(_incoming[i]);
         for (var i = 0; i < outgoing.Length; i++)

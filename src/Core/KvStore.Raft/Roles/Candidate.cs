@@ -50,7 +50,8 @@ internal sealed class Candidate(RaftCore core) : IRole
         }
     }
 
-    public ProposeResult Propose(LogEntryKind kind, ReadOnlyMemory<byte> data, bool leaderOnly) => ProposeResult.NoLeader;
+    public ProposeResult Propose(LogEntryKind kind, ReadOnlyMemory<byte> data, bool leaderOnly) =>
+        ProposeResult.NoLeader;
 
     public bool RequestRead(ulong context) => false;
 
@@ -63,13 +64,9 @@ internal sealed class Candidate(RaftCore core) : IRole
             Count(core.Self, Ballot.Granted);
     }
 
-    public void Flush()
-    {
-    }
+    public void Flush() { }
 
-    public void Leave()
-    {
-    }
+    public void Leave() { }
 
     private bool IsForThisRound(in RaftMessage message) => message.Reject || message.Term == core.Term.Next;
 
@@ -81,10 +78,17 @@ internal sealed class Candidate(RaftCore core) : IRole
         {
             if (member == core.Self || !core.Membership.IsVoter(member))
                 continue;
-            core.Send(core.To(member, kind) with
-            {
-                Term = term, Index = core.Log.LastIndex, LogTerm = core.Log.LastTerm, Commit = commit, CommitTerm = commitTerm, Force = force,
-            });
+            core.Send(
+                core.To(member, kind) with
+                {
+                    Term = term,
+                    Index = core.Log.LastIndex,
+                    LogTerm = core.Log.LastTerm,
+                    Commit = commit,
+                    CommitTerm = commitTerm,
+                    Force = force,
+                }
+            );
         }
     }
 

@@ -23,7 +23,9 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     /// a new leader commits nothing before its whole log is stored here.
     /// </summary>
     private bool IsFull =>
-        core.TakesNoEntries || core.Log.BacklogBytes > core.Options.BacklogBytesMax || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax
+        core.TakesNoEntries
+        || core.Log.BacklogBytes > core.Options.BacklogBytesMax
+        || core.Log.Tail.OutstandingCount > core.Options.UnpersistedReadiesMax
         || (core.Log.UncommittedBytes > core.Options.UncommittedBytesMax && !_mayExceed);
 
     public void Tick()
@@ -31,7 +33,9 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         // Half a timeout is enough for a fit or preferred member to be first.
         var delay = core.Options.ElectionTicksMin / 2;
         var isLastResort = core.Options.PriorityOf(core.Self) == LeaderPriority.LastResort;
-        var hasRunOut = core.TickElectionTimer(ticksIfSlow: delay) && (!isLastResort || core.ElectionElapsed >= core.ElectionTimeout + delay);
+        var hasRunOut =
+            core.TickElectionTimer(ticksIfSlow: delay)
+            && (!isLastResort || core.ElectionElapsed >= core.ElectionTimeout + delay);
         var hasGivenWay = core.ElectionElapsed >= core.ElectionTimeout && core.TryAnswerLate();
         if (hasRunOut && !hasGivenWay && core.MayCampaign)
             core.StartElection(force: false);
@@ -59,10 +63,16 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
                 OnReadIndexResponse(message);
                 break;
             case RaftMessageKind.ReadIndex:
-                core.Send(new RaftMessage
-                {
-                    Kind = RaftMessageKind.ReadIndexResponse, From = core.Self, To = message.From, Token = message.Token, Reject = true,
-                });
+                core.Send(
+                    new RaftMessage
+                    {
+                        Kind = RaftMessageKind.ReadIndexResponse,
+                        From = core.Self,
+                        To = message.From,
+                        Token = message.Token,
+                        Reject = true,
+                    }
+                );
                 break;
         }
     }
@@ -92,13 +102,19 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     {
         if (core.Leader.IsNone || !core.Membership.IsVoter(to))
             return false;
-        core.Send(new RaftMessage { Kind = RaftMessageKind.TransferLeadership, From = core.Self, To = core.Leader, Target = to });
+        core.Send(
+            new RaftMessage
+            {
+                Kind = RaftMessageKind.TransferLeadership,
+                From = core.Self,
+                To = core.Leader,
+                Target = to,
+            }
+        );
         return true;
     }
 
-    public void OnPersisted()
-    {
-    }
+    public void OnPersisted() { }
 
     public void Flush()
     {
@@ -122,7 +138,11 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         // A full member tells the leader so with its answer to the next heartbeat.
         if (core.Installing is not null || IsFull)
             return;
-        if (message.Index <= core.Log.Committed && core.Log.TermAt(message.Index) is { } term && term != message.LogTerm)
+        if (
+            message.Index <= core.Log.Committed
+            && core.Log.TermAt(message.Index) is { } term
+            && term != message.LogTerm
+        )
         {
             core.EnterQuarantine(message.From, message.Index, "the leader's log does not match a committed entry");
             return;
@@ -173,13 +193,15 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     private void RejectAppend(in RaftMessage message)
     {
         var hint = core.Log.LastWithTermAtMost(LogIndex.Min(message.Index, core.Log.LastIndex), message.LogTerm);
-        core.Send(core.To(message.From, RaftMessageKind.AppendResponse) with
-        {
-            Reject = true,
-            Index = message.Index,
-            HintIndex = hint,
-            LogTerm = core.Log.TermAt(hint) ?? Term.Zero,
-        });
+        core.Send(
+            core.To(message.From, RaftMessageKind.AppendResponse) with
+            {
+                Reject = true,
+                Index = message.Index,
+                HintIndex = hint,
+                LogTerm = core.Log.TermAt(hint) ?? Term.Zero,
+            }
+        );
     }
 
     private void OnHeartbeat(in RaftMessage message)
@@ -195,10 +217,15 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         // A snapshot is about to replace this log, so nothing more is committed in it.
         if (core.Installing is null)
             _mayExceed = !core.Log.CommitTo(message.Commit) && !core.IsPersisting;
-        core.Send(core.To(message.From, RaftMessageKind.HeartbeatResponse) with
-        {
-            Token = message.Token, Commit = core.Log.Tail.PersistedCommit, Fitness = core.Fitness, IsFull = IsFull,
-        });
+        core.Send(
+            core.To(message.From, RaftMessageKind.HeartbeatResponse) with
+            {
+                Token = message.Token,
+                Commit = core.Log.Tail.PersistedCommit,
+                Fitness = core.Fitness,
+                IsFull = IsFull,
+            }
+        );
     }
 
     private void OnReadIndexResponse(in RaftMessage message)
@@ -209,7 +236,15 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     }
 
     private void AskLeader(ReadToken token) =>
-        core.Send(new RaftMessage { Kind = RaftMessageKind.ReadIndex, From = core.Self, To = core.Leader, Token = token });
+        core.Send(
+            new RaftMessage
+            {
+                Kind = RaftMessageKind.ReadIndex,
+                From = core.Self,
+                To = core.Leader,
+                Token = token,
+            }
+        );
 
     private void SendProposals()
     {
@@ -219,15 +254,25 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         var term = _areProposalsOfTerm ? core.Term : Term.Zero;
         _proposals.Clear();
         (_proposalBytes, _areProposalsOfTerm) = (0, false);
-        for (var start = 0; start < all.Length;)
+        for (var start = 0; start < all.Length; )
         {
             var end = start;
-            for (long bytes = 0; end < all.Length && (end == start || bytes + all[end].CostBytes <= core.Options.AppendBytesMax); end++)
+            for (
+                long bytes = 0;
+                end < all.Length && (end == start || bytes + all[end].CostBytes <= core.Options.AppendBytesMax);
+                end++
+            )
                 bytes += all[end].CostBytes;
-            core.Send(new RaftMessage
-            {
-                Kind = RaftMessageKind.Propose, From = core.Self, To = core.Leader, LogTerm = term, Entries = all.AsMemory(start, end - start),
-            });
+            core.Send(
+                new RaftMessage
+                {
+                    Kind = RaftMessageKind.Propose,
+                    From = core.Self,
+                    To = core.Leader,
+                    LogTerm = term,
+                    Entries = all.AsMemory(start, end - start),
+                }
+            );
             start = end;
         }
     }

@@ -160,14 +160,21 @@ internal sealed class Leader(RaftCore core) : IRole
         var best = member == core.Self ? Fitness.Sick : core.Fitness;
         foreach (var peer in _peers.All)
         {
-            if (peer.Fitness < best && peer.Member != member && peer.Member != core.Self && !peer.IsLearner && peer.IsPrompt)
+            if (
+                peer.Fitness < best
+                && peer.Member != member
+                && peer.Member != core.Self
+                && !peer.IsLearner
+                && peer.IsPrompt
+            )
                 best = peer.Fitness;
         }
 
         return best;
     }
 
-    public bool HasAnswered(MemberId member, ulong round) => _peers.Find(member) is { IsWorking: true } peer && peer.RoundAnswered >= round;
+    public bool HasAnswered(MemberId member, ulong round) =>
+        _peers.Find(member) is { IsWorking: true } peer && peer.RoundAnswered >= round;
 
     public bool TransferLeadership(MemberId to)
     {
@@ -176,7 +183,12 @@ internal sealed class Leader(RaftCore core) : IRole
         if (Transferee == to)
             return true;
         // A member that does not answer, is sick or needs a snapshot would not catch up while proposals are refused (R13).
-        if (!Transferee.IsNone || !peer.IsWorking || peer.State == ReplicationState.Snapshot || peer.Match.Next < core.Log.FirstIndex)
+        if (
+            !Transferee.IsNone
+            || !peer.IsWorking
+            || peer.State == ReplicationState.Snapshot
+            || peer.Match.Next < core.Log.FirstIndex
+        )
             return false;
         Transferee = to;
         core.ElectionElapsed = 0;
@@ -230,7 +242,12 @@ internal sealed class Leader(RaftCore core) : IRole
 
     public void OnApplied()
     {
-        if (core.Membership.IsJoint && core.Membership.AutoLeave && _membershipPending <= core.Log.Applied && HasCommittedInTerm)
+        if (
+            core.Membership.IsJoint
+            && core.Membership.AutoLeave
+            && _membershipPending <= core.Log.Applied
+            && HasCommittedInTerm
+        )
             Append(LogEntryKind.Membership, default);
     }
 
@@ -239,8 +256,8 @@ internal sealed class Leader(RaftCore core) : IRole
     public void OnSentFromDisk(in RaftMessage first, ReadOnlySpan<(LogIndex Last, long Bytes)> sent) =>
         _peers.Find(first.To)?.SentFromDisk(sent, first.Commit);
 
-    public void OnSnapshotSent(MemberId member, LogIndex index, bool delivered) => _peers.Find(member)
-        ?.SnapshotSent(LogIndex.Min(index, core.Log.LastIndex), delivered);
+    public void OnSnapshotSent(MemberId member, LogIndex index, bool delivered) =>
+        _peers.Find(member)?.SnapshotSent(LogIndex.Min(index, core.Log.LastIndex), delivered);
 
     // RAFT-19. If the others are slow, too, an election would take long and gain nothing, so this member goes on leading.
     private void HandOverIfSick()
@@ -251,8 +268,12 @@ internal sealed class Leader(RaftCore core) : IRole
         if (_sickTicks == 0 || _handOverPause > 0 || !Transferee.IsNone || IsLeaving)
             return;
         var worst = _sickTicks > SickTimeoutsMax * core.Options.ElectionTicksMin ? Fitness.Slow : Fitness.Fit;
-        if (Successor is { IsPrompt: true } next && next.Fitness <= worst && _peers.CanElect(worst, withOwnVote: !core.IsPersisting)
-            && TransferLeadership(next.Member))
+        if (
+            Successor is { IsPrompt: true } next
+            && next.Fitness <= worst
+            && _peers.CanElect(worst, withOwnVote: !core.IsPersisting)
+            && TransferLeadership(next.Member)
+        )
             _handOverPause = core.Options.ElectionTicksMin * 3 / 2;
     }
 
@@ -295,7 +316,10 @@ internal sealed class Leader(RaftCore core) : IRole
     private void OnHeartbeatResponse(Progress peer, in RaftMessage message)
     {
         // The answer counts only if this leader sent that round in its current term. It then proves that the peer still follows (RAFT-9).
-        var round = message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound ? message.Token.Sequence : 0;
+        var round =
+            message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound
+                ? message.Token.Sequence
+                : 0;
         peer.Reported(message.Fitness, message.IsFull);
         peer.HeartbeatAnswered(round, message.Commit, core.Log.LastIndex);
         AnswerReads();
@@ -312,7 +336,12 @@ internal sealed class Leader(RaftCore core) : IRole
         Progress? successor = null;
         foreach (var peer in _peers.All)
         {
-            if (!peer.IsLearner && peer.Fitness != Fitness.Sick && peer.CommitKnown >= index && (successor is null || Rank(peer).CompareTo(Rank(successor)) > 0))
+            if (
+                !peer.IsLearner
+                && peer.Fitness != Fitness.Sick
+                && peer.CommitKnown >= index
+                && (successor is null || Rank(peer).CompareTo(Rank(successor)) > 0)
+            )
                 successor = peer;
         }
 
@@ -350,7 +379,12 @@ internal sealed class Leader(RaftCore core) : IRole
                 return;
             }
 
-            var append = core.To(peer.Member, RaftMessageKind.Append) with { Index = previous, LogTerm = previousTerm, Commit = log.Committed };
+            var append = core.To(peer.Member, RaftMessageKind.Append) with
+            {
+                Index = previous,
+                LogTerm = previousTerm,
+                Commit = log.Committed,
+            };
             if (peer.IsProbeOpen || peer.Inflights.IsFull || peer.Next < log.FirstLoaded)
             {
                 if (!TrySendFromDisk(peer, append) && peer.MustSend)
@@ -375,7 +409,9 @@ internal sealed class Leader(RaftCore core) : IRole
         if (peer.State != ReplicationState.Replicate || peer.Inflights.IsFull || appends <= 0)
             return false;
         var bytes = options.InflightBytesMax - peer.Inflights.Bytes;
-        core.Out.FromDiskList.Add(new DiskAppends(append, core.Log.FirstLoaded.Previous, options.AppendBytesMax, appends, bytes));
+        core.Out.FromDiskList.Add(
+            new DiskAppends(append, core.Log.FirstLoaded.Previous, options.AppendBytesMax, appends, bytes)
+        );
         peer.AwaitDisk();
         return true;
     }
@@ -390,7 +426,13 @@ internal sealed class Leader(RaftCore core) : IRole
     private void SendCommit(Progress peer)
     {
         var index = LogIndex.Min(core.Log.Committed, peer.Next.Previous);
-        core.Send(core.To(peer.Member, RaftMessageKind.Commit) with { Index = index, LogTerm = core.Log.TermAt(index)!.Value });
+        core.Send(
+            core.To(peer.Member, RaftMessageKind.Commit) with
+            {
+                Index = index,
+                LogTerm = core.Log.TermAt(index)!.Value,
+            }
+        );
         peer.CommitWasSent(index);
     }
 
@@ -412,11 +454,15 @@ internal sealed class Leader(RaftCore core) : IRole
         {
             if (peer.Member == core.Self)
                 continue;
-            core.Send(core.To(peer.Member, RaftMessageKind.Heartbeat) with
-            {
-                Commit = LogIndex.Min(core.Log.Committed, peer.Match), Token = token, HintIndex = core.NeededFrom,
-                Fitness = BestFitnessWithout(peer.Member),
-            });
+            core.Send(
+                core.To(peer.Member, RaftMessageKind.Heartbeat) with
+                {
+                    Commit = LogIndex.Min(core.Log.Committed, peer.Match),
+                    Token = token,
+                    HintIndex = core.NeededFrom,
+                    Fitness = BestFitnessWithout(peer.Member),
+                }
+            );
         }
     }
 
@@ -441,10 +487,16 @@ internal sealed class Leader(RaftCore core) : IRole
             return;
         }
 
-        core.Send(new RaftMessage
-        {
-            Kind = RaftMessageKind.ReadIndexResponse, From = core.Self, To = request.From, Index = index, Token = request.Token,
-        });
+        core.Send(
+            new RaftMessage
+            {
+                Kind = RaftMessageKind.ReadIndexResponse,
+                From = core.Self,
+                To = request.From,
+                Index = index,
+                Token = request.Token,
+            }
+        );
     }
 
     private void HandOverIfCaughtUp(Progress peer)

@@ -94,7 +94,9 @@ internal sealed class AlarmApplier
 
     private static bool TryRead(ReadOnlySpan<byte> request, out int action, out Alarm alarm, out bool isOfMemory)
     {
-        ulong actionNumber = 0, member = 0, kind = 0;
+        ulong actionNumber = 0,
+            member = 0,
+            kind = 0;
         action = 0;
         (alarm, isOfMemory) = (default, false);
         while (!request.IsEmpty)
@@ -103,11 +105,20 @@ internal sealed class AlarmApplier
                 return false;
             switch ((field, type))
             {
-                case (1, Wire.WireType.Varint): actionNumber = number; break;
-                case (2, Wire.WireType.Varint): member = number; break;
-                case (3, Wire.WireType.Varint): kind = number; break;
-                case (AlarmRequest.IsOfMemoryFieldNumber, Wire.WireType.Varint): isOfMemory = number != 0; break;
-                default: break;
+                case (1, Wire.WireType.Varint):
+                    actionNumber = number;
+                    break;
+                case (2, Wire.WireType.Varint):
+                    member = number;
+                    break;
+                case (3, Wire.WireType.Varint):
+                    kind = number;
+                    break;
+                case (AlarmRequest.IsOfMemoryFieldNumber, Wire.WireType.Varint):
+                    isOfMemory = number != 0;
+                    break;
+                default:
+                    break;
             }
         }
 

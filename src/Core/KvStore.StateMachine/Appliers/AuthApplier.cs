@@ -34,7 +34,8 @@ internal sealed class AuthApplier
 
     public AuthTable Table { get; private set; }
 
-    public static bool Handles(CommandKind kind) => kind is >= CommandKind.AuthEnable and <= CommandKind.RoleRevokePermission;
+    public static bool Handles(CommandKind kind) =>
+        kind is >= CommandKind.AuthEnable and <= CommandKind.RoleRevokePermission;
 
     /// <summary>
     /// The reason why the caller must not run this command, or null if it may. Also null for commands that are checked elsewhere (CommandKind.LeaseGrant).
@@ -48,14 +49,22 @@ internal sealed class AuthApplier
         switch (command.Kind)
         {
             case CommandKind.Put:
-                return PutFields.TryRead(command.Operation, out var put) ? Table.AccessOf(caller).Check(put, leases) : null;
+                return PutFields.TryRead(command.Operation, out var put)
+                    ? Table.AccessOf(caller).Check(put, leases)
+                    : null;
             case CommandKind.DeleteRange:
-                return DeleteRangeFields.TryRead(command.Operation, out var delete) ? Table.AccessOf(caller).Check(delete) : null;
+                return DeleteRangeFields.TryRead(command.Operation, out var delete)
+                    ? Table.AccessOf(caller).Check(delete)
+                    : null;
             case CommandKind.Txn:
-                return TxnFields.TryRead(command.Operation, out var txn) ? Table.AccessOf(caller).Check(txn, leases) : null;
+                return TxnFields.TryRead(command.Operation, out var txn)
+                    ? Table.AccessOf(caller).Check(txn, leases)
+                    : null;
             // The primary revokes expired leases itself. Only such a command has no request id.
             case CommandKind.LeaseRevoke when !command.Request.IsNone:
-                return LeaseApplier.TryReadId(command.Operation, out var lease) ? Table.AccessOf(caller).CheckLeaseWrite(lease, leases) : null;
+                return LeaseApplier.TryReadId(command.Operation, out var lease)
+                    ? Table.AccessOf(caller).CheckLeaseWrite(lease, leases)
+                    : null;
             case CommandKind.LimitSet or CommandKind.LimitSetWithByteRate or CommandKind.LimitRemove:
                 return Table.CheckRoot(caller);
             case CommandKind.Authenticate:
@@ -76,12 +85,16 @@ internal sealed class AuthApplier
                 CommandKind.Authenticate => Authenticate(TokenGrant.Parser.ParseFrom(command.Operation), index, body),
                 CommandKind.UserAdd => AddUser(AuthUserAddRequest.Parser.ParseFrom(command.Operation)),
                 CommandKind.UserDelete => DeleteUser(AuthUserDeleteRequest.Parser.ParseFrom(command.Operation).Name),
-                CommandKind.UserChangePassword => ChangePassword(AuthUserChangePasswordRequest.Parser.ParseFrom(command.Operation)),
+                CommandKind.UserChangePassword => ChangePassword(
+                    AuthUserChangePasswordRequest.Parser.ParseFrom(command.Operation)
+                ),
                 CommandKind.UserGrantRole => GrantRole(AuthUserGrantRoleRequest.Parser.ParseFrom(command.Operation)),
                 CommandKind.UserRevokeRole => RevokeRole(AuthUserRevokeRoleRequest.Parser.ParseFrom(command.Operation)),
                 CommandKind.RoleAdd => AddRole(AuthRoleAddRequest.Parser.ParseFrom(command.Operation).Name),
                 CommandKind.RoleDelete => DeleteRole(AuthRoleDeleteRequest.Parser.ParseFrom(command.Operation).Role),
-                CommandKind.RoleGrantPermission => GrantPermission(AuthRoleGrantPermissionRequest.Parser.ParseFrom(command.Operation)),
+                CommandKind.RoleGrantPermission => GrantPermission(
+                    AuthRoleGrantPermissionRequest.Parser.ParseFrom(command.Operation)
+                ),
                 _ => RevokePermission(AuthRoleRevokePermissionRequest.Parser.ParseFrom(command.Operation)),
             };
         }
@@ -267,7 +280,8 @@ internal sealed class AuthApplier
         return null;
     }
 
-    private static bool IsSameRange(Permission permission, ByteString key, ByteString end) => permission.Key == key && permission.RangeEnd == end;
+    private static bool IsSameRange(Permission permission, ByteString key, ByteString end) =>
+        permission.Key == key && permission.RangeEnd == end;
 
     /// <summary>False for an empty range, which other code could mistake for the whole key space (#15619).</summary>
     private static bool IsRange(Permission permission)

@@ -35,7 +35,8 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
     public bool IsDropped { get; private set; }
 
     private int BytesMax =>
-        _bytesMax ??= (int)Math.Min(options.ResponseBytesMax, Math.Max(SmallBytes, options.ResponseBytesFree(_request) - _batchBytes));
+        _bytesMax ??= (int)
+            Math.Min(options.ResponseBytesMax, Math.Max(SmallBytes, options.ResponseBytesFree(_request) - _batchBytes));
 
     public void Begin(RequestId request)
     {
@@ -83,7 +84,9 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 
     /// <summary>Null unless the response was dropped. Only a command that changed nothing may be reported as refused (R16).</summary>
     public EtcdError? ErrorAfter(in TxnResult applied) =>
-        !IsDropped ? null : applied.Changed ? KvStoreErrors.AppliedWithoutResponse : EtcdErrors.ResponseTooLarge;
+        !IsDropped ? null
+        : applied.Changed ? KvStoreErrors.AppliedWithoutResponse
+        : EtcdErrors.ResponseTooLarge;
 
     public ReadOnlyMemory<byte> Take()
     {

@@ -66,7 +66,10 @@ internal sealed class KvApplier
     /// <summary>The maximum number of bytes that a checked put adds to the store's batch. With ignore_value, the existing value is written again.</summary>
     public long BytesOf(in PutFields put)
     {
-        var valueBytes = put.IgnoreValue && _writer.TryGet(put.Key, Revision.Zero, out var current) ? current.StoredBytes : put.Value.Length;
+        var valueBytes =
+            put.IgnoreValue && _writer.TryGet(put.Key, Revision.Zero, out var current)
+                ? current.StoredBytes
+                : put.Value.Length;
         return MvccWriter.BytesOfPut(put.Key.Length, valueBytes);
     }
 

@@ -98,12 +98,14 @@ internal sealed class LeaseApplier
         return null;
     }
 
-    public static bool TryReadId(ReadOnlySpan<byte> request, out LeaseId lease) => TryReadCheckpoint(request, out lease, out _);
+    public static bool TryReadId(ReadOnlySpan<byte> request, out LeaseId lease) =>
+        TryReadCheckpoint(request, out lease, out _);
 
     // LeaseRevokeRequest and LeaseCheckpoint both have the lease in field 1. LeaseCheckpoint also has the remaining TTL in field 2.
     private static bool TryReadCheckpoint(ReadOnlySpan<byte> encoded, out LeaseId lease, out long remaining)
     {
-        ulong id = 0, seconds = 0;
+        ulong id = 0,
+            seconds = 0;
         lease = default;
         remaining = 0;
         while (!encoded.IsEmpty)
@@ -112,9 +114,14 @@ internal sealed class LeaseApplier
                 return false;
             switch ((field, type))
             {
-                case (1, Wire.WireType.Varint): id = number; break;
-                case (2, Wire.WireType.Varint): seconds = number; break;
-                default: break;
+                case (1, Wire.WireType.Varint):
+                    id = number;
+                    break;
+                case (2, Wire.WireType.Varint):
+                    seconds = number;
+                    break;
+                default:
+                    break;
             }
         }
 

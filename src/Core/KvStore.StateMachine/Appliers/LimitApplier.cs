@@ -16,7 +16,8 @@ internal sealed class LimitApplier(MvccWriter writer, IOrderedStore store)
 
     public EtcdError? Refusal(in PutFields put) => Table.IsEmpty ? null : SizeRules.Refusal(writer, Table, put);
 
-    public EtcdError? Refusal(in TxnFields txn, TxnPath path) => Table.IsEmpty ? null : _growth.Refusal(Table, txn, path);
+    public EtcdError? Refusal(in TxnFields txn, TxnPath path) =>
+        Table.IsEmpty ? null : _growth.Refusal(Table, txn, path);
 
     public EtcdError? ApplySet(CommandKind kind, ReadOnlySpan<byte> encoded, ByteWriter body)
     {
@@ -29,7 +30,10 @@ internal sealed class LimitApplier(MvccWriter writer, IOrderedStore store)
             return refused;
         writer.Batch.Put(KeyOf(record.Prefix), LimitRecords.Encode(record));
         Table = Table.With(record);
-        body.WriteMessageField(LimitSetResponse.UseFieldNumber, Table.Find(record.Prefix.Span)!.UseIn(writer).ToByteArray());
+        body.WriteMessageField(
+            LimitSetResponse.UseFieldNumber,
+            Table.Find(record.Prefix.Span)!.UseIn(writer).ToByteArray()
+        );
         return null;
     }
 

@@ -98,7 +98,9 @@ internal sealed class TxnApplier
                 _bytes += delete.End.IsEmpty ? MvccWriter.BytesOfDelete(delete.Key.Length) : 0;
                 return RequestValidator.Check(delete);
             case OpKind.Txn:
-                return TxnFields.TryRead(op.Request, out var nested) ? CheckBranch(nested) : EtcdErrors.MalformedRequest;
+                return TxnFields.TryRead(op.Request, out var nested)
+                    ? CheckBranch(nested)
+                    : EtcdErrors.MalformedRequest;
             default:
                 return EtcdErrors.KeyNotFound;
         }
@@ -137,7 +139,12 @@ internal sealed class TxnApplier
     private long BytesOfRanges()
     {
         if (_deleted.Count > 1)
-            _deleted.Sort((one, other) => _deletedBytes.Written(one.Start, one.KeyLength).SequenceCompareTo(_deletedBytes.Written(other.Start, other.KeyLength)));
+            _deleted.Sort(
+                (one, other) =>
+                    _deletedBytes
+                        .Written(one.Start, one.KeyLength)
+                        .SequenceCompareTo(_deletedBytes.Written(other.Start, other.KeyLength))
+            );
         var bytes = 0L;
         ReadOnlySpan<byte> counted = default;
         foreach (var (start, keyLength, endLength) in _deleted)

@@ -72,8 +72,14 @@ internal static class AuthRecords
                     roles.Add((role.Name.ToStringUtf8(), [.. role.KeyPermission]));
                     break;
                 default:
-                    Check.That(scan.Key.SequenceEqual(StateKey) && scan.Value.Length == StateBytes, "an auth record is a user, a role or the state");
-                    (isEnabled, revision) = (scan.Value[0] != 0, new AuthRevision(BinaryPrimitives.ReadUInt64BigEndian(scan.Value[1..])));
+                    Check.That(
+                        scan.Key.SequenceEqual(StateKey) && scan.Value.Length == StateBytes,
+                        "an auth record is a user, a role or the state"
+                    );
+                    (isEnabled, revision) = (
+                        scan.Value[0] != 0,
+                        new AuthRevision(BinaryPrimitives.ReadUInt64BigEndian(scan.Value[1..]))
+                    );
                     break;
             }
         }
@@ -84,7 +90,12 @@ internal static class AuthRecords
     private static AuthUser ReadUser(ReadOnlySpan<byte> value)
     {
         var user = User.Parser.ParseFrom(value);
-        return new AuthUser(user.Name.ToStringUtf8(), user.Password.ToByteArray(), user.Options?.NoPassword ?? false, [.. user.Roles]);
+        return new AuthUser(
+            user.Name.ToStringUtf8(),
+            user.Password.ToByteArray(),
+            user.Options?.NoPassword ?? false,
+            [.. user.Roles]
+        );
     }
 
     private static byte[] Key(byte kind, string name) => [Table, kind, .. Encoding.UTF8.GetBytes(name)];

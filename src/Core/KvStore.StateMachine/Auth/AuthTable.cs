@@ -16,7 +16,10 @@ public sealed class AuthTable
     /// <summary>The user and the role that must exist while authentication is enabled.</summary>
     public const string RootName = "root";
 
-    private static readonly ImmutableSortedDictionary<string, AuthUser> NoUsers = ImmutableSortedDictionary.Create<string, AuthUser>(Utf8Order.Instance);
+    private static readonly ImmutableSortedDictionary<string, AuthUser> NoUsers = ImmutableSortedDictionary.Create<
+        string,
+        AuthUser
+    >(Utf8Order.Instance);
 
     private static readonly ImmutableSortedDictionary<string, ImmutableArray<Permission>> NoRoles =
         ImmutableSortedDictionary.Create<string, ImmutableArray<Permission>>(Utf8Order.Instance);
@@ -27,7 +30,11 @@ public sealed class AuthTable
     private readonly ImmutableSortedDictionary<string, ImmutableArray<Permission>> _roles;
 
     private AuthTable(
-        bool isEnabled, AuthRevision revision, ImmutableSortedDictionary<string, AuthUser> users, ImmutableSortedDictionary<string, ImmutableArray<Permission>> roles)
+        bool isEnabled,
+        AuthRevision revision,
+        ImmutableSortedDictionary<string, AuthUser> users,
+        ImmutableSortedDictionary<string, ImmutableArray<Permission>> roles
+    )
     {
         IsEnabled = isEnabled;
         Revision = revision;
@@ -50,7 +57,8 @@ public sealed class AuthTable
     public bool HasRole(string name) => _roles.ContainsKey(name);
 
     /// <summary>Sorted by key. Empty if the role does not exist.</summary>
-    public ImmutableArray<Permission> PermissionsOf(string role) => _roles.TryGetValue(role, out var permissions) ? permissions : [];
+    public ImmutableArray<Permission> PermissionsOf(string role) =>
+        _roles.TryGetValue(role, out var permissions) ? permissions : [];
 
     /// <summary>The caller's permissions for keys. While authentication is disabled, everything is allowed.</summary>
     public KeyAccess AccessOf(in Caller caller) => IsEnabled ? KeyAccess.Of(this, caller) : default;
@@ -70,12 +78,18 @@ public sealed class AuthTable
     /// <summary>Checks that the caller has an identity. As in etcd, the user may have been deleted since.</summary>
     public EtcdError? CheckKnown(in Caller caller) => IsEnabled && caller.IsNone ? EtcdErrors.UserEmpty : null;
 
-    internal static AuthTable Of(bool isEnabled, AuthRevision revision, IEnumerable<AuthUser> users, IEnumerable<(string Name, ImmutableArray<Permission> Permissions)> roles) =>
+    internal static AuthTable Of(
+        bool isEnabled,
+        AuthRevision revision,
+        IEnumerable<AuthUser> users,
+        IEnumerable<(string Name, ImmutableArray<Permission> Permissions)> roles
+    ) =>
         new(
             isEnabled,
             revision,
             NoUsers.AddRange(users.Select(static user => KeyValuePair.Create(user.Name, user))),
-            NoRoles.AddRange(roles.Select(static role => KeyValuePair.Create(role.Name, role.Permissions))));
+            NoRoles.AddRange(roles.Select(static role => KeyValuePair.Create(role.Name, role.Permissions)))
+        );
 
     /// <summary>Enabling authentication does not change users or roles, so the revision stays.</summary>
     internal AuthTable Enabled() => new(isEnabled: true, Revision, _users, _roles);
@@ -84,7 +98,8 @@ public sealed class AuthTable
 
     internal AuthTable At(AuthRevision revision) => new(IsEnabled, revision, _users, _roles);
 
-    internal AuthTable WithUser(AuthUser user) => new(IsEnabled, Revision.Next, _users.SetItem(user.Name, user), _roles);
+    internal AuthTable WithUser(AuthUser user) =>
+        new(IsEnabled, Revision.Next, _users.SetItem(user.Name, user), _roles);
 
     internal AuthTable WithoutUser(string name) => new(IsEnabled, Revision.Next, _users.Remove(name), _roles);
 
@@ -99,7 +114,10 @@ public sealed class AuthTable
     /// <summary>Removes a role, also from all users who have it. Returns these users in <paramref name="changed"/>.</summary>
     internal AuthTable WithoutRole(string name, out IReadOnlyList<AuthUser> changed)
     {
-        var without = _users.Values.Where(user => user.Roles.Contains(name)).Select(user => user.WithRoles(user.Roles.Remove(name))).ToArray();
+        var without = _users
+            .Values.Where(user => user.Roles.Contains(name))
+            .Select(user => user.WithRoles(user.Roles.Remove(name)))
+            .ToArray();
         var users = without.Aggregate(_users, static (all, user) => all.SetItem(user.Name, user));
         changed = without;
         return new AuthTable(IsEnabled, Revision.Next, users, _roles.Remove(name));
@@ -165,9 +183,11 @@ public sealed class AuthUser
     /// <summary>A copy of the user without its merged permissions, after one of its roles has changed.</summary>
     internal AuthUser WithoutGrants() => WithRoles(Roles);
 
-    internal bool MayRead(AuthTable table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => GrantsIn(table).Read.Cover(key, end);
+    internal bool MayRead(AuthTable table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
+        GrantsIn(table).Read.Cover(key, end);
 
-    internal bool MayWrite(AuthTable table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => GrantsIn(table).Write.Cover(key, end);
+    internal bool MayWrite(AuthTable table, ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
+        GrantsIn(table).Write.Cover(key, end);
 
     // Two threads may compute this at the same time; they get the same result.
     private Grants GrantsIn(AuthTable table)
@@ -176,8 +196,13 @@ public sealed class AuthUser
             return known;
         var permissions = Roles.SelectMany(role => table.PermissionsOf(role)).ToArray();
         var grants = new Grants(
-            RangePermissions.Of(permissions, static permission => permission.PermType is Permission.Types.Type.Read or Permission.Types.Type.Readwrite),
-            RangePermissions.Of(permissions, static permission => permission.PermType is Permission.Types.Type.Write or Permission.Types.Type.Readwrite));
+            RangePermissions.Of(permissions, static permission =>
+                permission.PermType is Permission.Types.Type.Read or Permission.Types.Type.Readwrite
+            ),
+            RangePermissions.Of(permissions, static permission =>
+                permission.PermType is Permission.Types.Type.Write or Permission.Types.Type.Readwrite
+            )
+        );
         Volatile.Write(ref _grants, grants);
         return grants;
     }

@@ -44,9 +44,14 @@ public readonly record struct Caller(string User, AuthRevision Revision)
                 return false;
             switch ((field, type))
             {
-                case (UserField, Wire.WireType.LengthDelimited): user = bytes; break;
-                case (RevisionField, Wire.WireType.Varint): revision = number; break;
-                default: break;
+                case (UserField, Wire.WireType.LengthDelimited):
+                    user = bytes;
+                    break;
+                case (RevisionField, Wire.WireType.Varint):
+                    revision = number;
+                    break;
+                default:
+                    break;
             }
         }
 

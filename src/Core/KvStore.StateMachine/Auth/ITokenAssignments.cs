@@ -20,19 +20,11 @@ public sealed class NoTokens : ITokenAssignments
 {
     public static readonly NoTokens Instance = new();
 
-    private NoTokens()
-    {
-    }
+    private NoTokens() { }
 
-    public void Assign(string user, string token)
-    {
-    }
+    public void Assign(string user, string token) { }
 
-    public void RevokeUser(string user)
-    {
-    }
+    public void RevokeUser(string user) { }
 
-    public void RevokeAll()
-    {
-    }
+    public void RevokeAll() { }
 }

@@ -142,9 +142,13 @@ public readonly struct KeyAccess
             case OpKind.Put:
                 return PutFields.TryRead(op.Request, out var put) ? Check(put, leases) : EtcdErrors.MalformedRequest;
             case OpKind.DeleteRange:
-                return DeleteRangeFields.TryRead(op.Request, out var delete) ? Check(delete) : EtcdErrors.MalformedRequest;
+                return DeleteRangeFields.TryRead(op.Request, out var delete)
+                    ? Check(delete)
+                    : EtcdErrors.MalformedRequest;
             case OpKind.Txn:
-                return TxnFields.TryRead(op.Request, out var nested) ? Check(nested, leases, depth + 1) : EtcdErrors.MalformedRequest;
+                return TxnFields.TryRead(op.Request, out var nested)
+                    ? Check(nested, leases, depth + 1)
+                    : EtcdErrors.MalformedRequest;
             default:
                 return null;
         }
@@ -184,7 +188,8 @@ internal sealed class RangePermissions
     /// </summary>
     public bool Cover(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
-        int low = 0, high = _ranges.Length;
+        int low = 0,
+            high = _ranges.Length;
         while (low < high)
         {
             var middle = (low + high) >> 1;
@@ -204,13 +209,21 @@ internal sealed class RangePermissions
             var key = permission.Key.ToByteArray();
             if (permission.RangeEnd.IsEmpty)
                 return new Range(key, [.. key, 0]);
-            return new Range(key, KeyAccess.IsOpen(permission.RangeEnd.Span) ? null : permission.RangeEnd.ToByteArray());
+            return new Range(
+                key,
+                KeyAccess.IsOpen(permission.RangeEnd.Span) ? null : permission.RangeEnd.ToByteArray()
+            );
         }
 
         public bool Reaches(byte[] key) => End is null || key.AsSpan().SequenceCompareTo(End) <= 0;
 
         public Range JoinedWith(Range next) =>
-            End is null || (next.End is not null && next.End.AsSpan().SequenceCompareTo(End) <= 0) ? this : this with { End = next.End };
+            End is null || (next.End is not null && next.End.AsSpan().SequenceCompareTo(End) <= 0)
+                ? this
+                : this with
+                {
+                    End = next.End,
+                };
 
         public bool Covers(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
         {

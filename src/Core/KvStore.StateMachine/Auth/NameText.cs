@@ -33,9 +33,17 @@ public static class NameText
     public static byte[] In(ReadOnlySpan<byte> message, params ReadOnlySpan<int> fields)
     {
         var copy = new ByteWriter(message.Length + 1);
-        for (var rest = message; !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out var type, out _, out var bytes); message = rest)
+        for (
+            var rest = message;
+            !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out var type, out _, out var bytes);
+            message = rest
+        )
         {
-            if (type == Wire.WireType.LengthDelimited && fields.Contains(field) && !System.Text.Unicode.Utf8.IsValid(bytes))
+            if (
+                type == Wire.WireType.LengthDelimited
+                && fields.Contains(field)
+                && !System.Text.Unicode.Utf8.IsValid(bytes)
+            )
                 copy.WriteMessageField(field, Encoding.UTF8.GetBytes(Of(bytes)));
             else
                 copy.Write(message[..^rest.Length]);

@@ -16,10 +16,11 @@ internal sealed class Utf8Order : IComparer<string>
     }
 
     // Surrogates encode characters above U+FFFF, which come after all other characters.
-    private static int Rank(char c) => c switch
-    {
-        >= '\ue000' => c - 0x800,
-        >= '\ud800' => c + 0x2000,
-        _ => c,
-    };
+    private static int Rank(char c) =>
+        c switch
+        {
+            >= '\ue000' => c - 0x800,
+            >= '\ud800' => c + 0x2000,
+            _ => c,
+        };
 }

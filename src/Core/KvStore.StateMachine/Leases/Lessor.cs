@@ -83,11 +83,17 @@ public sealed class Lessor
             expiries[slot.Id] = slot.ExpiryTicks;
         }
 
-        destination.Sort(first, destination.Count - first, Comparer<LeaseId>.Create((left, right) =>
-        {
-            var byExpiry = expiries[left].CompareTo(expiries[right]);
-            return byExpiry != 0 ? byExpiry : left.CompareTo(right);
-        }));
+        destination.Sort(
+            first,
+            destination.Count - first,
+            Comparer<LeaseId>.Create(
+                (left, right) =>
+                {
+                    var byExpiry = expiries[left].CompareTo(expiries[right]);
+                    return byExpiry != 0 ? byExpiry : left.CompareTo(right);
+                }
+            )
+        );
     }
 
     // The primary's clock.
@@ -287,7 +293,8 @@ public sealed class Lessor
         return true;
     }
 
-    internal long CheckpointOf(LeaseId lease) => _leases.TryFind(lease, out var place) ? _leases[place].CheckpointedSeconds : 0;
+    internal long CheckpointOf(LeaseId lease) =>
+        _leases.TryFind(lease, out var place) ? _leases[place].CheckpointedSeconds : 0;
 
     internal void Attach(LeaseId lease, ReadOnlySpan<byte> key)
     {

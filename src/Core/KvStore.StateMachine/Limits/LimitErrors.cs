@@ -11,26 +11,43 @@ namespace KvStore.StateMachine;
 /// </summary>
 public static class LimitErrors
 {
-    public static readonly EtcdError InvalidPrefix =
-        new(GrpcCode.InvalidArgument, Invariant($"kvstore: the prefix of a limit must have 1 to {LimitTable.PrefixBytesMax} bytes"));
+    public static readonly EtcdError InvalidPrefix = new(
+        GrpcCode.InvalidArgument,
+        Invariant($"kvstore: the prefix of a limit must have 1 to {LimitTable.PrefixBytesMax} bytes")
+    );
 
-    public static readonly EtcdError Negative = new(GrpcCode.InvalidArgument, "kvstore: a limit cannot be negative; 0 means unlimited");
+    public static readonly EtcdError Negative = new(
+        GrpcCode.InvalidArgument,
+        "kvstore: a limit cannot be negative; 0 means unlimited"
+    );
 
-    public static readonly EtcdError NothingLimited =
-        new(GrpcCode.InvalidArgument, "kvstore: keys, bytes and both rates would all be unlimited; set one of them, or remove the limit");
+    public static readonly EtcdError NothingLimited = new(
+        GrpcCode.InvalidArgument,
+        "kvstore: keys, bytes and both rates would all be unlimited; set one of them, or remove the limit"
+    );
 
-    public static readonly EtcdError TooManyLimits =
-        new(GrpcCode.FailedPrecondition, Invariant($"kvstore: a cluster can have at most {LimitTable.LimitsMax} limits; remove one first"));
+    public static readonly EtcdError TooManyLimits = new(
+        GrpcCode.FailedPrecondition,
+        Invariant($"kvstore: a cluster can have at most {LimitTable.LimitsMax} limits; remove one first")
+    );
 
     public static readonly EtcdError NotFound = new(GrpcCode.NotFound, "kvstore: this prefix has no limit");
 
-    public static EtcdError TooFast(PrefixLimit limit) => new(
-        GrpcCode.ResourceExhausted,
-        Invariant($"{Heading(limit, LimitKind.Rate)}the limit is {limit.WritesPerSecond} writes {KvStoreErrors.RateWords}; write more slowly or raise the limit"));
+    public static EtcdError TooFast(PrefixLimit limit) =>
+        new(
+            GrpcCode.ResourceExhausted,
+            Invariant(
+                $"{Heading(limit, LimitKind.Rate)}the limit is {limit.WritesPerSecond} writes {KvStoreErrors.RateWords}; write more slowly or raise the limit"
+            )
+        );
 
-    public static EtcdError TooManyBytesPerSecond(PrefixLimit limit) => new(
-        GrpcCode.ResourceExhausted,
-        Invariant($"{Heading(limit, LimitKind.ByteRate)}the limit is {limit.BytesPerSecond} bytes {KvStoreErrors.RateWords}; write less or raise the limit"));
+    public static EtcdError TooManyBytesPerSecond(PrefixLimit limit) =>
+        new(
+            GrpcCode.ResourceExhausted,
+            Invariant(
+                $"{Heading(limit, LimitKind.ByteRate)}the limit is {limit.BytesPerSecond} bytes {KvStoreErrors.RateWords}; write less or raise the limit"
+            )
+        );
 
     /// <summary>The figure of this limit that caused an error; null if the error has another cause.</summary>
     public static LimitKind? KindOf(EtcdError error, PrefixLimit limit)
@@ -44,13 +61,21 @@ public static class LimitErrors
         return null;
     }
 
-    internal static EtcdError TooManyKeys(PrefixLimit limit, long keys) => new(
-        GrpcCode.ResourceExhausted,
-        Invariant($"{Heading(limit, LimitKind.Keys)}it would have {keys} keys, the limit is {limit.Keys}; delete keys or raise the limit"));
+    internal static EtcdError TooManyKeys(PrefixLimit limit, long keys) =>
+        new(
+            GrpcCode.ResourceExhausted,
+            Invariant(
+                $"{Heading(limit, LimitKind.Keys)}it would have {keys} keys, the limit is {limit.Keys}; delete keys or raise the limit"
+            )
+        );
 
-    internal static EtcdError TooManyBytes(PrefixLimit limit, long bytes) => new(
-        GrpcCode.ResourceExhausted,
-        Invariant($"{Heading(limit, LimitKind.Bytes)}it would have {bytes} bytes, the limit is {limit.Bytes}; delete keys or raise the limit"));
+    internal static EtcdError TooManyBytes(PrefixLimit limit, long bytes) =>
+        new(
+            GrpcCode.ResourceExhausted,
+            Invariant(
+                $"{Heading(limit, LimitKind.Bytes)}it would have {bytes} bytes, the limit is {limit.Bytes}; delete keys or raise the limit"
+            )
+        );
 
     internal static string NameOf(ReadOnlySpan<byte> prefix)
     {
@@ -68,7 +93,13 @@ public static class LimitErrors
 
     private static string Heading(PrefixLimit limit, LimitKind kind)
     {
-        var figure = kind switch { LimitKind.Keys => "key", LimitKind.Bytes => "size", LimitKind.Rate => "rate", _ => "byte rate" };
+        var figure = kind switch
+        {
+            LimitKind.Keys => "key",
+            LimitKind.Bytes => "size",
+            LimitKind.Rate => "rate",
+            _ => "byte rate",
+        };
         return $"kvstore: {figure} limit exceeded for prefix \"{limit.Name}\": ";
     }
 }

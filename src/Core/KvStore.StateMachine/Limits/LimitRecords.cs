@@ -12,12 +12,17 @@ internal static class LimitRecords
 {
     private const byte ByteRateMark = 0;
 
-    public static byte[] Encode(Limit record) => record.BytesPerSecond == 0 ? record.ToByteArray() : [ByteRateMark, .. record.ToByteArray()];
+    public static byte[] Encode(Limit record) =>
+        record.BytesPerSecond == 0 ? record.ToByteArray() : [ByteRateMark, .. record.ToByteArray()];
 
     /// <summary>Null if the value is malformed.</summary>
     public static Limit? Decode(ReadOnlySpan<byte> value)
     {
         var isMarked = value is [ByteRateMark, ..];
-        return Limit.Parser.TryParse(isMarked ? value[1..] : value, out var record) && isMarked == (record.BytesPerSecond != 0) ? record : null;
+        return
+            Limit.Parser.TryParse(isMarked ? value[1..] : value, out var record)
+            && isMarked == (record.BytesPerSecond != 0)
+            ? record
+            : null;
     }
 }

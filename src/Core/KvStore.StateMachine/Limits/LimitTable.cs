@@ -38,7 +38,8 @@ public sealed class LimitTable
     /// <summary>The limit with the longest prefix of a key. <see cref="PrefixLimit.Outer"/> leads to the key's other limits.</summary>
     public PrefixLimit? Innermost(ReadOnlySpan<byte> key)
     {
-        int low = 0, high = _limits.Length;
+        int low = 0,
+            high = _limits.Length;
         while (low < high)
         {
             var middle = (low + high) >> 1;
@@ -52,7 +53,8 @@ public sealed class LimitTable
     }
 
     /// <summary>The limit of exactly this prefix.</summary>
-    public PrefixLimit? Find(ReadOnlySpan<byte> prefix) => Innermost(prefix) is { } limit && limit.Prefix.Length == prefix.Length ? limit : null;
+    public PrefixLimit? Find(ReadOnlySpan<byte> prefix) =>
+        Innermost(prefix) is { } limit && limit.Prefix.Length == prefix.Length ? limit : null;
 
     /// <summary>The reason why a request cannot be applied to this table; otherwise null and the limit that it results in.</summary>
     public EtcdError? CheckSet(LimitSetRequest request, out Limit record)
@@ -71,7 +73,9 @@ public sealed class LimitTable
 
     /// <summary>True if a stored or imported record is a valid limit of this prefix.</summary>
     public static bool IsRecord(ReadOnlySpan<byte> prefix, ReadOnlySpan<byte> value) =>
-        LimitRecords.Decode(value) is { } record && prefix.SequenceEqual(record.Prefix.Span) && Validate(record) is null;
+        LimitRecords.Decode(value) is { } record
+        && prefix.SequenceEqual(record.Prefix.Span)
+        && Validate(record) is null;
 
     public static LimitTable Load(IOrderedStore store)
     {
@@ -91,7 +95,8 @@ public sealed class LimitTable
 
     internal LimitTable Without(PrefixLimit removed) => new([.. RecordsExcept(removed)]);
 
-    private IEnumerable<Limit> RecordsExcept(PrefixLimit? removed) => _limits.Where(limit => limit != removed).Select(static limit => limit.Record);
+    private IEnumerable<Limit> RecordsExcept(PrefixLimit? removed) =>
+        _limits.Where(limit => limit != removed).Select(static limit => limit.Record);
 
     /// <summary>Every prefix of a key is also a prefix of the last limit that sorts at or before the key.</summary>
     private PrefixLimit? Containing(ReadOnlySpan<byte> key, int lastBefore)
@@ -102,11 +107,13 @@ public sealed class LimitTable
         return limit;
     }
 
-    private static EtcdError? Validate(Limit record) => record switch
-    {
-        { Prefix.Length: 0 or > PrefixBytesMax } => LimitErrors.InvalidPrefix,
-        { Keys: < 0 } or { Bytes: < 0 } or { WritesPerSecond: < 0 } or { BytesPerSecond: < 0 } => LimitErrors.Negative,
-        { Keys: 0, Bytes: 0, WritesPerSecond: 0, BytesPerSecond: 0 } => LimitErrors.NothingLimited,
-        _ => null,
-    };
+    private static EtcdError? Validate(Limit record) =>
+        record switch
+        {
+            { Prefix.Length: 0 or > PrefixBytesMax } => LimitErrors.InvalidPrefix,
+            { Keys: < 0 } or { Bytes: < 0 } or { WritesPerSecond: < 0 } or { BytesPerSecond: < 0 } =>
+                LimitErrors.Negative,
+            { Keys: 0, Bytes: 0, WritesPerSecond: 0, BytesPerSecond: 0 } => LimitErrors.NothingLimited,
+            _ => null,
+        };
 }

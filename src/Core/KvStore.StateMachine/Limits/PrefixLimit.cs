@@ -44,7 +44,12 @@ public sealed class PrefixLimit
     public LimitUse UseIn(MvccReader reader)
     {
         var used = Measure(reader);
-        return new LimitUse { Limit = Record.Clone(), UsedKeys = used.Keys, UsedBytes = used.Bytes };
+        return new LimitUse
+        {
+            Limit = Record.Clone(),
+            UsedKeys = used.Keys,
+            UsedBytes = used.Bytes,
+        };
     }
 
     internal bool Restricts(RangeSize growth) => (Keys > 0 && growth.Keys > 0) || (Bytes > 0 && growth.Bytes > 0);
@@ -57,6 +62,8 @@ public sealed class PrefixLimit
         var after = Measure(reader).Plus(growth);
         if (Keys > 0 && growth.Keys > 0 && after.Keys > Keys)
             return LimitErrors.TooManyKeys(this, after.Keys);
-        return Bytes > 0 && growth.Bytes > 0 && after.Bytes > Bytes ? LimitErrors.TooManyBytes(this, after.Bytes) : null;
+        return Bytes > 0 && growth.Bytes > 0 && after.Bytes > Bytes
+            ? LimitErrors.TooManyBytes(this, after.Bytes)
+            : null;
     }
 }

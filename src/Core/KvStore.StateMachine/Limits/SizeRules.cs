@@ -15,7 +15,9 @@ public static class SizeRules
         if (kind == CommandKind.Put)
             return PutFields.TryRead(request, out var put) ? Refusal(reader, limits, put) : null;
         var path = new TxnPath();
-        return TxnFields.TryRead(request, out var txn) && path.TryChoose(reader, txn) ? new TxnGrowth(reader).Refusal(limits, txn, path) : null;
+        return TxnFields.TryRead(request, out var txn) && path.TryChoose(reader, txn)
+            ? new TxnGrowth(reader).Refusal(limits, txn, path)
+            : null;
     }
 
     internal static EtcdError? Refusal(MvccReader reader, LimitTable limits, in PutFields put)

@@ -20,8 +20,9 @@ internal sealed class TxnGrowth(MvccReader reader)
     private readonly PriorityQueue<Delete, int> _begun = new();
 
     // Inner prefixes first, so that the error names the same limit as for a single put.
-    private readonly SortedList<PrefixLimit, RangeSize> _growths =
-        new(Comparer<PrefixLimit>.Create(static (one, other) => other.Prefix.Span.SequenceCompareTo(one.Prefix.Span)));
+    private readonly SortedList<PrefixLimit, RangeSize> _growths = new(
+        Comparer<PrefixLimit>.Create(static (one, other) => other.Prefix.Span.SequenceCompareTo(one.Prefix.Span))
+    );
 
     private int _place;
 
@@ -33,7 +34,10 @@ internal sealed class TxnGrowth(MvccReader reader)
         Collect(limits, txn, path);
         if (_puts.Count == 0)
             return null;
-        _puts.Sort(static (one, other) => one.Key.AsSpan().SequenceCompareTo(other.Key) is not 0 and var order ? order : other.Order - one.Order);
+        _puts.Sort(
+            static (one, other) =>
+                one.Key.AsSpan().SequenceCompareTo(other.Key) is not 0 and var order ? order : other.Order - one.Order
+        );
         _deletes.Sort(static (one, other) => one.Key.AsSpan().SequenceCompareTo(other.Key));
         AddUpPuts();
         foreach (var (limit, growth) in _growths)
@@ -55,11 +59,20 @@ internal sealed class TxnGrowth(MvccReader reader)
             switch (op.Kind)
             {
                 // With ignore_value, the key exists and keeps its size.
-                case OpKind.Put when PutFields.TryRead(op.Request, out var put) && !put.IgnoreValue && limits.Innermost(put.Key) is { } limit:
+                case OpKind.Put
+                    when PutFields.TryRead(op.Request, out var put)
+                        && !put.IgnoreValue
+                        && limits.Innermost(put.Key) is { } limit:
                     _puts.Add(new Put(put.Key.ToArray(), SizeRules.SizeOf(put), limit, order));
                     break;
                 case OpKind.DeleteRange when DeleteRangeFields.TryRead(op.Request, out var delete):
-                    _deletes.Add(new Delete(delete.Key.ToArray(), delete.End.IsEmpty ? [.. delete.Key, 0] : delete.End.ToArray(), order));
+                    _deletes.Add(
+                        new Delete(
+                            delete.Key.ToArray(),
+                            delete.End.IsEmpty ? [.. delete.Key, 0] : delete.End.ToArray(),
+                            order
+                        )
+                    );
                     break;
                 case OpKind.Txn when TxnFields.TryRead(op.Request, out var nested):
                     Collect(limits, nested, path);
@@ -123,7 +136,8 @@ internal sealed class TxnGrowth(MvccReader reader)
         return deleted;
     }
 
-    private static bool IsBelow(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) => KeyAccess.IsOpen(end) || key.SequenceCompareTo(end) < 0;
+    private static bool IsBelow(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) =>
+        KeyAccess.IsOpen(end) || key.SequenceCompareTo(end) < 0;
 
     private readonly record struct Put(byte[] Key, RangeSize Size, PrefixLimit Limit, int Order);
 

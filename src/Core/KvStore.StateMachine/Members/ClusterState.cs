@@ -110,7 +110,8 @@ internal static class ClusterRecords
 
     public static ulong LoadHistory(IOrderedStore store) => LoadId(store, HistoryKey);
 
-    public static void PutVersion(StoreBatch batch, string version) => batch.Put(VersionKey, Encoding.UTF8.GetBytes(version));
+    public static void PutVersion(StoreBatch batch, string version) =>
+        batch.Put(VersionKey, Encoding.UTF8.GetBytes(version));
 
     public static string LoadVersion(IOrderedStore store) => Encoding.UTF8.GetString(Load(store, VersionKey));
 

@@ -41,42 +41,45 @@ public sealed record Member
 
     public bool IsStarted => Name.Length > 0;
 
-    public static Member Of(MemberRecord record) => new()
-    {
-        Id = new MemberId(record.Id),
-        Name = record.Name,
-        PeerUrls = [.. record.PeerUrls],
-        ClientUrls = [.. record.ClientUrls],
-        IsLearner = record.IsLearner,
-        IsReadReplica = record.IsReadReplica,
-        Stage = (MemberStage)record.Stage,
-        AutoPromote = record.AutoPromote,
-        Replaces = new MemberId(record.Replaces),
-    };
+    public static Member Of(MemberRecord record) =>
+        new()
+        {
+            Id = new MemberId(record.Id),
+            Name = record.Name,
+            PeerUrls = [.. record.PeerUrls],
+            ClientUrls = [.. record.ClientUrls],
+            IsLearner = record.IsLearner,
+            IsReadReplica = record.IsReadReplica,
+            Stage = (MemberStage)record.Stage,
+            AutoPromote = record.AutoPromote,
+            Replaces = new MemberId(record.Replaces),
+        };
 
-    public MemberRecord ToRecord() => new()
-    {
-        Id = Id.Value,
-        Name = Name,
-        PeerUrls = { PeerUrls },
-        ClientUrls = { ClientUrls },
-        IsLearner = IsLearner,
-        IsReadReplica = IsReadReplica,
-        Stage = (MemberRecord.Types.Stage)Stage,
-        AutoPromote = AutoPromote,
-        Replaces = Replaces.Value,
-    };
+    public MemberRecord ToRecord() =>
+        new()
+        {
+            Id = Id.Value,
+            Name = Name,
+            PeerUrls = { PeerUrls },
+            ClientUrls = { ClientUrls },
+            IsLearner = IsLearner,
+            IsReadReplica = IsReadReplica,
+            Stage = (MemberRecord.Types.Stage)Stage,
+            AutoPromote = AutoPromote,
+            Replaces = Replaces.Value,
+        };
 
     /// <summary>The member in the form that clients see.</summary>
-    public Protocol.Etcd.Member ToMessage() => new()
-    {
-        ID = Id.Value,
-        Name = Name,
-        PeerURLs = { PeerUrls },
-        ClientURLs = { ClientUrls },
-        IsLearner = IsLearner,
-        IsReadReplica = IsReadReplica,
-    };
+    public Protocol.Etcd.Member ToMessage() =>
+        new()
+        {
+            ID = Id.Value,
+            Name = Name,
+            PeerURLs = { PeerUrls },
+            ClientURLs = { ClientUrls },
+            IsLearner = IsLearner,
+            IsReadReplica = IsReadReplica,
+        };
 }
 
 /// <summary>The stage of a member in a joint membership. The numbers are stored.</summary>

@@ -30,7 +30,12 @@ public sealed class MemberTable
     public static MemberTable Load(IOrderedStore store) => ClusterRecords.LoadMembers(store);
 
     /// <summary>Writes the first members and the cluster id to a store without members, to start a cluster (C4, C11).</summary>
-    public static void Found(StoreBatch batch, ClusterId cluster, IReadOnlyList<Member> members, IReadOnlyCollection<MemberId> removed)
+    public static void Found(
+        StoreBatch batch,
+        ClusterId cluster,
+        IReadOnlyList<Member> members,
+        IReadOnlyCollection<MemberId> removed
+    )
     {
         ClusterRecords.PutClusterId(batch, cluster);
         ClusterRecords.PutChanges(batch, Empty, new MemberTable(members, [.. removed]));
@@ -127,7 +132,8 @@ public sealed class MemberTable
                     return EtcdErrors.MemberExists;
                 if (RefusalToReplace(step.Member, id) is { } notReplaced)
                     return notReplaced;
-                var learners = step.Kind == MembershipStep.Types.Kind.AddLearner && learnersMax > 0 ? LearnerCount() + 1 : 0;
+                var learners =
+                    step.Kind == MembershipStep.Types.Kind.AddLearner && learnersMax > 0 ? LearnerCount() + 1 : 0;
                 return learners > learnersMax ? EtcdErrors.TooManyLearners : null;
             case MembershipStep.Types.Kind.Promote:
                 if (known is null)
@@ -174,13 +180,22 @@ public sealed class MemberTable
         switch (step.Kind)
         {
             case MembershipStep.Types.Kind.AddVoter:
-                _members[id] = Member.Of(step.Member) with { IsLearner = false, Stage = joint ? MemberStage.Joining : MemberStage.Settled };
+                _members[id] = Member.Of(step.Member) with
+                {
+                    IsLearner = false,
+                    Stage = joint ? MemberStage.Joining : MemberStage.Settled,
+                };
                 break;
             case MembershipStep.Types.Kind.AddLearner:
                 _members[id] = Member.Of(step.Member) with { IsLearner = true, Stage = MemberStage.Settled };
                 break;
             case MembershipStep.Types.Kind.Promote:
-                _members[id] = _members[id] with { IsLearner = false, IsReadReplica = false, Stage = joint ? MemberStage.Joining : MemberStage.Settled };
+                _members[id] = _members[id] with
+                {
+                    IsLearner = false,
+                    IsReadReplica = false,
+                    Stage = joint ? MemberStage.Joining : MemberStage.Settled,
+                };
                 break;
             case MembershipStep.Types.Kind.Update:
                 _members[id] = _members[id] with { PeerUrls = [.. step.Member.PeerUrls] };
@@ -188,7 +203,9 @@ public sealed class MemberTable
             case MembershipStep.Types.Kind.Adopt:
                 _members[id] = _members[id] with
                 {
-                    AutoPromote = step.Member.AutoPromote, Replaces = new MemberId(step.Member.Replaces), IsReadReplica = step.Member.IsReadReplica,
+                    AutoPromote = step.Member.AutoPromote,
+                    Replaces = new MemberId(step.Member.Replaces),
+                    IsReadReplica = step.Member.IsReadReplica,
                 };
                 break;
             default:

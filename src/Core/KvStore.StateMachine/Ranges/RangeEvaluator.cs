@@ -53,10 +53,12 @@ public static class RangeEvaluator
 
     /// <summary>True if the pairs are returned in key order, as they are stored.</summary>
     internal static bool IsKeyOrder(in RangeFields range) =>
-        range.SortOrder == SortOrders.None || (range.SortOrder == SortOrders.Ascend && range.SortTarget == SortTargets.Key);
+        range.SortOrder == SortOrders.None
+        || (range.SortOrder == SortOrders.Ascend && range.SortTarget == SortTargets.Key);
 
     /// <summary>Unlike <see cref="IsKeyOrder"/>, this is also true for a sort target without an order.</summary>
-    internal static bool IsSorted(in RangeFields range) => range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
+    internal static bool IsSorted(in RangeFields range) =>
+        range.SortTarget != SortTargets.Key || range.SortOrder == SortOrders.Descend;
 
     /// <summary>The revision of a checked range, as a reader takes it.</summary>
     internal static Revision At(MvccReader reader, in RangeFields range) =>
@@ -96,7 +98,13 @@ public static class RangeEvaluator
     /// Writes one pair. A pair without its value comes from the index and, as in etcd 3.7, has no lease. It has a lease only if the
     /// sort needed the stored pair.
     /// </summary>
-    internal static void WritePair(MvccReader reader, in RangeFields range, ReadOnlySpan<byte> key, in KeyVersion version, ByteWriter body)
+    internal static void WritePair(
+        MvccReader reader,
+        in RangeFields range,
+        ReadOnlySpan<byte> key,
+        in KeyVersion version,
+        ByteWriter body
+    )
     {
         if (range.KeysOnly)
         {
@@ -114,7 +122,13 @@ public static class RangeEvaluator
     }
 
     /// <summary>Measures first, so the buffer grows once, and no value is read for a response that is too large.</summary>
-    private static EtcdError? WriteInKeyOrder(MvccReader reader, in RangeFields range, Revision at, ByteWriter body, int bytesMax)
+    private static EtcdError? WriteInKeyOrder(
+        MvccReader reader,
+        in RangeFields range,
+        Revision at,
+        ByteWriter body,
+        int bytesMax
+    )
     {
         var cursor = reader.Seek(range.Key, range.End, at);
         if (!cursor.MoveNext())

@@ -26,7 +26,8 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
         RangeEvaluator.IsSorted(range) ? RangeSort.BytesAtMost(reader, range) : Of(reader, range).Bytes;
 
     /// <summary>With a smaller limit, <see cref="RangeEvaluator.Evaluate"/> finds the range too large.</summary>
-    public static long BytesAtLeast(MvccReader reader, in RangeFields range) => RangeEvaluator.IsSorted(range) && range.Limit > 0 ? 0 : Of(reader, range).Bytes;
+    public static long BytesAtLeast(MvccReader reader, in RangeFields range) =>
+        RangeEvaluator.IsSorted(range) && range.Limit > 0 ? 0 : Of(reader, range).Bytes;
 
     /// <summary>Begins with the cursor's current key, and ends early above <paramref name="bytesMax"/>. The caller's cursor does not move.</summary>
     internal static RangeLength From(KeyCursor cursor, in RangeFields range, long bytesMax)
@@ -41,15 +42,16 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
                 return new RangeLength(pairs, bytes, pairBytesMax, HasMore: true);
             var pair = OfPair(range, range.KeysOnly ? cursor.Key : default, version);
             (pairs, bytes, pairBytesMax) = (pairs + 1, bytes + pair, Math.Max(pairBytesMax, pair));
-        }
-        while (bytes <= bytesMax && cursor.MoveNext());
+        } while (bytes <= bytesMax && cursor.MoveNext());
         return new RangeLength(pairs, bytes, pairBytesMax, HasMore: false);
     }
 
     /// <summary>What <see cref="RangeEvaluator.WritePair"/> appends. The key is needed only for a pair without its value.</summary>
     internal static int OfPair(in RangeFields range, ReadOnlySpan<byte> key, in KeyVersion version)
     {
-        var bytes = range.KeysOnly ? KeyValueWire.SizeOfKeyOnly(key, version, withLease: range.SortTarget == SortTargets.Value) : version.StoredBytes;
+        var bytes = range.KeysOnly
+            ? KeyValueWire.SizeOfKeyOnly(key, version, withLease: range.SortTarget == SortTargets.Value)
+            : version.StoredBytes;
         return 1 + Wire.VarintSize((ulong)bytes) + bytes;
     }
 }

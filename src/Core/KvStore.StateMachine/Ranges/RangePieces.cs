@@ -82,7 +82,10 @@ public sealed class RangePieces
             var version = cursor.Version;
             if (!RangeEvaluator.Passes(range, version))
                 continue;
-            if (body.WrittenCount > start && RangeLength.OfPair(range, cursor.Key, version) > endMax - body.WrittenCount)
+            if (
+                body.WrittenCount > start
+                && RangeLength.OfPair(range, cursor.Key, version) > endMax - body.WrittenCount
+            )
             {
                 _next = cursor.Key.ToArray();
                 break;

@@ -46,13 +46,23 @@ internal static class RangeSort
         var sent = RangeLength.Of(reader, all);
         var limit = range.Limit > 0 ? Math.Min(range.Limit, sent.Pairs) : sent.Pairs;
         var collected = Math.Min(sent.Pairs, (2 * (limit + 1)) + SurplusMin);
-        var copied = range.SortTarget == SortTargets.Value ? RangeLength.Of(reader, all with { KeysOnly = false }) : range.KeysOnly ? sent : default;
+        var copied =
+            range.SortTarget == SortTargets.Value ? RangeLength.Of(reader, all with { KeysOnly = false })
+            : range.KeysOnly ? sent
+            : default;
         return Math.Max(collected * Unsafe.SizeOf<Pair>(), Math.Max(AtMost(sent, limit), AtMost(copied, collected)));
 
         static long AtMost(in RangeLength length, long pairs) => Math.Min(length.Bytes, pairs * length.PairBytesMax);
     }
 
-    private static EtcdError? Collect(MvccReader reader, in RangeFields range, Revision at, List<Pair> pairs, ref ByteWriter bytes, int bytesMax)
+    private static EtcdError? Collect(
+        MvccReader reader,
+        in RangeFields range,
+        Revision at,
+        List<Pair> pairs,
+        ref ByteWriter bytes,
+        int bytesMax
+    )
     {
         var byValue = range.SortTarget == SortTargets.Value;
         var left = FetchLimit(range);
@@ -130,23 +140,28 @@ internal static class RangeSort
         }
 
         var target = range.SortTarget;
-        pairs.Sort((left, right) =>
-        {
-            var order = target == SortTargets.Value
-                ? Value(bytes, left).SequenceCompareTo(Value(bytes, right))
-                : Number(target, left.Version).CompareTo(Number(target, right.Version));
-            return order != 0 ? sign * order : left.Place.CompareTo(right.Place);
-        });
+        pairs.Sort(
+            (left, right) =>
+            {
+                var order =
+                    target == SortTargets.Value
+                        ? Value(bytes, left).SequenceCompareTo(Value(bytes, right))
+                        : Number(target, left.Version).CompareTo(Number(target, right.Version));
+                return order != 0 ? sign * order : left.Place.CompareTo(right.Place);
+            }
+        );
     }
 
-    private static ReadOnlySpan<byte> Value(ByteWriter bytes, in Pair pair) => bytes.WrittenSpan.Slice(pair.ValueStart, pair.ValueLength);
+    private static ReadOnlySpan<byte> Value(ByteWriter bytes, in Pair pair) =>
+        bytes.WrittenSpan.Slice(pair.ValueStart, pair.ValueLength);
 
-    private static long Number(int target, in KeyVersion version) => target switch
-    {
-        SortTargets.Version => version.Version,
-        SortTargets.Create => version.Created.Value,
-        _ => version.Modified.Main.Value,
-    };
+    private static long Number(int target, in KeyVersion version) =>
+        target switch
+        {
+            SortTargets.Version => version.Version,
+            SortTargets.Create => version.Created.Value,
+            _ => version.Modified.Main.Value,
+        };
 
     private record struct Pair
     {

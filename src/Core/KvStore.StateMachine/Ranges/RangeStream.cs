@@ -94,8 +94,18 @@ public sealed class RangeStream
         if (Math.Min(count, _left) > FirstChunkKeys)
             return false;
         var start = body.WrittenCount;
-        var range = new RangeFields { Key = _next, End = _end, Limit = _left, KeysOnly = _keysOnly, SortTarget = _sortTarget };
-        if (RangeSort.Write(reader, range, At(reader), body, (int)Math.Min(2L * _chunkBytesTarget, int.MaxValue)) is not null)
+        var range = new RangeFields
+        {
+            Key = _next,
+            End = _end,
+            Limit = _left,
+            KeysOnly = _keysOnly,
+            SortTarget = _sortTarget,
+        };
+        if (
+            RangeSort.Write(reader, range, At(reader), body, (int)Math.Min(2L * _chunkBytesTarget, int.MaxValue))
+            is not null
+        )
         {
             // The sorted result is too large for one chunk.
             body.TruncateTo(start);

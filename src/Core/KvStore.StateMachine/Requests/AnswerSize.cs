@@ -23,13 +23,15 @@ public static class AnswerSize
         return false;
     }
 
-    private static bool HasPairs(in OpFields op, int depth) => op.Kind switch
-    {
-        OpKind.Range => true,
-        OpKind.Put => PutFields.TryRead(op.Request, out var put) && HasPairs(put),
-        OpKind.DeleteRange => DeleteRangeFields.TryRead(op.Request, out var delete) && HasPairs(delete),
-        OpKind.Txn => depth < RequestValidator.NestedTxnsMax && TxnFields.TryRead(op.Request, out var nested)
-            && (HasPairs(nested.Success, depth + 1) || HasPairs(nested.Failure, depth + 1)),
-        _ => false,
-    };
+    private static bool HasPairs(in OpFields op, int depth) =>
+        op.Kind switch
+        {
+            OpKind.Range => true,
+            OpKind.Put => PutFields.TryRead(op.Request, out var put) && HasPairs(put),
+            OpKind.DeleteRange => DeleteRangeFields.TryRead(op.Request, out var delete) && HasPairs(delete),
+            OpKind.Txn => depth < RequestValidator.NestedTxnsMax
+                && TxnFields.TryRead(op.Request, out var nested)
+                && (HasPairs(nested.Success, depth + 1) || HasPairs(nested.Failure, depth + 1)),
+            _ => false,
+        };
 }

@@ -10,16 +10,22 @@ public readonly record struct CompactionFields(Revision Revision, bool IsPhysica
     public static bool TryRead(ReadOnlySpan<byte> encoded, out CompactionFields compaction)
     {
         compaction = default;
-        ulong revision = 0, physical = 0;
+        ulong revision = 0,
+            physical = 0;
         while (!encoded.IsEmpty)
         {
             if (!Wire.TryReadField(ref encoded, out var field, out var type, out var number, out _))
                 return false;
             switch ((field, type))
             {
-                case (1, Wire.WireType.Varint): revision = number; break;
-                case (2, Wire.WireType.Varint): physical = number; break;
-                default: break;
+                case (1, Wire.WireType.Varint):
+                    revision = number;
+                    break;
+                case (2, Wire.WireType.Varint):
+                    physical = number;
+                    break;
+                default:
+                    break;
             }
         }
 

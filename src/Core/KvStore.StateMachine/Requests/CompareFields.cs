@@ -24,8 +24,12 @@ public readonly ref struct CompareFields
 
     public static bool TryRead(ReadOnlySpan<byte> encoded, out CompareFields compare)
     {
-        ReadOnlySpan<byte> key = default, end = default, value = default;
-        ulong result = 0, target = 0, operand = 0;
+        ReadOnlySpan<byte> key = default,
+            end = default,
+            value = default;
+        ulong result = 0,
+            target = 0,
+            operand = 0;
         var operandField = 0;
         compare = default;
         while (!encoded.IsEmpty)
@@ -34,10 +38,18 @@ public readonly ref struct CompareFields
                 return false;
             switch (field)
             {
-                case 1 when type == Wire.WireType.Varint: result = number; break;
-                case 2 when type == Wire.WireType.Varint: target = number; break;
-                case 3 when type == Wire.WireType.LengthDelimited: key = bytes; break;
-                case 64 when type == Wire.WireType.LengthDelimited: end = bytes; break;
+                case 1 when type == Wire.WireType.Varint:
+                    result = number;
+                    break;
+                case 2 when type == Wire.WireType.Varint:
+                    target = number;
+                    break;
+                case 3 when type == Wire.WireType.LengthDelimited:
+                    key = bytes;
+                    break;
+                case 64 when type == Wire.WireType.LengthDelimited:
+                    end = bytes;
+                    break;
                 case 4 or 5 or 6 or 8 when type == Wire.WireType.Varint:
                     (operandField, operand) = (field, number);
                     break;
@@ -45,7 +57,8 @@ public readonly ref struct CompareFields
                     operandField = field;
                     value = bytes;
                     break;
-                default: break;
+                default:
+                    break;
             }
         }
 
@@ -62,15 +75,16 @@ public readonly ref struct CompareFields
         return true;
     }
 
-    private static int OperandFieldOf(int target) => target switch
-    {
-        CompareTargets.Version => 4,
-        CompareTargets.Create => 5,
-        CompareTargets.Mod => 6,
-        CompareTargets.Value => 7,
-        CompareTargets.Lease => 8,
-        _ => 0,
-    };
+    private static int OperandFieldOf(int target) =>
+        target switch
+        {
+            CompareTargets.Version => 4,
+            CompareTargets.Create => 5,
+            CompareTargets.Mod => 6,
+            CompareTargets.Value => 7,
+            CompareTargets.Lease => 8,
+            _ => 0,
+        };
 }
 
 /// <summary>The numbers of <c>Compare.CompareResult</c>.</summary>

@@ -13,7 +13,8 @@ public readonly ref struct DeleteRangeFields
 
     public static bool TryRead(ReadOnlySpan<byte> encoded, out DeleteRangeFields delete)
     {
-        ReadOnlySpan<byte> key = default, end = default;
+        ReadOnlySpan<byte> key = default,
+            end = default;
         ulong previous = 0;
         delete = default;
         while (!encoded.IsEmpty)
@@ -22,14 +23,26 @@ public readonly ref struct DeleteRangeFields
                 return false;
             switch ((field, type))
             {
-                case (1, Wire.WireType.LengthDelimited): key = bytes; break;
-                case (2, Wire.WireType.LengthDelimited): end = bytes; break;
-                case (3, Wire.WireType.Varint): previous = number; break;
-                default: break;
+                case (1, Wire.WireType.LengthDelimited):
+                    key = bytes;
+                    break;
+                case (2, Wire.WireType.LengthDelimited):
+                    end = bytes;
+                    break;
+                case (3, Wire.WireType.Varint):
+                    previous = number;
+                    break;
+                default:
+                    break;
             }
         }
 
-        delete = new DeleteRangeFields { Key = key, End = end, PreviousWanted = previous != 0 };
+        delete = new DeleteRangeFields
+        {
+            Key = key,
+            End = end,
+            PreviousWanted = previous != 0,
+        };
         return true;
     }
 }

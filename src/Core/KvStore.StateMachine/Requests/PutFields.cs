@@ -24,8 +24,12 @@ public readonly ref struct PutFields
     /// <summary>False if the bytes are not a valid message.</summary>
     public static bool TryRead(ReadOnlySpan<byte> encoded, out PutFields put)
     {
-        ReadOnlySpan<byte> key = default, value = default;
-        ulong lease = 0, previous = 0, ignoreValue = 0, ignoreLease = 0;
+        ReadOnlySpan<byte> key = default,
+            value = default;
+        ulong lease = 0,
+            previous = 0,
+            ignoreValue = 0,
+            ignoreLease = 0;
         put = default;
         while (!encoded.IsEmpty)
         {
@@ -33,13 +37,26 @@ public readonly ref struct PutFields
                 return false;
             switch ((field, type))
             {
-                case (1, Wire.WireType.LengthDelimited): key = bytes; break;
-                case (2, Wire.WireType.LengthDelimited): value = bytes; break;
-                case (3, Wire.WireType.Varint): lease = number; break;
-                case (4, Wire.WireType.Varint): previous = number; break;
-                case (5, Wire.WireType.Varint): ignoreValue = number; break;
-                case (6, Wire.WireType.Varint): ignoreLease = number; break;
-                default: break;
+                case (1, Wire.WireType.LengthDelimited):
+                    key = bytes;
+                    break;
+                case (2, Wire.WireType.LengthDelimited):
+                    value = bytes;
+                    break;
+                case (3, Wire.WireType.Varint):
+                    lease = number;
+                    break;
+                case (4, Wire.WireType.Varint):
+                    previous = number;
+                    break;
+                case (5, Wire.WireType.Varint):
+                    ignoreValue = number;
+                    break;
+                case (6, Wire.WireType.Varint):
+                    ignoreLease = number;
+                    break;
+                default:
+                    break;
             }
         }
 

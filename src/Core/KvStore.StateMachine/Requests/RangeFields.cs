@@ -41,7 +41,8 @@ public readonly ref struct RangeFields
 
     public static bool TryRead(ReadOnlySpan<byte> encoded, out RangeFields range)
     {
-        ReadOnlySpan<byte> key = default, end = default;
+        ReadOnlySpan<byte> key = default,
+            end = default;
         // The eleven numbers are stored by their field number.
         Span<ulong> numbers = stackalloc ulong[14];
         numbers.Clear();
@@ -52,10 +53,17 @@ public readonly ref struct RangeFields
                 return false;
             switch (field)
             {
-                case 1 when type == Wire.WireType.LengthDelimited: key = bytes; break;
-                case 2 when type == Wire.WireType.LengthDelimited: end = bytes; break;
-                case >= 3 and <= 13 when type == Wire.WireType.Varint: numbers[field] = number; break;
-                default: break;
+                case 1 when type == Wire.WireType.LengthDelimited:
+                    key = bytes;
+                    break;
+                case 2 when type == Wire.WireType.LengthDelimited:
+                    end = bytes;
+                    break;
+                case >= 3 and <= 13 when type == Wire.WireType.Varint:
+                    numbers[field] = number;
+                    break;
+                default:
+                    break;
             }
         }
 

@@ -62,7 +62,8 @@ public static class RequestValidator
     public static EtcdError? CheckAlarmAction(int action) => action is >= 0 and <= 2 ? null : EtcdErrors.UnknownMethod;
 
     /// <summary>An unknown kind may be an alarm of a later version. In etcd, raising one stops all members (M21).</summary>
-    public static EtcdError? CheckAlarmKind(int kind) => Enum.IsDefined((AlarmKind)kind) ? null : EtcdErrors.InvalidAlarm;
+    public static EtcdError? CheckAlarmKind(int kind) =>
+        Enum.IsDefined((AlarmKind)kind) ? null : EtcdErrors.InvalidAlarm;
 
     private static EtcdError? CheckShape(in TxnFields txn, int opsMax, int depth)
     {
@@ -102,7 +103,9 @@ public static class RequestValidator
             case OpKind.Put:
                 return PutFields.TryRead(op.Request, out var put) ? Check(put) : EtcdErrors.MalformedRequest;
             case OpKind.DeleteRange:
-                return DeleteRangeFields.TryRead(op.Request, out var delete) ? Check(delete) : EtcdErrors.MalformedRequest;
+                return DeleteRangeFields.TryRead(op.Request, out var delete)
+                    ? Check(delete)
+                    : EtcdErrors.MalformedRequest;
             case OpKind.Txn:
                 return TxnFields.TryRead(op.Request, out var nested)
                     ? CheckShape(nested, opsLeft, depth + 1)

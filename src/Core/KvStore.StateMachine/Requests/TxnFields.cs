@@ -38,7 +38,9 @@ public readonly ref struct TxnFields
     public static bool TryRead(ReadOnlySpan<byte> encoded, out TxnFields txn)
     {
         txn = default;
-        int compares = 0, successes = 0, failures = 0;
+        int compares = 0,
+            successes = 0,
+            failures = 0;
         var rest = encoded;
         while (!rest.IsEmpty)
         {
@@ -46,10 +48,17 @@ public readonly ref struct TxnFields
                 return false;
             switch ((field, type))
             {
-                case (CompareField, Wire.WireType.LengthDelimited): compares++; break;
-                case (SuccessField, Wire.WireType.LengthDelimited): successes++; break;
-                case (FailureField, Wire.WireType.LengthDelimited): failures++; break;
-                default: break;
+                case (CompareField, Wire.WireType.LengthDelimited):
+                    compares++;
+                    break;
+                case (SuccessField, Wire.WireType.LengthDelimited):
+                    successes++;
+                    break;
+                case (FailureField, Wire.WireType.LengthDelimited):
+                    failures++;
+                    break;
+                default:
+                    break;
             }
         }
 

@@ -42,7 +42,11 @@ internal static class TxnOverlaps
         written = new WrittenKeys();
         foreach (var encoded in ops)
         {
-            if (Read(encoded, out var op) && op.Kind == OpKind.DeleteRange && DeleteRangeFields.TryRead(op.Request, out var delete))
+            if (
+                Read(encoded, out var op)
+                && op.Kind == OpKind.DeleteRange
+                && DeleteRangeFields.TryRead(op.Request, out var delete)
+            )
                 written.AddDelete(delete.Key, delete.End);
         }
 
@@ -54,8 +58,12 @@ internal static class TxnOverlaps
 
         foreach (var encoded in ops)
         {
-            if (Read(encoded, out var op) && op.Kind == OpKind.Put && PutFields.TryRead(op.Request, out var put)
-                && !written.TryAddPut(put.Key))
+            if (
+                Read(encoded, out var op)
+                && op.Kind == OpKind.Put
+                && PutFields.TryRead(op.Request, out var put)
+                && !written.TryAddPut(put.Key)
+            )
                 return EtcdErrors.DuplicateKey;
         }
 
@@ -152,7 +160,8 @@ internal sealed class WrittenKeys
     // The first range whose end is above the key.
     private int FirstEndingAfter(byte[] key)
     {
-        int low = 0, high = _deletes.Count;
+        int low = 0,
+            high = _deletes.Count;
         while (low < high)
         {
             var middle = (low + high) / 2;

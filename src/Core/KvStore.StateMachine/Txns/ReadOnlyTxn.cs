@@ -41,13 +41,16 @@ public static class ReadOnlyTxn
     }
 
     /// <summary>A limit with which <see cref="Evaluate"/> does not find the response too large, whichever branch runs. No value is read.</summary>
-    public static long BytesToBuild(MvccReader reader, in TxnFields txn) => Math.Max(BytesToBuild(reader, txn.Success), BytesToBuild(reader, txn.Failure));
+    public static long BytesToBuild(MvccReader reader, in TxnFields txn) =>
+        Math.Max(BytesToBuild(reader, txn.Success), BytesToBuild(reader, txn.Failure));
 
     private static long BytesToBuild(MvccReader reader, FieldCursor ops)
     {
         long bytes = 0;
         foreach (var encoded in ops)
-            bytes += TryReadRange(encoded, out var range) ? AroundRangeBytesMax + RangeLength.BytesToBuild(reader, range) : 0;
+            bytes += TryReadRange(encoded, out var range)
+                ? AroundRangeBytesMax + RangeLength.BytesToBuild(reader, range)
+                : 0;
         return bytes;
     }
 
@@ -67,6 +70,8 @@ public static class ReadOnlyTxn
     private static bool TryReadRange(ReadOnlySpan<byte> encoded, out RangeFields range)
     {
         range = default;
-        return OpFields.TryRead(encoded, out var op) && op.Kind == OpKind.Range && RangeFields.TryRead(op.Request, out range);
+        return OpFields.TryRead(encoded, out var op)
+            && op.Kind == OpKind.Range
+            && RangeFields.TryRead(op.Request, out range);
     }
 }

@@ -113,21 +113,23 @@ internal static class CompareEvaluator
         return Matches(compare.Result, KeyValueFields.ValueOf(scratch.WrittenSpan).SequenceCompareTo(compare.Value));
     }
 
-    private static int Order(in CompareFields compare, in KeyVersion version) => compare.Target switch
-    {
-        CompareTargets.Version => version.Version.CompareTo(compare.Number),
-        CompareTargets.Create => version.Created.Value.CompareTo(compare.Number),
-        CompareTargets.Mod => version.Modified.Main.Value.CompareTo(compare.Number),
-        CompareTargets.Lease => version.Lease.Value.CompareTo(compare.Number),
-        _ => 0,
-    };
+    private static int Order(in CompareFields compare, in KeyVersion version) =>
+        compare.Target switch
+        {
+            CompareTargets.Version => version.Version.CompareTo(compare.Number),
+            CompareTargets.Create => version.Created.Value.CompareTo(compare.Number),
+            CompareTargets.Mod => version.Modified.Main.Value.CompareTo(compare.Number),
+            CompareTargets.Lease => version.Lease.Value.CompareTo(compare.Number),
+            _ => 0,
+        };
 
-    private static bool Matches(int result, int order) => result switch
-    {
-        CompareResults.Equal => order == 0,
-        CompareResults.NotEqual => order != 0,
-        CompareResults.Greater => order > 0,
-        CompareResults.Less => order < 0,
-        _ => true,
-    };
+    private static bool Matches(int result, int order) =>
+        result switch
+        {
+            CompareResults.Equal => order == 0,
+            CompareResults.NotEqual => order != 0,
+            CompareResults.Greater => order > 0,
+            CompareResults.Less => order < 0,
+            _ => true,
+        };
 }

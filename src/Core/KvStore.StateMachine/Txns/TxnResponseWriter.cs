@@ -10,7 +10,8 @@ internal static class TxnResponseWriter
     private const int HeaderField = 1;
     private const int HeaderRevisionField = 3;
 
-    public static void WriteSucceeded(ByteWriter body, bool succeeded) => body.WriteBoolField(SucceededField, succeeded);
+    public static void WriteSucceeded(ByteWriter body, bool succeeded) =>
+        body.WriteBoolField(SucceededField, succeeded);
 
     /// <summary>Starts a <c>ResponseOp</c> and the response in it. <see cref="End"/> ends both.</summary>
     public static (int Op, int Response) Begin(ByteWriter body, OpKind kind)

@@ -31,7 +31,10 @@ public static class TxnWrites
             if (op.Kind is OpKind.Put or OpKind.DeleteRange)
                 bytes += OperationBytes;
             if (op.Kind == OpKind.Put && PutFields.TryRead(op.Request, out var put) && put.IgnoreValue)
-                bytes += view is not null && view.TryGet(put.Key, Revision.Zero, out var stored) ? stored.StoredBytes : valueBytes;
+                bytes +=
+                    view is not null && view.TryGet(put.Key, Revision.Zero, out var stored)
+                        ? stored.StoredBytes
+                        : valueBytes;
             else if (op.Kind == OpKind.Txn && TxnFields.TryRead(op.Request, out var nested))
                 bytes += BytesOf(nested, view, valueBytes);
         }

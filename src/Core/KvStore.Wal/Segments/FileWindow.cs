@@ -44,7 +44,10 @@ internal sealed class FileWindow
         {
             var read = _file.ReadAt(offset + _count, _buffer.AsSpan(_count, wanted - _count));
             if (read <= 0)
-                throw new StorageException(StorageFailure.Io, $"the file was truncated while it was being read, at offset {offset + _count}");
+                throw new StorageException(
+                    StorageFailure.Io,
+                    $"the file was truncated while it was being read, at offset {offset + _count}"
+                );
             _count += read;
         }
     }

@@ -25,7 +25,11 @@ internal sealed record LogMark(LogIndex Index, Term Term, IReadOnlyList<(LogInde
     /// <summary>Null unless the payload is a valid mark.</summary>
     public static LogMark? Read(ReadOnlySpan<byte> payload)
     {
-        if ((RecordType)payload[0] != RecordType.Mark || payload.Length < PrefixBytes || (payload.Length - PrefixBytes) % RunBytes != 0)
+        if (
+            (RecordType)payload[0] != RecordType.Mark
+            || payload.Length < PrefixBytes
+            || (payload.Length - PrefixBytes) % RunBytes != 0
+        )
             return null;
         var (index, term) = ReadPair(payload[2..]);
         var kept = new (LogIndex First, Term Term)[(payload.Length - PrefixBytes) / RunBytes];
@@ -36,7 +40,9 @@ internal sealed record LogMark(LogIndex Index, Term Term, IReadOnlyList<(LogInde
                 return null;
         }
 
-        return kept is [.., var last] && (last.First > index || last.Term != term) ? null : new LogMark(index, term, kept);
+        return kept is [.., var last] && (last.First > index || last.Term != term)
+            ? null
+            : new LogMark(index, term, kept);
     }
 
     /// <summary>Writes all but the type and the flag.</summary>
@@ -48,7 +54,10 @@ internal sealed record LogMark(LogIndex Index, Term Term, IReadOnlyList<(LogInde
     }
 
     private static (LogIndex, Term) ReadPair(ReadOnlySpan<byte> bytes) =>
-        (new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(bytes)), new Term(BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..])));
+        (
+            new LogIndex(BinaryPrimitives.ReadUInt64LittleEndian(bytes)),
+            new Term(BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]))
+        );
 
     private static void WritePair(Span<byte> bytes, (LogIndex Index, Term Term) pair)
     {

@@ -46,18 +46,30 @@ internal readonly struct RecordFrame
     public static long SizeOf(long payloadLength) => (HeaderBytes + payloadLength + Alignment - 1) & -Alignment;
 
     /// <summary>Reads the fields without checking them.</summary>
-    public static RecordFrame Read(ReadOnlySpan<byte> header) => new(
-        BinaryPrimitives.ReadUInt32LittleEndian(header),
-        BinaryPrimitives.ReadUInt32LittleEndian(header[4..]),
-        BinaryPrimitives.ReadUInt32LittleEndian(header[8..]),
-        BinaryPrimitives.ReadUInt32LittleEndian(header[12..]));
+    public static RecordFrame Read(ReadOnlySpan<byte> header) =>
+        new(
+            BinaryPrimitives.ReadUInt32LittleEndian(header),
+            BinaryPrimitives.ReadUInt32LittleEndian(header[4..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(header[8..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(header[12..])
+        );
 
     /// <summary>True if a record at this offset, with this many bytes after its header, can have these fields.</summary>
     public bool IsPlausible(long offset, long bytesBehindHeader) =>
-        PayloadLength > 0 && PayloadLength <= PayloadBytesMax && PayloadLength <= bytesBehindHeader && DurableBefore <= offset;
+        PayloadLength > 0
+        && PayloadLength <= PayloadBytesMax
+        && PayloadLength <= bytesBehindHeader
+        && DurableBefore <= offset;
 
     /// <summary>Fills the header of a frame that already contains its payload. Returns the checksum.</summary>
-    public static uint Finish(Span<byte> frame, int payloadLength, ulong sequence, long offset, uint previous, long durableBefore)
+    public static uint Finish(
+        Span<byte> frame,
+        int payloadLength,
+        ulong sequence,
+        long offset,
+        uint previous,
+        long durableBefore
+    )
     {
         BinaryPrimitives.WriteUInt32LittleEndian(frame, (uint)payloadLength);
         BinaryPrimitives.WriteUInt32LittleEndian(frame[8..], previous);

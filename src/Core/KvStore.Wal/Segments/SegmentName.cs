@@ -15,15 +15,22 @@ internal readonly record struct SegmentName(ulong Sequence, LogIndex FirstIndex)
     /// <summary>The suffix of a segment whose head is not on disk yet. Such a file is never read; the next start removes it.</summary>
     public const string UnfinishedSuffix = ".new";
 
-    public override string ToString() => string.Create(
-        CultureInfo.InvariantCulture, $"{Sequence:x16}-{FirstIndex.Value:x16}{Suffix}");
+    public override string ToString() =>
+        string.Create(CultureInfo.InvariantCulture, $"{Sequence:x16}-{FirstIndex.Value:x16}{Suffix}");
 
     public static bool TryParse(string name, out SegmentName segment)
     {
         segment = default;
-        if (name.Length != Digits + 1 + Digits + Suffix.Length || name[Digits] != '-' || !name.EndsWith(Suffix, StringComparison.Ordinal))
+        if (
+            name.Length != Digits + 1 + Digits + Suffix.Length
+            || name[Digits] != '-'
+            || !name.EndsWith(Suffix, StringComparison.Ordinal)
+        )
             return false;
-        if (!TryParseNumber(name.AsSpan(0, Digits), out var sequence) || !TryParseNumber(name.AsSpan(Digits + 1, Digits), out var first))
+        if (
+            !TryParseNumber(name.AsSpan(0, Digits), out var sequence)
+            || !TryParseNumber(name.AsSpan(Digits + 1, Digits), out var first)
+        )
             return false;
         segment = new SegmentName(sequence, new LogIndex(first));
         return true;

@@ -75,6 +75,7 @@ internal sealed class SegmentReader
         if (behindHeader < 0)
             return false;
         frame = RecordFrame.Read(_window.At(offset, RecordFrame.HeaderBytes));
-        return frame.IsPlausible(offset, behindHeader) && ChecksumAt(offset, (int)frame.PayloadLength) == frame.Checksum;
+        return frame.IsPlausible(offset, behindHeader)
+            && ChecksumAt(offset, (int)frame.PayloadLength) == frame.Checksum;
     }
 }

@@ -57,7 +57,11 @@ internal readonly struct SegmentTail
 
     private static long FindRecordSyncedAfter(SegmentReader reader)
     {
-        for (var offset = reader.NextOffset; offset + RecordFrame.HeaderBytes <= reader.FileLength; offset += RecordFrame.Alignment)
+        for (
+            var offset = reader.NextOffset;
+            offset + RecordFrame.HeaderBytes <= reader.FileLength;
+            offset += RecordFrame.Alignment
+        )
         {
             var frame = RecordFrame.Read(reader.Bytes(offset, RecordFrame.HeaderBytes));
             if (frame.PayloadLength != 0 && frame.DurableBefore > reader.NextOffset && reader.IsRecordAt(offset))
@@ -76,7 +80,7 @@ internal readonly struct SegmentTail
         var end = start + RecordFrame.HeaderBytes + length;
         if (length == 0 || end > lastWritten + 1)
             return false;
-        for (var from = start; from < end;)
+        for (var from = start; from < end; )
         {
             var to = Math.Min(end, (from / SectorBytes + 1) * SectorBytes);
             if (!reader.Bytes(from, (int)(to - from)).ContainsAnyExcept((byte)0))
@@ -101,7 +105,9 @@ internal readonly struct SegmentTail
         var last = -1L;
         for (var offset = reader.NextOffset; offset < reader.FileLength; offset += ChunkBytes)
         {
-            var at = reader.Bytes(offset, (int)Math.Min(ChunkBytes, reader.FileLength - offset)).LastIndexOfAnyExcept((byte)0);
+            var at = reader
+                .Bytes(offset, (int)Math.Min(ChunkBytes, reader.FileLength - offset))
+                .LastIndexOfAnyExcept((byte)0);
             if (at >= 0)
                 last = offset + at;
         }

@@ -12,7 +12,11 @@ namespace KvStore.Api;
 /// Builds one line of the audit trail: a JSON object whose size is limited by that of the request. Each thread has one builder, so it must finish a line before it
 /// begins the next.
 /// </summary>
-[SuppressMessage("Design", "CA1001", Justification = "The JSON writer has only managed memory, and lives as long as its thread.")]
+[SuppressMessage(
+    "Design",
+    "CA1001",
+    Justification = "The JSON writer has only managed memory, and lives as long as its thread."
+)]
 internal sealed class AuditLine
 {
     /// <summary>A key may have megabytes. Those of Kubernetes stay below this length.</summary>
@@ -39,7 +43,11 @@ internal sealed class AuditLine
     private bool _isComplete;
 
     // This encoder escapes control characters, but not letters, so that grep finds a key as it is typed.
-    private AuditLine() => _json = new Utf8JsonWriter(_bytes, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
+    private AuditLine() =>
+        _json = new Utf8JsonWriter(
+            _bytes,
+            new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+        );
 
     private long Length => _json.BytesCommitted + _json.BytesPending;
 
@@ -90,7 +98,10 @@ internal sealed class AuditLine
             return this;
         var shown = bytes[..Math.Min(bytes.Length, TextBytesMax)];
         // A cut inside a character would make a text look binary.
-        if (shown.Length < bytes.Length && Rune.DecodeLastFromUtf8(shown, out _, out var partial) == OperationStatus.NeedMoreData)
+        if (
+            shown.Length < bytes.Length
+            && Rune.DecodeLastFromUtf8(shown, out _, out var partial) == OperationStatus.NeedMoreData
+        )
             shown = shown[..^partial];
         if (Utf8.IsValid(shown))
             _json.WriteString(name, shown);
@@ -110,10 +121,12 @@ internal sealed class AuditLine
     public AuditLine NumberUnlessZero(string name, long number) => number == 0 ? this : Number(name, number);
 
     /// <summary>In hexadecimal, because many readers of JSON round numbers of 64 bits. Leaves out zero.</summary>
-    public AuditLine Id(string name, ulong id) => id == 0 ? this : Text(name, id.ToString("x", CultureInfo.InvariantCulture));
+    public AuditLine Id(string name, ulong id) =>
+        id == 0 ? this : Text(name, id.ToString("x", CultureInfo.InvariantCulture));
 
     /// <summary>With 16 digits, as kvctl shows leases.</summary>
-    public AuditLine Lease(long lease) => lease == 0 ? this : Text("lease", lease.ToString("x16", CultureInfo.InvariantCulture));
+    public AuditLine Lease(long lease) =>
+        lease == 0 ? this : Text("lease", lease.ToString("x16", CultureInfo.InvariantCulture));
 
     public AuditLine Bool(string name, bool value)
     {

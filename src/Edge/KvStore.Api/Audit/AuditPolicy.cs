@@ -15,14 +15,18 @@ public sealed class AuditPolicy(IEnumerable<byte[]> prefixes)
         foreach (var prefix in _prefixes)
         {
             // The range starts among the prefix's keys, or it contains the first of them, which is the prefix itself.
-            if (key.StartsWith(prefix) || (key.SequenceCompareTo(prefix) < 0 && (end is [0] || end.SequenceCompareTo(prefix) > 0)))
+            if (
+                key.StartsWith(prefix)
+                || (key.SequenceCompareTo(prefix) < 0 && (end is [0] || end.SequenceCompareTo(prefix) > 0))
+            )
                 return true;
         }
 
         return false;
     }
 
-    internal bool CoversRange(ReadOnlySpan<byte> request) => RangeFields.TryRead(request, out var range) && Covers(range.Key, range.End);
+    internal bool CoversRange(ReadOnlySpan<byte> request) =>
+        RangeFields.TryRead(request, out var range) && Covers(range.Key, range.End);
 
     /// <summary>True if any branch writes or reads a chosen key. A comparison is a read, because its result tells about the value.</summary>
     internal bool CoversTxn(ReadOnlySpan<byte> request, int depth)
@@ -42,12 +46,14 @@ public sealed class AuditPolicy(IEnumerable<byte[]> prefixes)
     {
         foreach (var encoded in branch)
         {
-            var isCovered = !OpFields.TryRead(encoded, out var op) || op.Kind switch
-            {
-                OpKind.Range => CoversRange(op.Request),
-                OpKind.Txn => CoversTxn(op.Request, depth + 1),
-                _ => true,
-            };
+            var isCovered =
+                !OpFields.TryRead(encoded, out var op)
+                || op.Kind switch
+                {
+                    OpKind.Range => CoversRange(op.Request),
+                    OpKind.Txn => CoversTxn(op.Request, depth + 1),
+                    _ => true,
+                };
             if (isCovered)
                 return true;
         }

@@ -54,7 +54,9 @@ public sealed class AuditQueue : IDisposable
     internal bool RefusesCalls => _options.RefusesCalls && Counts.IsBehind;
 
     private bool IsBehind =>
-        _fails || _counts.QueuedBytes >= _options.BehindBytes || (_busySince is { } since && _options.Time.GetElapsedTime(since) > _options.StallTime);
+        _fails
+        || _counts.QueuedBytes >= _options.BehindBytes
+        || (_busySince is { } since && _options.Time.GetElapsedTime(since) > _options.StallTime);
 
     /// <summary>Writes and syncs the waiting lines. If the file fails or hangs, they remain in <see cref="AuditCounts.QueuedBytes"/>.</summary>
     public void Dispose()
@@ -92,7 +94,10 @@ public sealed class AuditQueue : IDisposable
         lock (_lock)
         {
             // The line of a very large transaction may exceed the queue by itself. It is not dropped while the file keeps up.
-            if (_counts.QueuedBytes + line.Length > _options.QueueBytesMax && _counts.QueuedBytes >= _options.BehindBytes)
+            if (
+                _counts.QueuedBytes + line.Length > _options.QueueBytesMax
+                && _counts.QueuedBytes >= _options.BehindBytes
+            )
             {
                 BeginGap();
                 _counts = _counts with { Dropped = _counts.Dropped + 1 };
@@ -111,7 +116,13 @@ public sealed class AuditQueue : IDisposable
         if (_gap is not { } before)
             return;
         _gap = null;
-        Enqueue(Event("gap").Time("since", before.Since).Number("dropped", _counts.Dropped - before.Dropped).Number("refused", _counts.Refused - before.Refused).End());
+        Enqueue(
+            Event("gap")
+                .Time("since", before.Since)
+                .Number("dropped", _counts.Dropped - before.Dropped)
+                .Number("refused", _counts.Refused - before.Refused)
+                .End()
+        );
     }
 
     private AuditLine Event(string name) => AuditLine.Begin(_options).Text("event", name);
@@ -184,7 +195,11 @@ public sealed class AuditQueue : IDisposable
         _file.Append(_batch.WrittenSpan);
         _unsyncedSince ??= _options.Time.GetTimestamp();
         lock (_lock)
-            _counts = _counts with { Written = _counts.Written + _batchLines, QueuedBytes = _counts.QueuedBytes - _batch.WrittenCount };
+            _counts = _counts with
+            {
+                Written = _counts.Written + _batchLines,
+                QueuedBytes = _counts.QueuedBytes - _batch.WrittenCount,
+            };
         _batch.Clear(keptBytesMax: 4 * BatchBytes);
         _batchLines = 0;
     }
@@ -198,10 +213,10 @@ public sealed class AuditQueue : IDisposable
 /// <param name="IsBehind">True while the file fails, hangs or is too slow.</param>
 public readonly record struct AuditCounts(long Written, long Dropped, long Refused, long QueuedBytes, bool IsBehind)
 {
-    public void WriteTo(PrometheusText text) => text
-        .Only("kvstore_audit_lines_written_total", Written)
-        .Only("kvstore_audit_lines_dropped_total", Dropped)
-        .Only("kvstore_audit_calls_refused_total", Refused)
-        .Only("kvstore_audit_queued_bytes", QueuedBytes)
-        .Only("kvstore_audit_behind", IsBehind ? 1 : 0);
+    public void WriteTo(PrometheusText text) =>
+        text.Only("kvstore_audit_lines_written_total", Written)
+            .Only("kvstore_audit_lines_dropped_total", Dropped)
+            .Only("kvstore_audit_calls_refused_total", Refused)
+            .Only("kvstore_audit_queued_bytes", QueuedBytes)
+            .Only("kvstore_audit_behind", IsBehind ? 1 : 0);
 }

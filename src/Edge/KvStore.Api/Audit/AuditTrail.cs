@@ -27,7 +27,11 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 
     /// <summary>The options of a middleware whose calls this trail records.</summary>
     public GrpcMiddlewareOptions Observe(GrpcMiddlewareOptions middleware) =>
-        middleware with { AdmitRequest = AdmitRequest, OnFinished = middleware.OnFinished + OnFinished };
+        middleware with
+        {
+            AdmitRequest = AdmitRequest,
+            OnFinished = middleware.OnFinished + OnFinished,
+        };
 
     /// <summary>For <see cref="NodePlatform.OnApplied"/>.</summary>
     public void OnApplied(AppliedEntry applied)
@@ -35,8 +39,12 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         var reply = applied.Reply;
         if ((reply.Request.IsNone ? OfLeader(applied) : Take(reply.Request)) is not { } call)
             return;
-        var line = Begin(call).CompleteIf(reply.Error is null || !applied.Changes.IsEmpty).Request(applied).Changes(applied.Changes)
-            .NumberUnlessZero("revision", reply.Revision.Value).Number("index", (long)applied.Entry.Index.Value);
+        var line = Begin(call)
+            .CompleteIf(reply.Error is null || !applied.Changes.IsEmpty)
+            .Request(applied)
+            .Changes(applied.Changes)
+            .NumberUnlessZero("revision", reply.Revision.Value)
+            .Number("index", (long)applied.Entry.Index.Value);
         queue.Add(End(line.Id("resolves", call.IsPending ? reply.Request.Value : 0), reply.Error.ToStatus()));
     }
 
@@ -74,7 +82,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         if (EtcdCall.Of(call).Audited is not { } audited)
             return;
         EtcdCall.Of(call).Audited = null;
-        queue.Add(End(Begin(audited, call, hasEffect: true).NumberUnlessZero("revision", revision.Value), GrpcStatus.OK));
+        queue.Add(
+            End(Begin(audited, call, hasEffect: true).NumberUnlessZero("revision", revision.Value), GrpcStatus.OK)
+        );
     }
 
     /// <summary>Records a new watcher with its result. Returns an error if the trail refuses the watcher.</summary>
@@ -85,7 +95,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
             return null;
         if (!queue.TryAdmit())
             return KvStoreErrors.AuditLogBehind;
-        var line = Begin(Describe(call), call, hasEffect: refused is null).Range(request.Key.Span, request.RangeEnd.Span).NumberUnlessZero("at_revision", request.StartRevision);
+        var line = Begin(Describe(call), call, hasEffect: refused is null)
+            .Range(request.Key.Span, request.RangeEnd.Span)
+            .NumberUnlessZero("at_revision", request.StartRevision);
         queue.Add(End(line, refused.ToStatus()));
         return null;
     }
@@ -101,21 +113,26 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         return GrpcStatus.OK;
     }
 
-    private bool IsAudited(AuditRule rule, ReadOnlySpan<byte> request) => rule switch
-    {
-        AuditRule.Always => true,
-        AuditRule.ChosenRange => options.Policy.CoversRange(request),
-        AuditRule.WritingOrChosenTxn => options.Policy.CoversTxn(request, depth: 0),
-        AuditRule.ChangedAlarm => AuditedRequests.Parse(AlarmRequest.Parser, request) is not AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get },
-        _ => false,
-    };
+    private bool IsAudited(AuditRule rule, ReadOnlySpan<byte> request) =>
+        rule switch
+        {
+            AuditRule.Always => true,
+            AuditRule.ChosenRange => options.Policy.CoversRange(request),
+            AuditRule.WritingOrChosenTxn => options.Policy.CoversTxn(request, depth: 0),
+            AuditRule.ChangedAlarm => AuditedRequests.Parse(AlarmRequest.Parser, request)
+                is not AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get },
+            _ => false,
+        };
 
     private void OnFinished(GrpcCall call, GrpcStatus status)
     {
         if (EtcdCall.Of(call).Audited is not { IsApplied: false } audited)
             return;
         var isPending = !audited.Proposal.IsNone && !IsDefinite(status.Code);
-        var line = End(Begin(audited, call, hasEffect: isPending).Id("pending", isPending ? audited.Proposal.Value : 0), status);
+        var line = End(
+            Begin(audited, call, hasEffect: isPending).Id("pending", isPending ? audited.Proposal.Value : 0),
+            status
+        );
         lock (_lock)
         {
             if (audited.IsApplied)
@@ -132,7 +149,11 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 
     /// <summary>The codes with which the node refuses a proposal before it reaches the log.</summary>
     private static bool IsDefinite(StatusCode code) =>
-        code is StatusCode.ResourceExhausted or StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.NotFound;
+        code
+            is StatusCode.ResourceExhausted
+                or StatusCode.InvalidArgument
+                or StatusCode.FailedPrecondition
+                or StatusCode.NotFound;
 
     private void Abandon(RequestId request)
     {
@@ -159,7 +180,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
             return null;
         if (entry.Kind == LogEntryKind.Membership)
             return new AuditedCall("Auto/Membership");
-        return CommandFields.TryRead(entry.Data.Span, out var command) && command.Kind == CommandKind.LeaseRevoke ? new AuditedCall("Auto/LeaseExpiry") : null;
+        return CommandFields.TryRead(entry.Data.Span, out var command) && command.Kind == CommandKind.LeaseRevoke
+            ? new AuditedCall("Auto/LeaseExpiry")
+            : null;
     }
 
     private AuditedCall Describe(GrpcCall call)
@@ -182,8 +205,15 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         return Begin(audited).CompleteIf(hasEffect).Request(AuditedMethods.Of(call.Method).Request, call.Request);
     }
 
-    private AuditLine Begin(AuditedCall call) => AuditLine.Begin(options)
-        .Text("user", call.User).Text("certificate", call.Certificate).Text("address", call.Address).Text("method", call.Method).Text("via", call.Via);
+    private AuditLine Begin(AuditedCall call) =>
+        AuditLine
+            .Begin(options)
+            .Text("user", call.User)
+            .Text("certificate", call.Certificate)
+            .Text("address", call.Address)
+            .Text("method", call.Method)
+            .Text("via", call.Via);
 
-    private static byte[] End(AuditLine line, GrpcStatus status) => line.Text("result", status.Code.ToString()).Text("error", status.Message).End();
+    private static byte[] End(AuditLine line, GrpcStatus status) =>
+        line.Text("result", status.Code.ToString()).Text("error", status.Message).End();
 }

@@ -10,15 +10,24 @@ namespace KvStore.Api;
 internal static class AuditedKeys
 {
     /// <summary>A transaction is shown with both branches.</summary>
-    public static AuditLine Operation(this AuditLine line, OpKind kind, ReadOnlySpan<byte> request) => kind switch
-    {
-        OpKind.Range when RangeFields.TryRead(request, out var range) =>
-            line.Range(range.Key, range.End).NumberUnlessZero("at_revision", range.Revision.Value).Flag("keys_only", range.KeysOnly).Flag("count_only", range.CountOnly),
-        OpKind.Put when PutFields.TryRead(request, out var put) => line.Bytes("key", put.Key).Lease(put.Lease.Value).Flag("prev_kv", put.PreviousWanted),
-        OpKind.DeleteRange when DeleteRangeFields.TryRead(request, out var delete) => line.Range(delete.Key, delete.End).Flag("prev_kv", delete.PreviousWanted),
-        OpKind.Txn => line.Txn(request, branches: default),
-        _ => line,
-    };
+    public static AuditLine Operation(this AuditLine line, OpKind kind, ReadOnlySpan<byte> request) =>
+        kind switch
+        {
+            OpKind.Range when RangeFields.TryRead(request, out var range) => line.Range(range.Key, range.End)
+                .NumberUnlessZero("at_revision", range.Revision.Value)
+                .Flag("keys_only", range.KeysOnly)
+                .Flag("count_only", range.CountOnly),
+            OpKind.Put when PutFields.TryRead(request, out var put) => line.Bytes("key", put.Key)
+                .Lease(put.Lease.Value)
+                .Flag("prev_kv", put.PreviousWanted),
+            OpKind.DeleteRange when DeleteRangeFields.TryRead(request, out var delete) => line.Range(
+                    delete.Key,
+                    delete.End
+                )
+                .Flag("prev_kv", delete.PreviousWanted),
+            OpKind.Txn => line.Txn(request, branches: default),
+            _ => line,
+        };
 
     /// <summary>Lists the operations of the branches that ran. If <paramref name="branches"/> is empty, it lists those of all branches.</summary>
     public static AuditLine Txn(this AuditLine line, ReadOnlySpan<byte> request, ReadOnlySpan<bool> branches)
@@ -56,7 +65,11 @@ internal static class AuditedKeys
                 return;
             foreach (var encoded in txn.Compares)
             {
-                if (listsCompares && CompareFields.TryRead(encoded, out var compare) && line.TryBeginStep(isWrite: false))
+                if (
+                    listsCompares
+                    && CompareFields.TryRead(encoded, out var compare)
+                    && line.TryBeginStep(isWrite: false)
+                )
                     line.Range(compare.Key, compare.End);
             }
 

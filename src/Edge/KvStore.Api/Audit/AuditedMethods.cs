@@ -19,13 +19,11 @@ internal static class AuditedMethods
         new("/etcdserverpb.KV/Txn", WritingOrChosenTxn, TxnRequest.Parser),
         new("/etcdserverpb.KV/Compact", Always, CompactionRequest.Parser),
         new("/etcdserverpb.Watch/Watch", ChosenWatchers),
-
         new("/etcdserverpb.Lease/LeaseGrant", Always, LeaseGrantRequest.Parser),
         new("/etcdserverpb.Lease/LeaseRevoke", Always, LeaseRevokeRequest.Parser),
         new("/etcdserverpb.Lease/LeaseKeepAlive", Never),
         new("/etcdserverpb.Lease/LeaseTimeToLive", Never),
         new("/etcdserverpb.Lease/LeaseLeases", Never),
-
         new("/etcdserverpb.Cluster/MemberAdd", Always, MemberAddRequest.Parser),
         new("/etcdserverpb.Cluster/MemberRemove", Always, MemberRemoveRequest.Parser),
         new("/etcdserverpb.Cluster/MemberUpdate", Always, MemberUpdateRequest.Parser),
@@ -34,7 +32,6 @@ internal static class AuditedMethods
         new("/kvstore.membership.Membership/Join", Always, JoinRequest.Parser),
         new("/kvstore.membership.Membership/SetReplica", Always, SetReplicaRequest.Parser),
         new("/kvstore.membership.Membership/Progress", Never),
-
         new("/etcdserverpb.Maintenance/Alarm", ChangedAlarm, AlarmRequest.Parser),
         new("/etcdserverpb.Maintenance/Defragment", Always),
         new("/etcdserverpb.Maintenance/Snapshot", Always),
@@ -43,7 +40,6 @@ internal static class AuditedMethods
         new("/etcdserverpb.Maintenance/Status", Never),
         new("/etcdserverpb.Maintenance/Hash", Never),
         new("/etcdserverpb.Maintenance/HashKV", Never),
-
         new("/etcdserverpb.Auth/AuthEnable", Always),
         new("/etcdserverpb.Auth/AuthDisable", Always),
         new("/etcdserverpb.Auth/Authenticate", Always, AuthenticateRequest.Parser),
@@ -61,11 +57,9 @@ internal static class AuditedMethods
         new("/etcdserverpb.Auth/UserList", Never),
         new("/etcdserverpb.Auth/RoleGet", Never),
         new("/etcdserverpb.Auth/RoleList", Never),
-
         new("/kvstore.limits.Limits/LimitSet", Always, LimitSetRequest.Parser),
         new("/kvstore.limits.Limits/LimitRemove", Always, LimitRemoveRequest.Parser),
         new("/kvstore.limits.Limits/LimitList", Never),
-
         new("/v3lockpb.Lock/Lock", NestedCalls),
         new("/v3lockpb.Lock/Unlock", NestedCalls),
         new("/v3electionpb.Election/Campaign", NestedCalls),
@@ -73,7 +67,6 @@ internal static class AuditedMethods
         new("/v3electionpb.Election/Resign", NestedCalls),
         new("/v3electionpb.Election/Leader", NestedCalls),
         new("/v3electionpb.Election/Observe", NestedCalls),
-
         new("/kvstore.top.Top/Report", Never),
         new("/grpc.health.v1.Health/Check", Never),
         new("/grpc.health.v1.Health/Watch", Never),
@@ -82,7 +75,8 @@ internal static class AuditedMethods
     public static IEnumerable<AuditedMethod> All => ByPath.Values;
 
     /// <summary>A method without a row is always recorded: a line too many is better than a missing one.</summary>
-    public static AuditedMethod Of(RpcMethod method) => ByPath.GetValueOrDefault(method.Path) ?? new AuditedMethod(method.Path, Always);
+    public static AuditedMethod Of(RpcMethod method) =>
+        ByPath.GetValueOrDefault(method.Path) ?? new AuditedMethod(method.Path, Always);
 }
 
 /// <summary>One row of <see cref="AuditedMethods"/>.</summary>

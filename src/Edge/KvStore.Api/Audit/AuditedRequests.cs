@@ -21,16 +21,19 @@ internal static class AuditedRequests
     private const string Role = "role";
     private const string Action = "action";
 
-    public static AuditLine Request(this AuditLine line, MessageParser? type, ReadOnlySpan<byte> request) => type switch
-    {
-        null => line,
-        MessageParser<PutRequest> => line.Operation(OpKind.Put, request),
-        MessageParser<RangeRequest> => line.Operation(OpKind.Range, request),
-        MessageParser<DeleteRangeRequest> => line.Operation(OpKind.DeleteRange, request),
-        MessageParser<TxnRequest> => line.Operation(OpKind.Txn, request),
-        MessageParser<AuthenticateRequest> => line.Message(Parse(type, NameText.In(request, AuthenticateRequest.NameFieldNumber))),
-        _ => line.Message(Parse(type, request)),
-    };
+    public static AuditLine Request(this AuditLine line, MessageParser? type, ReadOnlySpan<byte> request) =>
+        type switch
+        {
+            null => line,
+            MessageParser<PutRequest> => line.Operation(OpKind.Put, request),
+            MessageParser<RangeRequest> => line.Operation(OpKind.Range, request),
+            MessageParser<DeleteRangeRequest> => line.Operation(OpKind.DeleteRange, request),
+            MessageParser<TxnRequest> => line.Operation(OpKind.Txn, request),
+            MessageParser<AuthenticateRequest> => line.Message(
+                Parse(type, NameText.In(request, AuthenticateRequest.NameFieldNumber))
+            ),
+            _ => line.Message(Parse(type, request)),
+        };
 
     /// <summary>The request as it is in the log, where it has the ID that the server chose for a lease or a member.</summary>
     public static AuditLine Request(this AuditLine line, in AppliedEntry applied)
@@ -41,7 +44,10 @@ internal static class AuditedRequests
             return line;
         return command.Kind == CommandKind.Txn
             ? line.Txn(command.Operation, applied.Branches)
-            : line.Request(Command.Descriptor.FindFieldByNumber((int)command.Kind)?.MessageType.Parser, command.Operation);
+            : line.Request(
+                Command.Descriptor.FindFieldByNumber((int)command.Kind)?.MessageType.Parser,
+                command.Operation
+            );
     }
 
     /// <summary>Null for a malformed request.</summary>
@@ -57,40 +63,49 @@ internal static class AuditedRequests
         }
     }
 
-    private static AuditLine Message(this AuditLine line, IMessage? request) => request switch
-    {
-        CompactionRequest compact => line.Number("at_revision", compact.Revision),
-        LeaseGrantRequest grant => line.Lease(grant.ID).Number("ttl", grant.TTL),
-        LeaseRevokeRequest revoke => line.Lease(revoke.ID),
-        LimitSetRequest set => line.Limit(set),
-        LimitRemoveRequest remove => line.Bytes("prefix", remove.Prefix.Span),
+    private static AuditLine Message(this AuditLine line, IMessage? request) =>
+        request switch
+        {
+            CompactionRequest compact => line.Number("at_revision", compact.Revision),
+            LeaseGrantRequest grant => line.Lease(grant.ID).Number("ttl", grant.TTL),
+            LeaseRevokeRequest revoke => line.Lease(revoke.ID),
+            LimitSetRequest set => line.Limit(set),
+            LimitRemoveRequest remove => line.Bytes("prefix", remove.Prefix.Span),
 
-        MemberAddRequest add => line.Urls(add.PeerURLs).Flag("learner", add.IsLearner),
-        MemberRemoveRequest remove => line.Id(TargetMember, remove.ID),
-        MemberUpdateRequest update => line.Id(TargetMember, update.ID).Urls(update.PeerURLs),
-        MemberPromoteRequest promote => line.Id(TargetMember, promote.ID),
-        JoinRequest join => line.Urls(join.PeerUrls).Id("replaces", join.Replaces),
-        SetReplicaRequest replica => line.Urls(replica.PeerUrls).Id(TargetMember, replica.MemberId).Flag("read_replica", replica.IsReadReplica),
-        MembershipCommand change => line.Steps(change),
+            MemberAddRequest add => line.Urls(add.PeerURLs).Flag("learner", add.IsLearner),
+            MemberRemoveRequest remove => line.Id(TargetMember, remove.ID),
+            MemberUpdateRequest update => line.Id(TargetMember, update.ID).Urls(update.PeerURLs),
+            MemberPromoteRequest promote => line.Id(TargetMember, promote.ID),
+            JoinRequest join => line.Urls(join.PeerUrls).Id("replaces", join.Replaces),
+            SetReplicaRequest replica => line.Urls(replica.PeerUrls)
+                .Id(TargetMember, replica.MemberId)
+                .Flag("read_replica", replica.IsReadReplica),
+            MembershipCommand change => line.Steps(change),
 
-        AlarmRequest alarm => line.Text(Action, Word(alarm.Action)).Text("alarm", Word(alarm.Alarm)).Id(TargetMember, alarm.MemberID),
-        MoveLeaderRequest move => line.Id(TargetMember, move.TargetID),
-        DowngradeRequest downgrade => line.Text(Action, Word(downgrade.Action)).Text("version", downgrade.Version),
-        Downgrade downgrade => line.Text(Action, downgrade.Enabled ? "ENABLE" : "CANCEL").Text("version", downgrade.TargetVersion),
+            AlarmRequest alarm => line.Text(Action, Word(alarm.Action))
+                .Text("alarm", Word(alarm.Alarm))
+                .Id(TargetMember, alarm.MemberID),
+            MoveLeaderRequest move => line.Id(TargetMember, move.TargetID),
+            DowngradeRequest downgrade => line.Text(Action, Word(downgrade.Action)).Text("version", downgrade.Version),
+            Downgrade downgrade => line.Text(Action, downgrade.Enabled ? "ENABLE" : "CANCEL")
+                .Text("version", downgrade.TargetVersion),
 
-        AuthenticateRequest logIn => line.Text(TargetUser, logIn.Name),
-        AuthUserAddRequest add => line.Text(TargetUser, add.Name),
-        AuthUserDeleteRequest delete => line.Text(TargetUser, delete.Name),
-        AuthUserChangePasswordRequest change => line.Text(TargetUser, change.Name),
-        AuthUserGrantRoleRequest grant => line.Text(TargetUser, grant.User).Text(Role, grant.Role),
-        AuthUserRevokeRoleRequest revoke => line.Text(TargetUser, revoke.Name).Text(Role, revoke.Role),
-        AuthRoleAddRequest add => line.Text(Role, add.Name),
-        AuthRoleDeleteRequest delete => line.Text(Role, delete.Role),
-        AuthRoleGrantPermissionRequest { Perm: { } given } grant => line.Text(Role, grant.Name).Text("permission", Word(given.PermType)).Range(given.Key.Span, given.RangeEnd.Span),
-        AuthRoleGrantPermissionRequest grant => line.Text(Role, grant.Name),
-        AuthRoleRevokePermissionRequest revoke => line.Text(Role, revoke.Role).Range(revoke.Key.Span, revoke.RangeEnd.Span),
-        _ => line,
-    };
+            AuthenticateRequest logIn => line.Text(TargetUser, logIn.Name),
+            AuthUserAddRequest add => line.Text(TargetUser, add.Name),
+            AuthUserDeleteRequest delete => line.Text(TargetUser, delete.Name),
+            AuthUserChangePasswordRequest change => line.Text(TargetUser, change.Name),
+            AuthUserGrantRoleRequest grant => line.Text(TargetUser, grant.User).Text(Role, grant.Role),
+            AuthUserRevokeRoleRequest revoke => line.Text(TargetUser, revoke.Name).Text(Role, revoke.Role),
+            AuthRoleAddRequest add => line.Text(Role, add.Name),
+            AuthRoleDeleteRequest delete => line.Text(Role, delete.Role),
+            AuthRoleGrantPermissionRequest { Perm: { } given } grant => line.Text(Role, grant.Name)
+                .Text("permission", Word(given.PermType))
+                .Range(given.Key.Span, given.RangeEnd.Span),
+            AuthRoleGrantPermissionRequest grant => line.Text(Role, grant.Name),
+            AuthRoleRevokePermissionRequest revoke => line.Text(Role, revoke.Role)
+                .Range(revoke.Key.Span, revoke.RangeEnd.Span),
+            _ => line,
+        };
 
     private static AuditLine Limit(this AuditLine line, LimitSetRequest set)
     {
@@ -110,7 +125,10 @@ internal static class AuditedRequests
         foreach (var step in change.Steps)
         {
             if (step.Member is { } member && line.TryBeginItem())
-                line.Text("op", step.Kind.ToString()).Id(TargetMember, member.Id).Urls(member.PeerUrls).Id("replaces", member.Replaces);
+                line.Text("op", step.Kind.ToString())
+                    .Id(TargetMember, member.Id)
+                    .Urls(member.PeerUrls)
+                    .Id("replaces", member.Replaces);
         }
 
         return line.EndList();

@@ -15,20 +15,33 @@ namespace KvStore.Api;
 /// The Auth service. Changes go through the log and are checked when they are applied. Queries are answered from the state that a
 /// linearizable read would see. Only hashes of passwords go into the log.
 /// </summary>
-internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher passwords, ResponseHeaders headers) : AuthBase
+internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher passwords, ResponseHeaders headers)
+    : AuthBase
 {
     private const int UnknownPasswordLength = 32;
 
     private readonly LogIn _logIn = new(node, calls, passwords, headers);
 
     /// <summary>A user from etcd may have a name that is not UTF-8, which the generated parser refuses.</summary>
-    public ServerServiceDefinition BindLogIn() => ServerServiceDefinition.CreateBuilder()
-        .AddMethod(EncodedMethod.Of(Descriptor, nameof(Authenticate)), async (EncodedRequest encoded, ServerCallContext context) =>
-        {
-            var request = AuthenticateRequest.Parser.ParseFrom(NameText.In(encoded.Bytes.Span, AuthenticateRequest.NameFieldNumber));
-            return new EncodedAnswer { Body = (await _logIn.AuthenticateAsync(GrpcCall.Of(context), request).ConfigureAwait(false)).ToByteArray() };
-        })
-        .Build();
+    public ServerServiceDefinition BindLogIn() =>
+        ServerServiceDefinition
+            .CreateBuilder()
+            .AddMethod(
+                EncodedMethod.Of(Descriptor, nameof(Authenticate)),
+                async (EncodedRequest encoded, ServerCallContext context) =>
+                {
+                    var request = AuthenticateRequest.Parser.ParseFrom(
+                        NameText.In(encoded.Bytes.Span, AuthenticateRequest.NameFieldNumber)
+                    );
+                    return new EncodedAnswer
+                    {
+                        Body = (
+                            await _logIn.AuthenticateAsync(GrpcCall.Of(context), request).ConfigureAwait(false)
+                        ).ToByteArray(),
+                    };
+                }
+            )
+            .Build();
 
     public override Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context) =>
         ProposeAsync(CommandKind.AuthEnable, request, AuthEnableResponse.Parser, context);
@@ -41,30 +54,44 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
         if (request.Options?.NoPassword != true)
             request.HashedPassword = await HashAsync(request.Password, context).ConfigureAwait(false);
         request.Password = "";
-        return await ProposeAsync(CommandKind.UserAdd, request, AuthUserAddResponse.Parser, context).ConfigureAwait(false);
+        return await ProposeAsync(CommandKind.UserAdd, request, AuthUserAddResponse.Parser, context)
+            .ConfigureAwait(false);
     }
 
     /// <summary>
     /// The request may contain a hash instead of a password, so that users can be copied from another cluster without their passwords.
     /// </summary>
-    public override async Task<AuthUserChangePasswordResponse> UserChangePassword(AuthUserChangePasswordRequest request, ServerCallContext context)
+    public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
+        AuthUserChangePasswordRequest request,
+        ServerCallContext context
+    )
     {
         var needsNone = node.Auth.FindUser(request.Name) is { HasNoPassword: true };
         var bringsHash = request.Password.Length == 0 && request.HashedPassword.Length > 0;
         if (!needsNone && !bringsHash)
             request.HashedPassword = await HashAsync(request.Password, context).ConfigureAwait(false);
         request.Password = "";
-        return await ProposeAsync(CommandKind.UserChangePassword, request, AuthUserChangePasswordResponse.Parser, context).ConfigureAwait(false);
+        return await ProposeAsync(
+                CommandKind.UserChangePassword,
+                request,
+                AuthUserChangePasswordResponse.Parser,
+                context
+            )
+            .ConfigureAwait(false);
     }
 
     public override Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context) =>
         ProposeAsync(CommandKind.UserDelete, request, AuthUserDeleteResponse.Parser, context);
 
-    public override Task<AuthUserGrantRoleResponse> UserGrantRole(AuthUserGrantRoleRequest request, ServerCallContext context) =>
-        ProposeAsync(CommandKind.UserGrantRole, request, AuthUserGrantRoleResponse.Parser, context);
+    public override Task<AuthUserGrantRoleResponse> UserGrantRole(
+        AuthUserGrantRoleRequest request,
+        ServerCallContext context
+    ) => ProposeAsync(CommandKind.UserGrantRole, request, AuthUserGrantRoleResponse.Parser, context);
 
-    public override Task<AuthUserRevokeRoleResponse> UserRevokeRole(AuthUserRevokeRoleRequest request, ServerCallContext context) =>
-        ProposeAsync(CommandKind.UserRevokeRole, request, AuthUserRevokeRoleResponse.Parser, context);
+    public override Task<AuthUserRevokeRoleResponse> UserRevokeRole(
+        AuthUserRevokeRoleRequest request,
+        ServerCallContext context
+    ) => ProposeAsync(CommandKind.UserRevokeRole, request, AuthUserRevokeRoleResponse.Parser, context);
 
     public override Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context) =>
         ProposeAsync(CommandKind.RoleAdd, request, AuthRoleAddResponse.Parser, context);
@@ -72,17 +99,26 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
     public override Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context) =>
         ProposeAsync(CommandKind.RoleDelete, request, AuthRoleDeleteResponse.Parser, context);
 
-    public override Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(AuthRoleGrantPermissionRequest request, ServerCallContext context) =>
-        ProposeAsync(CommandKind.RoleGrantPermission, request, AuthRoleGrantPermissionResponse.Parser, context);
+    public override Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(
+        AuthRoleGrantPermissionRequest request,
+        ServerCallContext context
+    ) => ProposeAsync(CommandKind.RoleGrantPermission, request, AuthRoleGrantPermissionResponse.Parser, context);
 
-    public override Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(AuthRoleRevokePermissionRequest request, ServerCallContext context) =>
-        ProposeAsync(CommandKind.RoleRevokePermission, request, AuthRoleRevokePermissionResponse.Parser, context);
+    public override Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(
+        AuthRoleRevokePermissionRequest request,
+        ServerCallContext context
+    ) => ProposeAsync(CommandKind.RoleRevokePermission, request, AuthRoleRevokePermissionResponse.Parser, context);
 
     /// <summary>Needs no token since etcd 3.7, because clients call it before they log in. But an invalid token is refused.</summary>
     public override async Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context)
     {
         var identity = await ReadAsync(context).ConfigureAwait(false);
-        return new AuthStatusResponse { Header = headers.Current(), Enabled = identity.Table.IsEnabled, AuthRevision = identity.Table.Revision.Value };
+        return new AuthStatusResponse
+        {
+            Header = headers.Current(),
+            Enabled = identity.Table.IsEnabled,
+            AuthRevision = identity.Table.Revision.Value,
+        };
     }
 
     /// <summary>Allowed for root and for the user itself.</summary>
@@ -108,14 +144,19 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
     public override async Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
         var identity = await ReadAsync(context).ConfigureAwait(false);
-        var hasRole = identity.Caller.User is { } name && identity.Table.FindUser(name) is { } user && user.Roles.Contains(request.Role);
+        var hasRole =
+            identity.Caller.User is { } name
+            && identity.Table.FindUser(name) is { } user
+            && user.Roles.Contains(request.Role);
         if (!hasRole)
             identity.CheckRoot().ThrowIfRefused();
         if (!identity.Table.HasRole(request.Role))
             throw EtcdErrors.RoleNotFound.ToException();
         var response = new AuthRoleGetResponse { Header = headers.Current() };
         if (request.Role == AuthTable.RootName)
-            response.Perm.Add(new Permission { PermType = Permission.Types.Type.Readwrite, RangeEnd = ByteString.CopyFrom(0) });
+            response.Perm.Add(
+                new Permission { PermType = Permission.Types.Type.Readwrite, RangeEnd = ByteString.CopyFrom(0) }
+            );
         else
             response.Perm.Add(identity.Table.PermissionsOf(request.Role));
         return response;
@@ -142,10 +183,17 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
     }
 
     /// <summary>Proposes the request with its secrets removed.</summary>
-    private async Task<T> ProposeAsync<T>(CommandKind kind, IMessage request, MessageParser<T> response, ServerCallContext context)
+    private async Task<T> ProposeAsync<T>(
+        CommandKind kind,
+        IMessage request,
+        MessageParser<T> response,
+        ServerCallContext context
+    )
         where T : IMessage<T>
     {
-        var reply = (await calls.ProposeAsync(GrpcCall.Of(context), kind, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        var reply = (
+            await calls.ProposeAsync(GrpcCall.Of(context), kind, request.ToByteArray()).ConfigureAwait(false)
+        ).OrThrow();
         return headers.Complete(response, reply.Revision, reply.Body);
     }
 

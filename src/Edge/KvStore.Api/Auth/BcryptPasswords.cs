@@ -7,9 +7,7 @@ namespace KvStore.Api;
 /// <summary>Hashes passwords with bcrypt, using BCrypt.Net-Next (docs/internals/adr/0010). As in etcd, the hashes begin with <c>$2a$</c>.</summary>
 public sealed partial class BcryptPasswords : IPasswordHashes
 {
-    private BcryptPasswords()
-    {
-    }
+    private BcryptPasswords() { }
 
     public static BcryptPasswords Instance { get; } = new();
 

@@ -12,7 +12,11 @@ namespace KvStore.Api;
 /// Identifies callers by their token, or without a token by their certificate. Authorization comes later. A write is authorized when it is
 /// applied, in order with the changes of users and roles. A read is authorized against the state that it reads.
 /// </summary>
-internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func<GrpcCall, ValueTask<Reply>> untilCurrent)
+internal sealed class CallerIdentity(
+    IKvNode node,
+    CallerSecurity security,
+    Func<GrpcCall, ValueTask<Reply>> untilCurrent
+)
 {
     private const string TokenHeader = "token";
 
@@ -68,10 +72,12 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
         TryIdentify(call, out var identity) ? new ValueTask<Identity>(identity) : IdentifyLaterAsync(call);
 
     /// <summary>Null if the caller has the root role or authentication is off.</summary>
-    public async ValueTask<EtcdError?> CheckRootAsync(GrpcCall call) => (await IdentifyAsync(call).ConfigureAwait(false)).CheckRoot();
+    public async ValueTask<EtcdError?> CheckRootAsync(GrpcCall call) =>
+        (await IdentifyAsync(call).ConfigureAwait(false)).CheckRoot();
 
     /// <summary>Null if the caller is any user or authentication is off.</summary>
-    public async ValueTask<EtcdError?> CheckKnownAsync(GrpcCall call) => (await IdentifyAsync(call).ConfigureAwait(false)).CheckKnown();
+    public async ValueTask<EtcdError?> CheckKnownAsync(GrpcCall call) =>
+        (await IdentifyAsync(call).ConfigureAwait(false)).CheckKnown();
 
     /// <summary>The user's name for a report, even if the call was refused before it was identified. Does not log invalid credentials.</summary>
     public string? UserOf(GrpcCall call)
@@ -85,7 +91,8 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
     }
 
     /// <summary>The common name; empty if there is none.</summary>
-    public string NameOf(X509Certificate2 certificate) => _names.GetValue(certificate, static known => CertificateNames.CommonName(known) ?? "");
+    public string NameOf(X509Certificate2 certificate) =>
+        _names.GetValue(certificate, static known => CertificateNames.CommonName(known) ?? "");
 
     private static Identity Refused(AuthTable table) => new(table, Caller.None, EtcdErrors.InvalidAuthToken);
 
@@ -99,7 +106,9 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
     private static string? TokenOf(GrpcCall call)
     {
         var header = call.Header(TokenHeader) ?? call.Header(AuthorizationHeader);
-        return header is not null && header.StartsWith(BearerPrefix, StringComparison.Ordinal) ? header[BearerPrefix.Length..] : header;
+        return header is not null && header.StartsWith(BearerPrefix, StringComparison.Ordinal)
+            ? header[BearerPrefix.Length..]
+            : header;
     }
 
     private Caller ByCertificate(GrpcCall call, AuthTable table)
@@ -112,7 +121,9 @@ internal sealed class CallerIdentity(IKvNode node, CallerSecurity security, Func
     }
 
     private string? CertifiedUser(GrpcCall call) =>
-        security.UsesCertificates && call.Header(GatewayHeader) is null && call.PeerCertificate is { } certificate ? NameOf(certificate) : null;
+        security.UsesCertificates && call.Header(GatewayHeader) is null && call.PeerCertificate is { } certificate
+            ? NameOf(certificate)
+            : null;
 }
 
 /// <summary>The caller and the auth state that identified it, or the error.</summary>

@@ -24,14 +24,21 @@ internal sealed class Ed25519 : AsymmetricAlgorithm
     public override void ImportPkcs8PrivateKey(ReadOnlySpan<byte> source, out int bytesRead)
     {
         var key = Pkcs8PrivateKeyInfo.Decode(source.ToArray(), out bytesRead);
-        Check(key.AlgorithmId, key.PrivateKeyBytes.Span.StartsWith(_seedHead) && key.PrivateKeyBytes.Length == _seedHead.Length + Ed25519PrivateKeyParameters.KeySize);
+        Check(
+            key.AlgorithmId,
+            key.PrivateKeyBytes.Span.StartsWith(_seedHead)
+                && key.PrivateKeyBytes.Length == _seedHead.Length + Ed25519PrivateKeyParameters.KeySize
+        );
         _private = new Ed25519PrivateKeyParameters(key.PrivateKeyBytes.Span[_seedHead.Length..]);
         _public = _private.GeneratePublicKey();
     }
 
     public override void ImportSubjectPublicKeyInfo(ReadOnlySpan<byte> source, out int bytesRead)
     {
-        var key = System.Security.Cryptography.X509Certificates.PublicKey.CreateFromSubjectPublicKeyInfo(source, out bytesRead);
+        var key = System.Security.Cryptography.X509Certificates.PublicKey.CreateFromSubjectPublicKeyInfo(
+            source,
+            out bytesRead
+        );
         Check(key.Oid, key.EncodedKeyValue.RawData.Length == Ed25519PublicKeyParameters.KeySize);
         _public = new Ed25519PublicKeyParameters(key.EncodedKeyValue.RawData);
     }
@@ -43,7 +50,8 @@ internal sealed class Ed25519 : AsymmetricAlgorithm
         return signature;
     }
 
-    public bool VerifyData(byte[] data, byte[] signature) => signature.Length == Signature.SignatureSize
+    public bool VerifyData(byte[] data, byte[] signature) =>
+        signature.Length == Signature.SignatureSize
         && _public!.Verify(Signature.Algorithm.Ed25519, ctx: null, data, signature);
 
     private static void Check(Oid algorithm, bool isOfRightSize)

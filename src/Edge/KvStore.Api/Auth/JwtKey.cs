@@ -58,9 +58,21 @@ public sealed class JwtKey : IDisposable
                     ? new JwtKey(method, canSign: true, privateKey, make: null)
                     : throw new ArgumentException("auth: missing key data");
             case "RS" or "PS":
-                return Load(method, publicKey, privateKey, static () => RSA.Create(), static key => key.ExportSubjectPublicKeyInfo());
+                return Load(
+                    method,
+                    publicKey,
+                    privateKey,
+                    static () => RSA.Create(),
+                    static key => key.ExportSubjectPublicKeyInfo()
+                );
             case "ES":
-                var loaded = Load(method, publicKey, privateKey, static () => ECDsa.Create(), static key => key.ExportSubjectPublicKeyInfo());
+                var loaded = Load(
+                    method,
+                    publicKey,
+                    privateKey,
+                    static () => ECDsa.Create(),
+                    static key => key.ExportSubjectPublicKeyInfo()
+                );
                 loaded.CheckCurve();
                 return loaded;
             default:
@@ -104,7 +116,13 @@ public sealed class JwtKey : IDisposable
             algorithm.Dispose();
     }
 
-    private static JwtKey Load<T>(string method, byte[]? publicKey, byte[]? privateKey, Func<T> create, Func<T, byte[]> exportPublic)
+    private static JwtKey Load<T>(
+        string method,
+        byte[]? publicKey,
+        byte[]? privateKey,
+        Func<T> create,
+        Func<T, byte[]> exportPublic
+    )
         where T : AsymmetricAlgorithm
     {
         var (pem, other) = privateKey is { Length: > 0 } ? (privateKey, publicKey) : (publicKey, null);
@@ -133,9 +151,15 @@ public sealed class JwtKey : IDisposable
     /// <summary>If a file contains only certificates, the key of the first one, as in etcd. Otherwise the text itself.</summary>
     private static string KeyText(byte[] pem)
     {
-        using var reader = new StreamReader(new MemoryStream(pem), Encoding.UTF8, detectEncodingFromByteOrderMarks: true);
+        using var reader = new StreamReader(
+            new MemoryStream(pem),
+            Encoding.UTF8,
+            detectEncodingFromByteOrderMarks: true
+        );
         var text = reader.ReadToEnd();
-        return !text.Contains(" KEY-----", StringComparison.Ordinal) && PemCertificates.Parse(text) is [var certificate, ..]
+        return
+            !text.Contains(" KEY-----", StringComparison.Ordinal)
+            && PemCertificates.Parse(text) is [var certificate, ..]
             ? PemEncoding.WriteString("PUBLIC KEY", certificate.PublicKey.ExportSubjectPublicKeyInfo())
             : text;
     }
@@ -144,18 +168,20 @@ public sealed class JwtKey : IDisposable
     private void CheckCurve()
     {
         var algorithm = Take();
-        var bits = Method == "ES512" ? 521 : int.Parse(Method.AsSpan(2), System.Globalization.CultureInfo.InvariantCulture);
+        var bits =
+            Method == "ES512" ? 521 : int.Parse(Method.AsSpan(2), System.Globalization.CultureInfo.InvariantCulture);
         if (algorithm.KeySize != bits)
             throw new ArgumentException($"auth: {Method} needs a key of {bits} bits");
         _spare.Add(algorithm);
     }
 
-    private byte[] Mac(byte[] data) => Method switch
-    {
-        "HS256" => HMACSHA256.HashData(_secret!, data),
-        "HS384" => HMACSHA384.HashData(_secret!, data),
-        _ => HMACSHA512.HashData(_secret!, data),
-    };
+    private byte[] Mac(byte[] data) =>
+        Method switch
+        {
+            "HS256" => HMACSHA256.HashData(_secret!, data),
+            "HS384" => HMACSHA384.HashData(_secret!, data),
+            _ => HMACSHA512.HashData(_secret!, data),
+        };
 
     private AsymmetricAlgorithm Take() => _spare.TryTake(out var algorithm) ? algorithm : _make!();
 }

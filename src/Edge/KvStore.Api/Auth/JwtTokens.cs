@@ -36,7 +36,12 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
         caller = default;
         var key = _key;
         var parts = token.Split('.');
-        if (parts.Length != 3 || !TryDecode(parts[0], out var header) || !TryDecode(parts[1], out var claims) || !TryDecode(parts[2], out var signature))
+        if (
+            parts.Length != 3
+            || !TryDecode(parts[0], out var header)
+            || !TryDecode(parts[1], out var claims)
+            || !TryDecode(parts[2], out var signature)
+        )
             return false;
         try
         {
@@ -88,7 +93,10 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
     public void Replace(JwtKey key)
     {
         if (key.Method != _method)
-            throw new ArgumentException($"auth: the new key is for {key.Method}, but the tokens use {_method}", nameof(key));
+            throw new ArgumentException(
+                $"auth: the new key is for {key.Method}, but the tokens use {_method}",
+                nameof(key)
+            );
         _key = key;
     }
 
@@ -100,7 +108,12 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
         caller = default;
         if (claims.ValueKind != JsonValueKind.Object || !IsText(claims, "username", out var user))
             return false;
-        if (!claims.TryGetProperty("revision", out var number) || !TryReadNumber(number, out var revision) || revision < 1 || revision >= ulong.MaxValue)
+        if (
+            !claims.TryGetProperty("revision", out var number)
+            || !TryReadNumber(number, out var revision)
+            || revision < 1
+            || revision >= ulong.MaxValue
+        )
             return false;
         var now = _time.GetUtcNow().ToUnixTimeMilliseconds() / 1000.0;
         if (claims.TryGetProperty("exp", out var end) && !(TryReadNumber(end, out var expires) && now < expires))
@@ -114,7 +127,11 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
     private static bool IsText(JsonElement element, string name, out string text)
     {
         text = "";
-        if (element.ValueKind != JsonValueKind.Object || !element.TryGetProperty(name, out var value) || value.ValueKind != JsonValueKind.String)
+        if (
+            element.ValueKind != JsonValueKind.Object
+            || !element.TryGetProperty(name, out var value)
+            || value.ValueKind != JsonValueKind.String
+        )
             return false;
         text = value.GetString()!;
         return true;

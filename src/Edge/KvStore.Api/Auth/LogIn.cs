@@ -60,8 +60,11 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
         if (request.Password.Length == 0)
             return Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed);
         var hash = Encoding.UTF8.GetString(user.PasswordHash.Span);
-        var (error, matches) = await passwords.MatchesAsync(request.Password, hash, call.CancellationToken).ConfigureAwait(false);
-        return error ?? (matches ? null : Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed));
+        var (error, matches) = await passwords
+            .MatchesAsync(request.Password, hash, call.CancellationToken)
+            .ConfigureAwait(false);
+        return error
+            ?? (matches ? null : Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed));
     }
 
     private EtcdError Refused(string user, AuthRefusalReason reason, EtcdError error)
@@ -74,13 +77,19 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
     {
         if (_security.Tokens.AreAssignedByTheLog)
         {
-            var grant = new TokenGrant { User = user, TokenPrefix = RandomNumberGenerator.GetString(TokenLetters, TokenPrefixLength) };
+            var grant = new TokenGrant
+            {
+                User = user,
+                TokenPrefix = RandomNumberGenerator.GetString(TokenLetters, TokenPrefixLength),
+            };
             return calls.ProposeForNobodyAsync(call, CommandKind.Authenticate, grant.ToByteArray());
         }
 
         var token = _security.Tokens.Sign(user, table.Revision);
-        return ValueTask.FromResult(token is null
-            ? new Reply { Error = EtcdErrors.VerifyOnly }
-            : new Reply { Body = new AuthenticateResponse { Token = token }.ToByteArray() });
+        return ValueTask.FromResult(
+            token is null
+                ? new Reply { Error = EtcdErrors.VerifyOnly }
+                : new Reply { Body = new AuthenticateResponse { Token = token }.ToByteArray() }
+        );
     }
 }

@@ -23,22 +23,37 @@ internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refus
         return bytes < security.PasswordBytesMin ? EtcdErrors.PasswordTooShort : null;
     }
 
-    public async ValueTask<(EtcdError? Error, string Hash)> HashAsync(string password, CancellationToken cancellationToken)
+    public async ValueTask<(EtcdError? Error, string Hash)> HashAsync(
+        string password,
+        CancellationToken cancellationToken
+    )
     {
-        var (error, hash) = await RunAsync(() => security.Passwords.Hash(password, security.BcryptCost), cancellationToken).ConfigureAwait(false);
+        var (error, hash) = await RunAsync(
+                () => security.Passwords.Hash(password, security.BcryptCost),
+                cancellationToken
+            )
+            .ConfigureAwait(false);
         return (error, hash ?? "");
     }
 
-    public async ValueTask<(EtcdError? Error, bool Matches)> MatchesAsync(string password, string hash, CancellationToken cancellationToken)
+    public async ValueTask<(EtcdError? Error, bool Matches)> MatchesAsync(
+        string password,
+        string hash,
+        CancellationToken cancellationToken
+    )
     {
         if (password.Contains('\0', StringComparison.Ordinal))
             return (null, false);
-        return await RunAsync(() => security.Passwords.Matches(password, hash), cancellationToken).ConfigureAwait(false);
+        return await RunAsync(() => security.Passwords.Matches(password, hash), cancellationToken)
+            .ConfigureAwait(false);
     }
 
     public void Dispose() => _places.Dispose();
 
-    private async ValueTask<(EtcdError? Error, T? Result)> RunAsync<T>(Func<T> work, CancellationToken cancellationToken)
+    private async ValueTask<(EtcdError? Error, T? Result)> RunAsync<T>(
+        Func<T> work,
+        CancellationToken cancellationToken
+    )
     {
         if (Interlocked.Increment(ref _waiting) > security.PasswordsWaitingMax + security.PasswordsAtOnceMax)
         {

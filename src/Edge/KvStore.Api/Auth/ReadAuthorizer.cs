@@ -15,7 +15,9 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
     public ValueTask<ReadAuthorization> PermitAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
         var table = identities.Table;
-        return table.IsEnabled ? AuthorizeAsync(call, kind, request) : new ValueTask<ReadAuthorization>(new ReadAuthorization(table, Error: null));
+        return table.IsEnabled
+            ? AuthorizeAsync(call, kind, request)
+            : new ValueTask<ReadAuthorization>(new ReadAuthorization(table, Error: null));
     }
 
     /// <summary>Whether the auth state of the authorization is still current, so that the data can be returned.</summary>
@@ -25,17 +27,29 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
     /// Whether users or roles changed during an authorized read. As in etcd, the caller must then repeat it. If authentication was only now
     /// enabled, nothing had been authorized yet, so the result is false and the read is authorized now.
     /// </summary>
-    public bool IsOutdated(in ReadAuthorization authorization) => authorization.Table.IsEnabled && !IsCurrent(authorization);
+    public bool IsOutdated(in ReadAuthorization authorization) =>
+        authorization.Table.IsEnabled && !IsCurrent(authorization);
 
     /// <summary>For a read that returns several parts: null if the latest part may be returned, too.</summary>
-    public async ValueTask<EtcdError?> StillPermitsAsync(GrpcCall call, ReadAuthorization authorization, ReadKind kind, ReadOnlyMemory<byte> request)
+    public async ValueTask<EtcdError?> StillPermitsAsync(
+        GrpcCall call,
+        ReadAuthorization authorization,
+        ReadKind kind,
+        ReadOnlyMemory<byte> request
+    )
     {
         if (IsCurrent(authorization))
             return null;
-        return IsOutdated(authorization) ? EtcdErrors.AuthOldRevision : (await PermitAsync(call, kind, request).ConfigureAwait(false)).Error;
+        return IsOutdated(authorization)
+            ? EtcdErrors.AuthOldRevision
+            : (await PermitAsync(call, kind, request).ConfigureAwait(false)).Error;
     }
 
-    private async ValueTask<ReadAuthorization> AuthorizeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
+    private async ValueTask<ReadAuthorization> AuthorizeAsync(
+        GrpcCall call,
+        ReadKind kind,
+        ReadOnlyMemory<byte> request
+    )
     {
         var identity = await identities.IdentifyAsync(call).ConfigureAwait(false);
         return new ReadAuthorization(identity.Table, identity.Error ?? Authorize(identity, kind, request));
@@ -43,9 +57,14 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
 
     private static EtcdError? Authorize(in Identity identity, ReadKind kind, ReadOnlyMemory<byte> request)
     {
-        var refused = kind == ReadKind.Range
-            ? RangeFields.TryRead(request.Span, out var range) ? identity.Access.Check(range) : EtcdErrors.MalformedRequest
-            : TxnFields.TryRead(request.Span, out var txn) ? identity.Access.Check(txn, leases: null) : EtcdErrors.MalformedRequest;
+        var refused =
+            kind == ReadKind.Range
+                ? RangeFields.TryRead(request.Span, out var range)
+                    ? identity.Access.Check(range)
+                    : EtcdErrors.MalformedRequest
+                : TxnFields.TryRead(request.Span, out var txn)
+                    ? identity.Access.Check(txn, leases: null)
+                    : EtcdErrors.MalformedRequest;
         if (refused is not null || identity.Caller.IsNone)
             return refused;
         // The token was signed by a member that has newer users and roles, so this member cannot authorize the read yet.

@@ -43,7 +43,12 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
         if (_tokens.Count >= _countMax)
             RemoveOldest();
         // The timer starts with the first token, because most members never have one.
-        _sweep ??= _time.CreateTimer(static tokens => ((SimpleTokens)tokens!).RemoveExpired(), this, SweepInterval, SweepInterval);
+        _sweep ??= _time.CreateTimer(
+            static tokens => ((SimpleTokens)tokens!).RemoveExpired(),
+            this,
+            SweepInterval,
+            SweepInterval
+        );
         _tokens[token] = new Token(user) { UsedAt = _time.GetTimestamp() };
     }
 
@@ -72,7 +77,12 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
     public bool TryGetIndex(string token, out LogIndex index)
     {
         var dot = token.IndexOf('.', StringComparison.Ordinal);
-        var read = ulong.TryParse(token.AsSpan(dot + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number);
+        var read = ulong.TryParse(
+            token.AsSpan(dot + 1),
+            NumberStyles.None,
+            CultureInfo.InvariantCulture,
+            out var number
+        );
         index = new LogIndex(number);
         return dot >= 0 && read;
     }
@@ -93,7 +103,11 @@ public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
 
     private void RemoveOldest()
     {
-        var oldest = _tokens.OrderBy(static entry => entry.Value.UsedAt).Take(1 + (_countMax / EvictedShare)).Select(static entry => entry.Key).ToList();
+        var oldest = _tokens
+            .OrderBy(static entry => entry.Value.UsedAt)
+            .Take(1 + (_countMax / EvictedShare))
+            .Select(static entry => entry.Key)
+            .ToList();
         foreach (var token in oldest)
             _tokens.TryRemove(token, out _);
     }

@@ -13,13 +13,17 @@ internal sealed class CallerServices(GrpcCall call)
     /// <summary>Cancelled when the caller disconnects or its deadline passes.</summary>
     public CancellationToken Caller => call.CancellationToken;
 
-    public Task<TxnResponse> TxnAsync(TxnRequest request) => ChangeAsync(services => new KV.KVClient(services).TxnAsync(request));
+    public Task<TxnResponse> TxnAsync(TxnRequest request) =>
+        ChangeAsync(services => new KV.KVClient(services).TxnAsync(request));
 
-    public Task<RangeResponse> RangeAsync(RangeRequest request) => AskAsync(services => new KV.KVClient(services).RangeAsync(request));
+    public Task<RangeResponse> RangeAsync(RangeRequest request) =>
+        AskAsync(services => new KV.KVClient(services).RangeAsync(request));
 
-    public Task<DeleteRangeResponse> DeleteAsync(DeleteRangeRequest request) => ChangeAsync(services => new KV.KVClient(services).DeleteRangeAsync(request));
+    public Task<DeleteRangeResponse> DeleteAsync(DeleteRangeRequest request) =>
+        ChangeAsync(services => new KV.KVClient(services).DeleteRangeAsync(request));
 
-    public Task<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request) => ChangeAsync(services => new Protocol.Etcd.Lease.LeaseClient(services).LeaseGrantAsync(request));
+    public Task<LeaseGrantResponse> GrantAsync(LeaseGrantRequest request) =>
+        ChangeAsync(services => new Protocol.Etcd.Lease.LeaseClient(services).LeaseGrantAsync(request));
 
     /// <summary>
     /// The answers of one watcher, without the confirmation that it was created. Ends when the watcher is cancelled; the last answer says
@@ -84,6 +88,13 @@ internal sealed class CallerServices(GrpcCall call)
     /// etcd's lock and election use its client library, whose errors have a text but no code. So clients get "unknown" with that text. A
     /// stopping server returns its real code, because the call may be repeated at another member.
     /// </summary>
-    private static RpcException Refusal(in Status status) => new(new Status(
-        status.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled or StatusCode.DeadlineExceeded ? status.StatusCode : StatusCode.Unknown, status.Detail));
+    private static RpcException Refusal(in Status status) =>
+        new(
+            new Status(
+                status.StatusCode is StatusCode.Unavailable or StatusCode.Cancelled or StatusCode.DeadlineExceeded
+                    ? status.StatusCode
+                    : StatusCode.Unknown,
+                status.Detail
+            )
+        );
 }

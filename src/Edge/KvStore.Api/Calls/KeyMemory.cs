@@ -39,10 +39,19 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
         {
             var applied = node.Applied;
             var used = UsedBy(applied);
-            var all = Math.Max((double)used / options.KeyBytesMax, (double)(used + WholeDeletionBytes(applied)) / options.WholeDeletionBytesMax);
+            var all = Math.Max(
+                (double)used / options.KeyBytesMax,
+                (double)(used + WholeDeletionBytes(applied)) / options.WholeDeletionBytesMax
+            );
             // An expiry cannot be refused, so the largest lease must always be a deletion that this member would accept.
             double lease = DeletionPerLeaseByte * applied.LargestLeaseBytes;
-            return Math.Max(all, Math.Min((used + lease) / options.DeletionBytesMax, lease / (options.DeletionBytesMax / SmallestDeletionShare)));
+            return Math.Max(
+                all,
+                Math.Min(
+                    (used + lease) / options.DeletionBytesMax,
+                    lease / (options.DeletionBytesMax / SmallestDeletionShare)
+                )
+            );
         }
     }
 
@@ -65,7 +74,8 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
         return BytesOf(view, txn, free) > free ? KvStoreErrors.DeletionBeyondMemory : null;
     }
 
-    private static long UsedBy(AppliedStatus applied) => Math.Max(applied.Index.UsedBytes, applied.Index.AllocatedBytes / 2) + applied.LeaseBytes;
+    private static long UsedBy(AppliedStatus applied) =>
+        Math.Max(applied.Index.UsedBytes, applied.Index.AllocatedBytes / 2) + applied.LeaseBytes;
 
     private static long WholeDeletionBytes(AppliedStatus applied) =>
         (DeletedKeyBytes * applied.Index.LiveKeys) + (CopiesOfDeletedKey * applied.Index.KeyBytes);
@@ -81,7 +91,7 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
     private static long BytesOf(MvccView view, in DeleteRangeFields delete, long bytesMax)
     {
         long bytes = 0;
-        for (var cursor = view.Seek(delete.Key, delete.End, Revision.Zero); bytes <= bytesMax && cursor.MoveNext();)
+        for (var cursor = view.Seek(delete.Key, delete.End, Revision.Zero); bytes <= bytesMax && cursor.MoveNext(); )
             bytes += DeletedKeyBytes + ((long)CopiesOfDeletedKey * cursor.Key.Length);
         return bytes;
     }
@@ -96,7 +106,11 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
         {
             if (!OpFields.TryRead(encoded, out var op))
                 continue;
-            if (op.Kind == OpKind.DeleteRange && DeleteRangeFields.TryRead(op.Request, out var delete) && !delete.End.IsEmpty)
+            if (
+                op.Kind == OpKind.DeleteRange
+                && DeleteRangeFields.TryRead(op.Request, out var delete)
+                && !delete.End.IsEmpty
+            )
                 bytes += BytesOf(view, delete, bytesMax - bytes);
             else if (op.Kind == OpKind.Txn && TxnFields.TryRead(op.Request, out var nested))
                 bytes += BytesOf(view, nested, bytesMax - bytes);

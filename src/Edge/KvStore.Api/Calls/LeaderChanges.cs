@@ -23,7 +23,12 @@ internal sealed class LeaderChanges : IDisposable
     public LeaderChanges(IKvNode node, TimeProvider time)
     {
         _node = node;
-        _timer = time.CreateTimer(static changes => ((LeaderChanges)changes!).Look(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = time.CreateTimer(
+            static changes => ((LeaderChanges)changes!).Look(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
     }
 
     /// <summary>True if a leader is known, and it is a later one than that of <paramref name="asked"/>.</summary>

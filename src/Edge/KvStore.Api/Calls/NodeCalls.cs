@@ -27,7 +27,14 @@ public sealed class NodeCalls
     private readonly StoreMerges _merges;
     private int _sweepWaiters;
 
-    public NodeCalls(IKvNode node, PendingCalls calls, RequestIds ids, IPeerCalls peers, ApiOptions options, CallerSecurity security)
+    public NodeCalls(
+        IKvNode node,
+        PendingCalls calls,
+        RequestIds ids,
+        IPeerCalls peers,
+        ApiOptions options,
+        CallerSecurity security
+    )
     {
         _node = node;
         _calls = calls;
@@ -81,8 +88,13 @@ public sealed class NodeCalls
         call?.MayHaveEffect = true;
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: true);
         _proposals.Propose(new Proposal(id, command.WrittenMemory));
-        var isPhysical = kind == CommandKind.Compaction && CompactionFields.TryRead(request, out var compaction) && compaction.IsPhysical;
-        return isPhysical && call is not null ? AwaitSweepAsync(call, id, reply) : Await(call, id, reply, mayBeProlonged: kind == CommandKind.Compaction);
+        var isPhysical =
+            kind == CommandKind.Compaction
+            && CompactionFields.TryRead(request, out var compaction)
+            && compaction.IsPhysical;
+        return isPhysical && call is not null
+            ? AwaitSweepAsync(call, id, reply)
+            : Await(call, id, reply, mayBeProlonged: kind == CommandKind.Compaction);
     }
 
     private static ReadOnlySpan<byte> Encode(in Caller caller)
@@ -107,7 +119,9 @@ public sealed class NodeCalls
         var reply = _calls.Begin(id, (EtcdCall?)call, isCommand: false);
         if (!_node.TryAsk(id, request))
             _calls.Fail(id, Overload.Inbox.Error);
-        return request is NodeRequest.AwaitSweepRequest ? AwaitSweepAsync(call, id, reply) : Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv);
+        return request is NodeRequest.AwaitSweepRequest
+            ? AwaitSweepAsync(call, id, reply)
+            : Await(call, id, reply, mayBeProlonged: request is NodeRequest.HashKv);
     }
 
     /// <summary>As <see cref="AskAsync(GrpcCall, NodeRequest)"/>, for a caller that is no client.</summary>
@@ -156,7 +170,9 @@ public sealed class NodeCalls
     private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply, bool mayBeProlonged)
     {
         // To observe the caller's cancellation costs a registration. A call without a deadline saves it if the server's time limit applies.
-        return call is null || (call.Timeout is null && !mayBeProlonged) ? reply : AwaitUnlessCanceledAsync(call, id, reply);
+        return call is null || (call.Timeout is null && !mayBeProlonged)
+            ? reply
+            : AwaitUnlessCanceledAsync(call, id, reply);
     }
 
     private async ValueTask<Reply> AwaitUnlessCanceledAsync(GrpcCall call, RequestId id, ValueTask<Reply> reply)
@@ -168,7 +184,8 @@ public sealed class NodeCalls
                 var isExpired = call.RemainingTime == TimeSpan.Zero;
                 calls.Fail(id, isExpired ? EtcdErrors.CallerDeadlineExceeded : EtcdErrors.CallerCanceled);
             },
-            (_calls, call, id));
+            (_calls, call, id)
+        );
         await using (registration.ConfigureAwait(false))
         {
             return await reply.ConfigureAwait(false);

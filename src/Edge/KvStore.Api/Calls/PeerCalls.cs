@@ -17,7 +17,14 @@ public sealed class PeerCalls
     private readonly ClusterProgress _progress;
     private readonly NonVoterGuard _guard;
 
-    internal PeerCalls(LeaderCalls leader, LeaderLeases leases, StateAnswers hashes, PromotionCalls promotion, ClusterProgress progress, NonVoterGuard guard)
+    internal PeerCalls(
+        LeaderCalls leader,
+        LeaderLeases leases,
+        StateAnswers hashes,
+        PromotionCalls promotion,
+        ClusterProgress progress,
+        NonVoterGuard guard
+    )
     {
         _leader = leader;
         _leases = leases;
@@ -30,23 +37,40 @@ public sealed class PeerCalls
     /// <summary>The names of the calls that this type answers.</summary>
     public static IReadOnlyList<string> Methods { get; } =
     [
-        LeaderLeases.KeepAliveMethod, LeaderLeases.KeepAlivesMethod, LeaderLeases.TimeToLiveMethod, PromotionCalls.Method,
-        ClusterProgress.Method, LimitService.SupportMethod, LimitService.ByteRateSupportMethod,
-        StateAnswers.KeysMethod, StateAnswers.StateMethod, StateAnswers.RecordsMethod, NonVoterGuard.DiffersMethod,
+        LeaderLeases.KeepAliveMethod,
+        LeaderLeases.KeepAlivesMethod,
+        LeaderLeases.TimeToLiveMethod,
+        PromotionCalls.Method,
+        ClusterProgress.Method,
+        LimitService.SupportMethod,
+        LimitService.ByteRateSupportMethod,
+        StateAnswers.KeysMethod,
+        StateAnswers.StateMethod,
+        StateAnswers.RecordsMethod,
+        NonVoterGuard.DiffersMethod,
     ];
 
     /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
-    public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(string method, ReadOnlyMemory<byte> request, CancellationToken cancellationToken = default)
+    public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(
+        string method,
+        ReadOnlyMemory<byte> request,
+        CancellationToken cancellationToken = default
+    )
     {
         var reply = method switch
         {
             LeaderLeases.KeepAliveMethod or LeaderLeases.KeepAlivesMethod or LeaderLeases.TimeToLiveMethod =>
                 await _leader.AnswerAsync(() => _leases.AnswerAsync(method, request)).ConfigureAwait(false),
             // A promotion that is under way may succeed under the next leader, so its answer is awaited.
-            PromotionCalls.Method => await _promotion.AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span)).ConfigureAwait(false),
-            ClusterProgress.Method => await _leader.AnswerAsync(() => _progress.AnswerAsync(request)).ConfigureAwait(false),
-            StateAnswers.KeysMethod or StateAnswers.StateMethod or StateAnswers.RecordsMethod =>
-                await _hashes.AnswerAsync(method, request, cancellationToken).ConfigureAwait(false),
+            PromotionCalls.Method => await _promotion
+                .AnswerAsync(MemberPromoteRequest.Parser.ParseFrom(request.Span))
+                .ConfigureAwait(false),
+            ClusterProgress.Method => await _leader
+                .AnswerAsync(() => _progress.AnswerAsync(request))
+                .ConfigureAwait(false),
+            StateAnswers.KeysMethod or StateAnswers.StateMethod or StateAnswers.RecordsMethod => await _hashes
+                .AnswerAsync(method, request, cancellationToken)
+                .ConfigureAwait(false),
             NonVoterGuard.DiffersMethod => _guard.AnswerDiffers(),
             LimitService.SupportMethod or LimitService.ByteRateSupportMethod => new Reply(),
             _ => throw new GrpcException(StatusCode.Unimplemented, $"unknown peer call {method}"),
@@ -67,7 +91,13 @@ public interface IPeerCalls
     /// Sends one request and returns its answer. Throws <see cref="KvStore.Grpc.GrpcException"/> if the member refuses, cannot be reached,
     /// or takes too long.
     /// </summary>
-    ValueTask<ReadOnlyMemory<byte>> CallAsync(MemberId to, string method, ReadOnlyMemory<byte> request, TimeSpan timeout, CancellationToken cancellationToken);
+    ValueTask<ReadOnlyMemory<byte>> CallAsync(
+        MemberId to,
+        string method,
+        ReadOnlyMemory<byte> request,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    );
 
     /// <summary>How long the connection to the member has lasted; null if there is none.</summary>
     TimeSpan? ConnectedFor(MemberId member);

@@ -30,7 +30,12 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         Stages = options.Top.BufferBytes > 0 ? new StageClock(options.Time) : null;
         for (var i = 0; i < Stripes; i++)
             _stripes[i] = new Stripe();
-        _sweep = options.Time.CreateTimer(static table => ((PendingCalls)table!).Expire(), this, options.SweepInterval, options.SweepInterval);
+        _sweep = options.Time.CreateTimer(
+            static table => ((PendingCalls)table!).Expire(),
+            this,
+            options.SweepInterval,
+            options.SweepInterval
+        );
     }
 
     /// <summary>
@@ -54,7 +59,11 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     {
         var now = _options.Time.GetTimestamp();
         var limit = (_options.RequestTimeout + _options.TimeoutSlack).TotalSeconds;
-        var call = new PendingCall(request, now, now + (long)(limit * _options.Time.TimestampFrequency)) { Marked = marked, IsCommand = isCommand };
+        var call = new PendingCall(request, now, now + (long)(limit * _options.Time.TimestampFrequency))
+        {
+            Marked = marked,
+            IsCommand = isCommand,
+        };
         StripeOf(request).Add(call);
         return call.Reply;
     }
@@ -163,10 +172,15 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
         public long ResponseBytesFree(RequestId request)
         {
             lock (_lock)
-                return _calls.TryGetValue(request, out var call) ? call.Marked?.CommandAnswerBytesFree ?? long.MaxValue : 0;
+                return _calls.TryGetValue(request, out var call)
+                    ? call.Marked?.CommandAnswerBytesFree ?? long.MaxValue
+                    : 0;
         }
 
-        public bool TryRemove(RequestId request, [System.Diagnostics.CodeAnalysis.MaybeNullWhen(false)] out PendingCall call)
+        public bool TryRemove(
+            RequestId request,
+            [System.Diagnostics.CodeAnalysis.MaybeNullWhen(false)] out PendingCall call
+        )
         {
             lock (_lock)
                 return _calls.Remove(request, out call);
@@ -237,6 +251,10 @@ internal sealed class PendingCall(RequestId request, long started, long deadline
 
     public ValueTaskSourceStatus GetStatus(short token) => _source.GetStatus(token);
 
-    public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
-        _source.OnCompleted(continuation, state, token, flags);
+    public void OnCompleted(
+        Action<object?> continuation,
+        object? state,
+        short token,
+        ValueTaskSourceOnCompletedFlags flags
+    ) => _source.OnCompleted(continuation, state, token, flags);
 }

@@ -15,7 +15,12 @@ namespace KvStore.Api;
 /// <param name="calls">Gets the refusal if the node is overloaded.</param>
 /// <param name="waitingWork">How many work items wait for a thread.</param>
 /// <param name="queueLast">Runs a work item after those that wait.</param>
-internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long> waitingWork, Action<IThreadPoolWorkItem> queueLast) : IThreadPoolWorkItem
+internal sealed class ProposalGroups(
+    IKvNode node,
+    PendingCalls calls,
+    Func<long> waitingWork,
+    Action<IThreadPoolWorkItem> queueLast
+) : IThreadPoolWorkItem
 {
     /// <summary>An estimate: fewer work items are probably those of the call's own connection, which bring no further commands.</summary>
     public const int WaitingWorkMin = 4;
@@ -37,9 +42,12 @@ internal sealed class ProposalGroups(IKvNode node, PendingCalls calls, Func<long
 
     /// <summary>Uses .NET's thread pool, whose global queue is where Kestrel's requests wait.</summary>
     public ProposalGroups(IKvNode node, PendingCalls calls)
-        : this(node, calls, static () => ThreadPool.PendingWorkItemCount, static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false))
-    {
-    }
+        : this(
+            node,
+            calls,
+            static () => ThreadPool.PendingWorkItemCount,
+            static work => ThreadPool.UnsafeQueueUserWorkItem(work, preferLocal: false)
+        ) { }
 
     /// <summary>The proposal's call must already be pending.</summary>
     public void Propose(in Proposal proposal)

@@ -21,7 +21,8 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
     /// <summary>As etcd reports it: negative for no quota.</summary>
     public long LimitBytes => _quota.LimitBytes;
 
-    public bool Allows(long costBytes) => _quota.Allows(node.Applied.DatabaseBytes, costBytes) && (costBytes == 0 || !Keys.IsFull);
+    public bool Allows(long costBytes) =>
+        _quota.Allows(node.Applied.DatabaseBytes, costBytes) && (costBytes == 0 || !Keys.IsFull);
 
     /// <summary>Raises the alarm if the keys do not fit, because other members may have more memory and go on writing. One thread.</summary>
     public void OnTick()

@@ -66,7 +66,8 @@ public sealed class ResponseHeaders(IKvNode node)
     }
 
     /// <summary>An answer from an encoded response body, with the header added.</summary>
-    public EncodedAnswer Answer(Revision revision, ReadOnlyMemory<byte> body) => new() { Head = Encoded(revision), Body = body };
+    public EncodedAnswer Answer(Revision revision, ReadOnlyMemory<byte> body) =>
+        new() { Head = Encoded(revision), Body = body };
 
     /// <summary>The encoded header field.</summary>
     public ReadOnlyMemory<byte> Encoded(Revision revision)

@@ -14,9 +14,11 @@ internal static class StatusConversion
     public static GrpcStatus ToStatus(this EtcdError? error) =>
         error is null ? GrpcStatus.OK : new GrpcStatus((Grpc.StatusCode)(int)error.Code, error.Text);
 
-    public static GrpcStatus ToStatus(this Status status) => new((Grpc.StatusCode)(int)status.StatusCode, status.Detail);
+    public static GrpcStatus ToStatus(this Status status) =>
+        new((Grpc.StatusCode)(int)status.StatusCode, status.Detail);
 
-    public static Status ToPackageStatus(this EtcdError error) => new((global::Grpc.Core.StatusCode)(int)error.Code, error.Text);
+    public static Status ToPackageStatus(this EtcdError error) =>
+        new((global::Grpc.Core.StatusCode)(int)error.Code, error.Text);
 
     public static EtcdError ToError(this GrpcStatus status) => new((GrpcCode)(int)status.Code, status.Message);
 }

@@ -20,7 +20,12 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
             _waiting.Add(id);
             if (_isRunning)
                 return;
-            _ = Task.Factory.StartNew(Run, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            _ = Task.Factory.StartNew(
+                Run,
+                CancellationToken.None,
+                TaskCreationOptions.LongRunning,
+                TaskScheduler.Default
+            );
             _isRunning = true;
         }
     }

@@ -14,15 +14,27 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
     public const string Method = "member/progress";
 
     /// <summary>A ProgressResponse without its header, or the error. The caller must be authorized already.</summary>
-    public ValueTask<Reply> AskAsync(CancellationToken cancellationToken) => leader.AskAsync(Method, question: false, Encode, AnswerAsync, cancellationToken);
+    public ValueTask<Reply> AskAsync(CancellationToken cancellationToken) =>
+        leader.AskAsync(Method, question: false, Encode, AnswerAsync, cancellationToken);
 
     /// <summary>
     /// The members that answer the leader at this moment, or the error. If a member does not answer, this takes up to an election timeout.
     /// </summary>
-    public async ValueTask<(IReadOnlySet<MemberId> Members, EtcdError? Error)> CallRollAsync(CancellationToken cancellationToken)
+    public async ValueTask<(IReadOnlySet<MemberId> Members, EtcdError? Error)> CallRollAsync(
+        CancellationToken cancellationToken
+    )
     {
-        var asked = await leader.AskAsync(Method, question: true, Encode, AnswerAsync, cancellationToken).ConfigureAwait(false);
-        return (ProgressResponse.Parser.ParseFrom(asked.Body.Span).Members.Where(static one => one.Active).Select(static one => new MemberId(one.Member.ID)).ToHashSet(), asked.Error);
+        var asked = await leader
+            .AskAsync(Method, question: true, Encode, AnswerAsync, cancellationToken)
+            .ConfigureAwait(false);
+        return (
+            ProgressResponse
+                .Parser.ParseFrom(asked.Body.Span)
+                .Members.Where(static one => one.Active)
+                .Select(static one => new MemberId(one.Member.ID))
+                .ToHashSet(),
+            asked.Error
+        );
     }
 
     public ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request) => AnswerAsync(!request.IsEmpty);
@@ -51,20 +63,28 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
         {
             var peer = status.Peers.FirstOrDefault(other => other.Member == info.Id);
             var behind = status.CatchingUp.FirstOrDefault(report => report.Member == info.Id);
-            response.Members.Add(Of(info, peer, behind, isActive: info.Id == status.Self || (roll?.Answering.Contains(info.Id) ?? peer.RecentlyActive)));
+            response.Members.Add(
+                Of(
+                    info,
+                    peer,
+                    behind,
+                    isActive: info.Id == status.Self || (roll?.Answering.Contains(info.Id) ?? peer.RecentlyActive)
+                )
+            );
         }
 
         return new Reply { Body = response.ToByteArray() };
     }
 
-    private static MemberProgress Of(Member info, in PeerStatus peer, CatchUp? behind, bool isActive) => new()
-    {
-        Member = info.ToMessage(),
-        AutoPromote = info.AutoPromote,
-        Replaces = info.Replaces.Value,
-        Changing = info.Stage != MemberStage.Settled,
-        Active = isActive,
-        MatchIndex = peer.Match.Value,
-        CatchingUp = behind is null ? "" : CatchUpLine.Of(behind).ToString(),
-    };
+    private static MemberProgress Of(Member info, in PeerStatus peer, CatchUp? behind, bool isActive) =>
+        new()
+        {
+            Member = info.ToMessage(),
+            AutoPromote = info.AutoPromote,
+            Replaces = info.Replaces.Value,
+            Changing = info.Stage != MemberStage.Settled,
+            Active = isActive,
+            MatchIndex = peer.Match.Value,
+            CatchingUp = behind is null ? "" : CatchUpLine.Of(behind).ToString(),
+        };
 }

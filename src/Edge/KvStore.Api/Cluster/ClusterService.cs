@@ -13,8 +13,14 @@ using static KvStore.Protocol.Etcd.Cluster;
 namespace KvStore.Api;
 
 /// <summary>The Cluster service. As in etcd, its response headers have revision zero.</summary>
-internal sealed class ClusterService(IKvNode node, NodeCalls calls, PromotionCalls promotion, MembershipProposals proposals, ResponseHeaders headers, ServiceMeasures measures)
-    : ClusterBase
+internal sealed class ClusterService(
+    IKvNode node,
+    NodeCalls calls,
+    PromotionCalls promotion,
+    MembershipProposals proposals,
+    ResponseHeaders headers,
+    ServiceMeasures measures
+) : ClusterBase
 {
     public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
     {
@@ -39,25 +45,37 @@ internal sealed class ClusterService(IKvNode node, NodeCalls calls, PromotionCal
         return headers.Complete(MemberAddResponse.Parser, Revision.Zero, reply.Body);
     }
 
-    public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
+    public override async Task<MemberRemoveResponse> MemberRemove(
+        MemberRemoveRequest request,
+        ServerCallContext context
+    )
     {
         await CheckRootAsync(context).ConfigureAwait(false);
-        var reply = await ChangeAsync(MembershipRequestKind.Remove, new MemberId(request.ID), [], context).ConfigureAwait(false);
+        var reply = await ChangeAsync(MembershipRequestKind.Remove, new MemberId(request.ID), [], context)
+            .ConfigureAwait(false);
         return headers.Complete(MemberRemoveResponse.Parser, Revision.Zero, reply.Body);
     }
 
-    public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
+    public override async Task<MemberUpdateResponse> MemberUpdate(
+        MemberUpdateRequest request,
+        ServerCallContext context
+    )
     {
         await CheckRootAsync(context).ConfigureAwait(false);
         var id = new MemberId(request.ID);
         // As in etcd, the caller and the member are checked before the addresses.
         if (!PeerUrls.TryRead(request.PeerURLs, out var urls))
-            throw (node.Status.Members.Any(known => known.Id == id) ? EtcdErrors.MemberBadUrls : EtcdErrors.MemberNotFound).ToException();
+            throw (
+                node.Status.Members.Any(known => known.Id == id) ? EtcdErrors.MemberBadUrls : EtcdErrors.MemberNotFound
+            ).ToException();
         var reply = await ChangeAsync(MembershipRequestKind.Update, id, urls, context).ConfigureAwait(false);
         return headers.Complete(MemberUpdateResponse.Parser, Revision.Zero, reply.Body);
     }
 
-    public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
+    public override async Task<MemberPromoteResponse> MemberPromote(
+        MemberPromoteRequest request,
+        ServerCallContext context
+    )
     {
         await CheckRootAsync(context).ConfigureAwait(false);
         var reply = await promotion.PromoteAsync(request, context.CancellationToken).ConfigureAwait(false);
@@ -70,9 +88,19 @@ internal sealed class ClusterService(IKvNode node, NodeCalls calls, PromotionCal
         (await calls.Identity.CheckRootAsync(GrpcCall.Of(context)).ConfigureAwait(false)).ThrowIfRefused();
 
     /// <summary>Proposes the change. The reply contains the body of the response, with the member list after the change.</summary>
-    private async ValueTask<Reply> ChangeAsync(MembershipRequestKind kind, MemberId id, IReadOnlyList<string> peerUrls, ServerCallContext context)
+    private async ValueTask<Reply> ChangeAsync(
+        MembershipRequestKind kind,
+        MemberId id,
+        IReadOnlyList<string> peerUrls,
+        ServerCallContext context
+    )
     {
-        var change = new MembershipRequest { Kind = kind, Member = id, PeerUrls = peerUrls };
+        var change = new MembershipRequest
+        {
+            Kind = kind,
+            Member = id,
+            PeerUrls = peerUrls,
+        };
         return (await proposals.ProposeAsync(GrpcCall.Of(context), change).ConfigureAwait(false)).OrThrow();
     }
 }

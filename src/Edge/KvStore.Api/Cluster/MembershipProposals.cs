@@ -18,7 +18,13 @@ internal sealed class MembershipProposals(NodeCalls calls, ClusterProgress progr
             return await calls.AskAsync(call, change).ConfigureAwait(false);
         var (active, error) = await progress.CallRollAsync(call.CancellationToken).ConfigureAwait(false);
         if (error is not null)
-            return new Reply { Error = error == EtcdErrors.Timeout && change.Kind != MembershipRequestKind.Remove ? EtcdErrors.Unhealthy : error };
+            return new Reply
+            {
+                Error =
+                    error == EtcdErrors.Timeout && change.Kind != MembershipRequestKind.Remove
+                        ? EtcdErrors.Unhealthy
+                        : error,
+            };
         return await calls.AskAsync(call, change with { Active = active }).ConfigureAwait(false);
     }
 

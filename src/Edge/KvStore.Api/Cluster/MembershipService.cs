@@ -15,8 +15,13 @@ namespace KvStore.Api;
 /// voter, and read replicas, and reports their progress. Like changes in the Cluster service, it needs the root role.
 /// </summary>
 internal sealed class MembershipService(
-    IKvNode node, NodeCalls calls, IPeerCalls peers, MembershipProposals proposals, ClusterProgress progress, ResponseHeaders headers)
-    : MembershipBase
+    IKvNode node,
+    NodeCalls calls,
+    IPeerCalls peers,
+    MembershipProposals proposals,
+    ClusterProgress progress,
+    ResponseHeaders headers
+) : MembershipBase
 {
     public override async Task<JoinResponse> Join(JoinRequest request, ServerCallContext context)
     {
@@ -46,7 +51,10 @@ internal sealed class MembershipService(
         var call = GrpcCall.Of(context);
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
         (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
-        Member? Find() => urls is null ? node.Status.Members.FirstOrDefault(info => info.Id.Value == request.MemberId) : Owner(MemberIdentity.Ordered(urls));
+        Member? Find() =>
+            urls is null
+                ? node.Status.Members.FirstOrDefault(info => info.Id.Value == request.MemberId)
+                : Owner(MemberIdentity.Ordered(urls));
         var known = Find();
         if (known is null && (urls is null || !request.IsReadReplica))
             throw EtcdErrors.MemberNotFound.ToException();
@@ -59,9 +67,18 @@ internal sealed class MembershipService(
         if (request.IsReadReplica)
             RefusalOfOlderMembers().ThrowIfRefused();
         var change = known is null
-            ? new MembershipRequest { Kind = MembershipRequestKind.AddLearner, Member = PeerUrls.NewMemberId(urls!), PeerUrls = urls! }
+            ? new MembershipRequest
+            {
+                Kind = MembershipRequestKind.AddLearner,
+                Member = PeerUrls.NewMemberId(urls!),
+                PeerUrls = urls!,
+            }
             : new MembershipRequest { Kind = MembershipRequestKind.Adopt, Member = known.Id };
-        (await proposals.ProposeAsync(call, change with { IsReadReplica = request.IsReadReplica }).ConfigureAwait(false)).OrThrow();
+        (
+            await proposals
+                .ProposeAsync(call, change with { IsReadReplica = request.IsReadReplica })
+                .ConfigureAwait(false)
+        ).OrThrow();
         (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
         return Response(Find() ?? throw EtcdErrors.MemberNotFound.ToException());
     }
@@ -81,10 +98,21 @@ internal sealed class MembershipService(
     private EtcdError? RefusalOfOlderMembers()
     {
         var status = node.Status;
-        var older = status.Members.Where(member => member.Id != status.Self && !member.IsReadReplica && !peers.FeaturesOf(member.Id).HasFlag(PeerFeatures.ReadReplicas))
-            .Select(static member => member.IsStarted ? member.Name : member.Id.ToString()).Order(StringComparer.Ordinal).ToList();
-        return older.Count == 0 ? null : new EtcdError(
-            GrpcCode.FailedPrecondition, $"kvstore: these members do not know read replicas, or have not connected: {string.Join(", ", older)}; upgrade or start them first");
+        var older = status
+            .Members.Where(member =>
+                member.Id != status.Self
+                && !member.IsReadReplica
+                && !peers.FeaturesOf(member.Id).HasFlag(PeerFeatures.ReadReplicas)
+            )
+            .Select(static member => member.IsStarted ? member.Name : member.Id.ToString())
+            .Order(StringComparer.Ordinal)
+            .ToList();
+        return older.Count == 0
+            ? null
+            : new EtcdError(
+                GrpcCode.FailedPrecondition,
+                $"kvstore: these members do not know read replicas, or have not connected: {string.Join(", ", older)}; upgrade or start them first"
+            );
     }
 
     private static EtcdError? Refusal(Member? owner, JoinRequest request)
@@ -101,7 +129,10 @@ internal sealed class MembershipService(
     /// <summary>The change that is still missing; null if the learner exists as requested or is already promoted.</summary>
     private static MembershipRequest? Missing(Member? owner, JoinRequest request, IReadOnlyList<string> urls)
     {
-        if (owner is { IsLearner: false } || (owner is { AutoPromote: true } && owner.Replaces.Value == request.Replaces))
+        if (
+            owner is { IsLearner: false }
+            || (owner is { AutoPromote: true } && owner.Replaces.Value == request.Replaces)
+        )
             return null;
         return new MembershipRequest
         {

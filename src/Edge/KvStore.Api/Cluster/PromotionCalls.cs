@@ -17,14 +17,23 @@ internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls 
     {
         var before = node.Status;
         var forwards = 0;
-        var reply = await leader.AskAsync(Method, request, Forward, AnswerAsync, cancellationToken).ConfigureAwait(false);
+        var reply = await leader
+            .AskAsync(Method, request, Forward, AnswerAsync, cancellationToken)
+            .ConfigureAwait(false);
         var wasLearner = before.Members.Any(member => member.Id.Value == request.ID && member.IsLearner);
-        if (reply.Error != EtcdErrors.MemberNotLearner || !wasLearner || (forwards <= 1 && node.Status.Term == before.Term))
+        if (
+            reply.Error != EtcdErrors.MemberNotLearner
+            || !wasLearner
+            || (forwards <= 1 && node.Status.Term == before.Term)
+        )
             return reply;
 
         // An earlier attempt promoted the member, but its reply was lost or its leader was replaced (R16).
         var read = await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false);
-        var promoted = new MemberPromoteResponse { Members = { node.Status.Members.Select(static member => member.ToMessage()) } };
+        var promoted = new MemberPromoteResponse
+        {
+            Members = { node.Status.Members.Select(static member => member.ToMessage()) },
+        };
         return read.Error is null ? new Reply { Body = promoted.ToByteArray() } : read;
 
         byte[] Forward(MemberPromoteRequest question)
@@ -35,10 +44,14 @@ internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls 
     }
 
     /// <summary>Answers as the leader. On another member the error is "not leader".</summary>
-    public ValueTask<Reply> AnswerAsync(MemberPromoteRequest request) => calls.AskAsync(call: null, new MembershipRequest
-    {
-        Kind = MembershipRequestKind.Promote,
-        Member = new MemberId(request.ID),
-        PeerUrls = [],
-    });
+    public ValueTask<Reply> AnswerAsync(MemberPromoteRequest request) =>
+        calls.AskAsync(
+            call: null,
+            new MembershipRequest
+            {
+                Kind = MembershipRequestKind.Promote,
+                Member = new MemberId(request.ID),
+                PeerUrls = [],
+            }
+        );
 }

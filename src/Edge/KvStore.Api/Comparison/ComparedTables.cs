@@ -27,19 +27,42 @@ internal static class ComparedTables
     /// <summary>These must be the same, like the keys. The two others can be aligned.</summary>
     public static IReadOnlyList<string> Strict { get; } = ["leases", "users", "roles", "auth", "alarms", "members"];
 
-    public static Dictionary<string, uint> HashesOf(StateMark mark) => Strict.Concat([Passwords, AuthRevision]).ToDictionary(
-        static table => table,
-        table => Rows(mark, table).Aggregate(0u, static (hash, row) => Crc32C.Append(hash, Encoding.UTF8.GetBytes($"{row.Name}\0{row.Value}\0"))));
+    public static Dictionary<string, uint> HashesOf(StateMark mark) =>
+        Strict
+            .Concat([Passwords, AuthRevision])
+            .ToDictionary(
+                static table => table,
+                table =>
+                    Rows(mark, table)
+                        .Aggregate(0u, static (hash, row) =>
+                            Crc32C.Append(hash, Encoding.UTF8.GetBytes($"{row.Name}\0{row.Value}\0"))
+                        )
+            );
 
-    public static StateRecords Page(StateMark mark, string table, long from) => PageOf(
-        Rows(mark, table).Index().Skip((int)from).Select(static row => new StateRecord { Position = row.Index, Name = row.Item.Name, Value = row.Item.Value }));
+    public static StateRecords Page(StateMark mark, string table, long from) =>
+        PageOf(
+            Rows(mark, table)
+                .Index()
+                .Skip((int)from)
+                .Select(static row => new StateRecord
+                {
+                    Position = row.Index,
+                    Name = row.Item.Name,
+                    Value = row.Item.Value,
+                })
+        );
 
-    public static StateRecords Page(KvHash keys, long from) => PageOf(keys.Covered(new Revision(from)).Select(static pair => new StateRecord
-    {
-        Position = pair.Revision.Value,
-        Name = $"{NameText.Of(pair.Key.AsSpan(0, Math.Min(pair.Key.Length, 256)))} at revision {pair.Revision}",
-        Value = Invariant($"{pair.Hash:x8}"),
-    }));
+    public static StateRecords Page(KvHash keys, long from) =>
+        PageOf(
+            keys.Covered(new Revision(from))
+                .Select(static pair => new StateRecord
+                {
+                    Position = pair.Revision.Value,
+                    Name =
+                        $"{NameText.Of(pair.Key.AsSpan(0, Math.Min(pair.Key.Length, 256)))} at revision {pair.Revision}",
+                    Value = Invariant($"{pair.Hash:x8}"),
+                })
+        );
 
     /// <summary>The name of the first record that only one of two pages has, or has with another value. Null if they are the same.</summary>
     public static string? FirstDifference(StateRecords one, StateRecords other)
@@ -53,27 +76,45 @@ internal static class ComparedTables
     private static StateRecords PageOf(IEnumerable<StateRecord> records)
     {
         var page = new StateRecords();
-        foreach (var record in records.TakeWhile(record => page.Records.Count < PageRecords || record.Position == page.Records[^1].Position))
+        foreach (
+            var record in records.TakeWhile(record =>
+                page.Records.Count < PageRecords || record.Position == page.Records[^1].Position
+            )
+        )
             page.Records.Add(record);
         return page;
     }
 
-    private static IEnumerable<(string Name, string Value)> Rows(StateMark mark, string table) => table switch
-    {
-        "leases" => mark.Leases.OrderBy(static lease => lease.Id.Value)
-            .Select(static lease => (Invariant($"{lease.Id.Value:x16}"), Invariant($"{Math.Max(lease.TtlSeconds, RaisedTtlSecondsMax)}"))),
-        "users" => Users(mark).Select(static user => (user.Name, $"{user.HasNoPassword} {SetOf(user.Roles)}")),
-        "roles" => mark.Auth.RoleNames.Select(role => (role, SetOf(mark.Auth.PermissionsOf(role).Select(static granted => granted.ToByteString().ToBase64())))),
-        "auth" => [("enabled", mark.Auth.IsEnabled.ToString())],
-        "alarms" => mark.Alarms.Alarms.Where(static alarm => alarm.Kind is AlarmKind.NoSpace or AlarmKind.Corrupt)
-            .Select(static alarm => ($"{AlarmNames.Of(alarm.Kind)} of {alarm.Member}", "")),
-        "members" => mark.Members.Members.Select(static member => (member.Id.ToString(), $"{member.IsLearner} {SetOf(member.PeerUrls)}")),
-        Passwords => Users(mark).Select(static user => (user.Name, Convert.ToBase64String(user.PasswordHash.Span))),
-        AuthRevision => [("revision", mark.Auth.Revision.ToString())],
-        _ => [],
-    };
+    private static IEnumerable<(string Name, string Value)> Rows(StateMark mark, string table) =>
+        table switch
+        {
+            "leases" => mark
+                .Leases.OrderBy(static lease => lease.Id.Value)
+                .Select(static lease =>
+                    (
+                        Invariant($"{lease.Id.Value:x16}"),
+                        Invariant($"{Math.Max(lease.TtlSeconds, RaisedTtlSecondsMax)}")
+                    )
+                ),
+            "users" => Users(mark).Select(static user => (user.Name, $"{user.HasNoPassword} {SetOf(user.Roles)}")),
+            "roles" => mark.Auth.RoleNames.Select(role =>
+                (role, SetOf(mark.Auth.PermissionsOf(role).Select(static granted => granted.ToByteString().ToBase64())))
+            ),
+            "auth" => [("enabled", mark.Auth.IsEnabled.ToString())],
+            "alarms" => mark
+                .Alarms.Alarms.Where(static alarm => alarm.Kind is AlarmKind.NoSpace or AlarmKind.Corrupt)
+                .Select(static alarm => ($"{AlarmNames.Of(alarm.Kind)} of {alarm.Member}", "")),
+            "members" => mark.Members.Members.Select(static member =>
+                (member.Id.ToString(), $"{member.IsLearner} {SetOf(member.PeerUrls)}")
+            ),
+            Passwords => Users(mark).Select(static user => (user.Name, Convert.ToBase64String(user.PasswordHash.Span))),
+            AuthRevision => [("revision", mark.Auth.Revision.ToString())],
+            _ => [],
+        };
 
-    private static IEnumerable<AuthUser> Users(StateMark mark) => mark.Auth.UserNames.Select(name => mark.Auth.FindUser(name)!);
+    private static IEnumerable<AuthUser> Users(StateMark mark) =>
+        mark.Auth.UserNames.Select(name => mark.Auth.FindUser(name)!);
 
-    private static string SetOf(IEnumerable<string> items) => string.Join('\0', items.Distinct().Order(StringComparer.Ordinal));
+    private static string SetOf(IEnumerable<string> items) =>
+        string.Join('\0', items.Distinct().Order(StringComparer.Ordinal));
 }

@@ -29,7 +29,10 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
     {
         var verdict = await comparison.CompareKeysAsync(Revision.Zero, stopping).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
-        return verdict?.Corrupt.Any(member => (member.IsNone && (verdict.DoVotersDiffer || node.Status.IsLearner)) || member == node.Status.Self) == true
+        return
+            verdict?.Corrupt.Any(member =>
+                (member.IsNone && (verdict.DoVotersDiffer || node.Status.IsLearner)) || member == node.Status.Self
+            ) == true
             ? await comparison.FindAsync(verdict, node.Status.Self, stopping).ConfigureAwait(false)
             : null;
     }
@@ -76,7 +79,10 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
                 areAllTold &= await comparison.TellAsync(corrupt, stopping).ConfigureAwait(false);
                 differing.Add(corrupt);
             }
-            else if (!node.Applied.IsNamedCorrupt(corrupt) && await comparison.SetAlarmAsync(corrupt, isRaised: true).ConfigureAwait(false))
+            else if (
+                !node.Applied.IsNamedCorrupt(corrupt)
+                && await comparison.SetAlarmAsync(corrupt, isRaised: true).ConfigureAwait(false)
+            )
             {
                 raised.Add(corrupt);
             }
@@ -84,13 +90,29 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
 
         // The alarm forbids further compactions, so this one must be compared again until a majority agrees.
         // It counts as done only if another member could be compared, or if there is none.
-        if (atCompaction && areAllTold && verdict is { Corrupt: not [{ IsNone: true }] } && (compared > 0 || others == 0))
+        if (
+            atCompaction
+            && areAllTold
+            && verdict is { Corrupt: not [{ IsNone: true }] }
+            && (compared > 0 || others == 0)
+        )
             _checkedCompaction = verdict.Revision;
         foreach (var corrupt in raised)
             OnCorrupt?.Invoke(corrupt, await comparison.FindAsync(verdict!, corrupt, stopping).ConfigureAwait(false));
         foreach (var learner in differing.Where(learner => _searched.TryAdd(learner, true)))
-            OnLearnerDiffers?.Invoke(learner, await comparison.FindAsync(verdict!, learner, stopping).ConfigureAwait(false));
-        OnChecked?.Invoke(new CorruptionCheckRun(atCompaction, verdict?.Revision ?? Revision.Zero, compared, Math.Max(others - compared, 0), time.GetElapsedTime(started)));
+            OnLearnerDiffers?.Invoke(
+                learner,
+                await comparison.FindAsync(verdict!, learner, stopping).ConfigureAwait(false)
+            );
+        OnChecked?.Invoke(
+            new CorruptionCheckRun(
+                atCompaction,
+                verdict?.Revision ?? Revision.Zero,
+                compared,
+                Math.Max(others - compared, 0),
+                time.GetElapsedTime(started)
+            )
+        );
     }
 
     private async Task<Verdict?> CompareAsync(bool atCompaction, CancellationToken stopping)
@@ -99,7 +121,9 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
             return await comparison.CompareStateAsync(mark: 0, countsCopies: true, stopping).ConfigureAwait(false);
         // Confirms that this member still leads. An old leader would compare outdated data.
         return (await calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error is null
-            ? await comparison.CompareKeysAsync(atCompaction ? Compacted() : Revision.Zero, stopping).ConfigureAwait(false)
+            ? await comparison
+                .CompareKeysAsync(atCompaction ? Compacted() : Revision.Zero, stopping)
+                .ConfigureAwait(false)
             : null;
     }
 
@@ -116,4 +140,10 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
 /// <param name="PeersChecked">The other members whose hash was compared.</param>
 /// <param name="PeersSkipped">The other members that did not answer, were behind, or had compacted further.</param>
 /// <param name="Took">From the start to the last answer.</param>
-public sealed record CorruptionCheckRun(bool IsOfCompaction, Revision Revision, int PeersChecked, int PeersSkipped, TimeSpan Took);
+public sealed record CorruptionCheckRun(
+    bool IsOfCompaction,
+    Revision Revision,
+    int PeersChecked,
+    int PeersSkipped,
+    TimeSpan Took
+);

@@ -13,7 +13,13 @@ namespace KvStore.Api;
 /// Compares the members, because the same log entries must produce the same data (ADR 0067). It asks each for its hashes, aligns what may
 /// rightly differ, and finds the record of a real difference. The corruption check and the takeover decide what follows.
 /// </summary>
-public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls peers, StateAnswers answers, TimeProvider time)
+public sealed class MemberComparison(
+    IKvNode node,
+    NodeCalls calls,
+    IPeerCalls peers,
+    StateAnswers answers,
+    TimeProvider time
+)
 {
     /// <summary>Minimum time to wait for an answer. A starting member waits no longer than this for a peer that is not connected.</summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
@@ -30,7 +36,8 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
     public Action<IReadOnlyList<string>>? OnAligned { get; set; }
 
     /// <summary>True if a connected member is of a release that does not compare the tables.</summary>
-    public bool HasOlderMember => node.Status.Members.Any(member => !Knows(member.Id) && peers.ConnectedFor(member.Id) is not null);
+    public bool HasOlderMember =>
+        node.Status.Members.Any(member => !Knows(member.Id) && peers.ConnectedFor(member.Id) is not null);
 
     /// <summary>Compares only the keys, which needs no leader. Members that are behind or have compacted elsewhere are left out.</summary>
     /// <returns>Null if this member could not hash its own.</returns>
@@ -39,7 +46,10 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         var started = time.GetTimestamp();
         if (await KeysAsync(node.Status.Self, at.Value, stopping).ConfigureAwait(false) is not { } own)
             return null;
-        var (states, patience) = (new Dictionary<MemberId, StateHash> { [node.Status.Self] = own }, Task.FromResult(PatienceSince(started)));
+        var (states, patience) = (
+            new Dictionary<MemberId, StateHash> { [node.Status.Self] = own },
+            Task.FromResult(PatienceSince(started))
+        );
         await GatherAsync(states, AskAsync, patience, stopping).ConfigureAwait(false);
         // A member that was only a moment behind may now decide who is right.
         if (new Verdict(node.Status, states).Corrupt is [{ IsNone: true }])
@@ -47,7 +57,10 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         return new Verdict(node.Status, states);
 
         async Task<StateHash?> AskAsync(MemberId member, CancellationToken limit) =>
-            await KeysAsync(member, own.Revision, limit).ConfigureAwait(false) is { } state && state.Compacted == own.Compacted ? state : null;
+            await KeysAsync(member, own.Revision, limit).ConfigureAwait(false) is { } state
+            && state.Compacted == own.Compacted
+                ? state
+                : null;
     }
 
     /// <summary>Compares the whole state at an entry, and aligns it if all members have answered. Members without a connection are left out.</summary>
@@ -57,13 +70,25 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
     /// <returns>Null if a proposal failed, or this member could not hash its own state.</returns>
     public async Task<Verdict?> CompareStateAsync(ulong mark, bool countsCopies, CancellationToken stopping)
     {
-        var entry = new MemberAttributes { HashState = mark == 0 ? (ulong)Random.Shared.NextInt64(1, long.MaxValue) : mark };
-        if (mark == 0 && !await ProposeAsync(CommandKind.MemberAttributes, entry).WaitAsync(stopping).ConfigureAwait(false))
+        var entry = new MemberAttributes
+        {
+            HashState = mark == 0 ? (ulong)Random.Shared.NextInt64(1, long.MaxValue) : mark,
+        };
+        if (
+            mark == 0
+            && !await ProposeAsync(CommandKind.MemberAttributes, entry).WaitAsync(stopping).ConfigureAwait(false)
+        )
             return null;
         // All hash at once, so that no compaction comes between them.
         var (started, states) = (time.GetTimestamp(), new Dictionary<MemberId, StateHash>());
         var own = AskAsync(node.Status.Self, stopping);
-        await GatherAsync(states, (member, limit) => member == node.Status.Self ? own : AskAsync(member, limit), AfterOwnAsync(), stopping).ConfigureAwait(false);
+        await GatherAsync(
+                states,
+                (member, limit) => member == node.Status.Self ? own : AskAsync(member, limit),
+                AfterOwnAsync(),
+                stopping
+            )
+            .ConfigureAwait(false);
         if (!states.ContainsKey(node.Status.Self))
             return null;
         var verdict = new Verdict(node.Status, states);
@@ -75,13 +100,23 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         var clears = node.Applied.IsNamedCorrupt(MemberId.None) && (verdict.NeedsAlignment || !countsCopies);
         return !clears || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false) ? verdict : null;
 
-        async Task<TimeSpan> AfterOwnAsync() => await own.ConfigureAwait(false) is null ? TimeSpan.Zero : PatienceSince(started);
+        async Task<TimeSpan> AfterOwnAsync() =>
+            await own.ConfigureAwait(false) is null ? TimeSpan.Zero : PatienceSince(started);
 
         async Task<StateHash?> AskAsync(MemberId member, CancellationToken limit)
         {
-            var state = member == node.Status.Self || peers.ConnectedFor(member) is not null
-                ? await CallAsync(member, StateAnswers.StateMethod, new StateHash { Id = entry.HashState }, StateHash.Parser, CallTimeMax, limit).ConfigureAwait(false)
-                : null;
+            var state =
+                member == node.Status.Self || peers.ConnectedFor(member) is not null
+                    ? await CallAsync(
+                            member,
+                            StateAnswers.StateMethod,
+                            new StateHash { Id = entry.HashState },
+                            StateHash.Parser,
+                            CallTimeMax,
+                            limit
+                        )
+                        .ConfigureAwait(false)
+                    : null;
             state?.Copied &= !countsCopies;
             return state?.Id == entry.HashState ? state : null;
         }
@@ -94,8 +129,14 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
     public async Task<Difference> FindAsync(Verdict verdict, MemberId corrupt, CancellationToken stopping)
     {
         var found = verdict.Between(corrupt);
-        await UntilIntroducedAsync(found.Member == node.Status.Self ? found.Other : found.Member, stopping).ConfigureAwait(false);
-        for (var from = 0L; await PagesAsync(verdict, [found.Member, found.Other], found.Table, from, stopping).ConfigureAwait(false) is [var one, var other];)
+        await UntilIntroducedAsync(found.Member == node.Status.Self ? found.Other : found.Member, stopping)
+            .ConfigureAwait(false);
+        for (
+            var from = 0L;
+            await PagesAsync(verdict, [found.Member, found.Other], found.Table, from, stopping).ConfigureAwait(false)
+                is [var one, var other];
+
+        )
         {
             if (ComparedTables.FirstDifference(one, other) is { } record)
                 return found with { Record = record };
@@ -108,18 +149,27 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
     }
 
     /// <summary>Raises or clears the CORRUPT alarm of a member. False if that failed.</summary>
-    public Task<bool> SetAlarmAsync(MemberId corrupt, bool isRaised) => ProposeAsync(CommandKind.Alarm, new AlarmRequest
-    {
-        Action = isRaised ? AlarmRequest.Types.AlarmAction.Activate : AlarmRequest.Types.AlarmAction.Deactivate, MemberID = corrupt.Value, Alarm = AlarmType.Corrupt,
-    });
+    public Task<bool> SetAlarmAsync(MemberId corrupt, bool isRaised) =>
+        ProposeAsync(
+            CommandKind.Alarm,
+            new AlarmRequest
+            {
+                Action = isRaised ? AlarmRequest.Types.AlarmAction.Activate : AlarmRequest.Types.AlarmAction.Deactivate,
+                MemberID = corrupt.Value,
+                Alarm = AlarmType.Corrupt,
+            }
+        );
 
     /// <summary>Tells a member without a vote that its data differs. False if that failed.</summary>
     internal async Task<bool> TellAsync(MemberId learner, CancellationToken stopping) =>
-        await CallAsync(learner, NonVoterGuard.DiffersMethod, new StateHash(), StateHash.Parser, Patience, stopping).ConfigureAwait(false) is not null;
+        await CallAsync(learner, NonVoterGuard.DiffersMethod, new StateHash(), StateHash.Parser, Patience, stopping)
+            .ConfigureAwait(false)
+            is not null;
 
     /// <summary>An older learner would go on serving other data, so only the alarm can stop it.</summary>
     internal bool CanWithdraw(MemberId member) =>
-        node.Status.Members.Any(known => known.Id == member && known.IsLearner) && peers.FeaturesOf(member).HasFlag(PeerFeatures.ReadReplicas);
+        node.Status.Members.Any(known => known.Id == member && known.IsLearner)
+        && peers.FeaturesOf(member).HasFlag(PeerFeatures.ReadReplicas);
 
     /// <summary>All members have the same users, so their pages have the same names.</summary>
     private async Task<bool> AlignAsync(Verdict verdict, CancellationToken stopping)
@@ -128,15 +178,31 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
         var revisions = verdict.States.Values.Select(static state => state.AuthRevision).ToHashSet();
         for (var (from, count) = (0L, 1); count > 0; from += count)
         {
-            if (await PagesAsync(verdict, members, ComparedTables.Passwords, from, stopping).ConfigureAwait(false) is not { } pages)
+            if (
+                await PagesAsync(verdict, members, ComparedTables.Passwords, from, stopping).ConfigureAwait(false)
+                is not { } pages
+            )
                 return false;
             var alignment = new AuthAlignment { Revision = revisions.Max() };
             count = pages.Min(static page => page.Records.Count);
-            foreach (var records in Enumerable.Range(0, count).Select(i => pages.Select(page => page.Records[i]).ToList()).Where(static records => records.Distinct().Count() > 1))
-                alignment.PasswordHashes[records[0].Name] = ByteString.FromBase64(verdict.Choose(members.Zip(records, static (member, record) => (member, record.Value)).ToDictionary()));
+            foreach (
+                var records in Enumerable
+                    .Range(0, count)
+                    .Select(i => pages.Select(page => page.Records[i]).ToList())
+                    .Where(static records => records.Distinct().Count() > 1)
+            )
+                alignment.PasswordHashes[records[0].Name] = ByteString.FromBase64(
+                    verdict.Choose(
+                        members.Zip(records, static (member, record) => (member, record.Value)).ToDictionary()
+                    )
+                );
             users.AddRange(alignment.PasswordHashes.Keys);
             var changes = alignment.PasswordHashes.Count > 0 || (from == 0 && revisions.Count > 1);
-            if (changes && !await ProposeAsync(CommandKind.MemberAttributes, new MemberAttributes { AuthAlignment = alignment }).ConfigureAwait(false))
+            if (
+                changes
+                && !await ProposeAsync(CommandKind.MemberAttributes, new MemberAttributes { AuthAlignment = alignment })
+                    .ConfigureAwait(false)
+            )
                 return false;
         }
 
@@ -146,10 +212,17 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
 
     /// <summary>Adds the answers of the members that are missing. Their time begins when <paramref name="patience"/> is known.</summary>
     private async Task GatherAsync(
-        Dictionary<MemberId, StateHash> states, Func<MemberId, CancellationToken, Task<StateHash?>> ask, Task<TimeSpan> patience, CancellationToken stopping)
+        Dictionary<MemberId, StateHash> states,
+        Func<MemberId, CancellationToken, Task<StateHash?>> ask,
+        Task<TimeSpan> patience,
+        CancellationToken stopping
+    )
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        var asked = node.Status.Members.Select(static member => member.Id).Except(states.Keys).ToDictionary(static member => member, member => ask(member, limit.Token));
+        var asked = node
+            .Status.Members.Select(static member => member.Id)
+            .Except(states.Keys)
+            .ToDictionary(static member => member, member => ask(member, limit.Token));
         limit.CancelAfter(await patience.ConfigureAwait(false));
         foreach (var (member, answer) in asked)
         {
@@ -164,7 +237,10 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
     private async Task UntilIntroducedAsync(MemberId member, CancellationToken stopping)
     {
         var started = time.GetTimestamp();
-        while (peers.FeaturesOf(member) == PeerFeatures.None && (peers.ConnectedFor(member) ?? time.GetElapsedTime(started)) < Patience)
+        while (
+            peers.FeaturesOf(member) == PeerFeatures.None
+            && (peers.ConnectedFor(member) ?? time.GetElapsedTime(started)) < Patience
+        )
             await Task.Delay(Patience / 100, time, stopping).ConfigureAwait(false);
     }
 
@@ -173,42 +249,97 @@ public sealed class MemberComparison(IKvNode node, NodeCalls calls, IPeerCalls p
     private async Task<StateHash?> KeysAsync(MemberId member, long revision, CancellationToken limit)
     {
         var timeout = peers.ConnectedFor(member) is null ? Patience : CallTimeMax;
-        var keys = await CallAsync(member, StateAnswers.KeysMethod, new HashKVRequest { Revision = revision }, HashKVResponse.Parser, timeout, limit).ConfigureAwait(false);
+        var keys = await CallAsync(
+                member,
+                StateAnswers.KeysMethod,
+                new HashKVRequest { Revision = revision },
+                HashKVResponse.Parser,
+                timeout,
+                limit
+            )
+            .ConfigureAwait(false);
         return keys is null ? null : StateAnswers.StateOf(keys);
     }
 
     /// <summary>Null unless all answer.</summary>
-    private async Task<StateRecords[]?> PagesAsync(Verdict verdict, MemberId[] members, string table, long from, CancellationToken stopping)
+    private async Task<StateRecords[]?> PagesAsync(
+        Verdict verdict,
+        MemberId[] members,
+        string table,
+        long from,
+        CancellationToken stopping
+    )
     {
-        var pages = await Task.WhenAll(members.Where(Knows).Select(member =>
-        {
-            var state = verdict.States[member];
-            var request = new StateRecordsRequest { Id = state.Id, Revision = state.Revision, Compacted = state.Compacted, Table = table, From = from };
-            return CallAsync(member, StateAnswers.RecordsMethod, request, StateRecords.Parser, SlownessMax * Patience, stopping);
-        })).ConfigureAwait(false);
+        var pages = await Task.WhenAll(
+                members
+                    .Where(Knows)
+                    .Select(member =>
+                    {
+                        var state = verdict.States[member];
+                        var request = new StateRecordsRequest
+                        {
+                            Id = state.Id,
+                            Revision = state.Revision,
+                            Compacted = state.Compacted,
+                            Table = table,
+                            From = from,
+                        };
+                        return CallAsync(
+                            member,
+                            StateAnswers.RecordsMethod,
+                            request,
+                            StateRecords.Parser,
+                            SlownessMax * Patience,
+                            stopping
+                        );
+                    })
+            )
+            .ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
-        return pages.OfType<StateRecords>().ToArray() is var answered && answered.Length == members.Length ? answered : null;
+        return pages.OfType<StateRecords>().ToArray() is var answered && answered.Length == members.Length
+            ? answered
+            : null;
     }
 
     /// <summary>Asks a member, which may be this one. Null if it is unreachable, too slow, behind, or has compacted further.</summary>
-    private async Task<T?> CallAsync<T>(MemberId member, string method, IMessage request, MessageParser<T> parser, TimeSpan timeout, CancellationToken limit)
+    private async Task<T?> CallAsync<T>(
+        MemberId member,
+        string method,
+        IMessage request,
+        MessageParser<T> parser,
+        TimeSpan timeout,
+        CancellationToken limit
+    )
         where T : class, IMessage<T>
     {
         try
         {
             if (member != node.Status.Self)
-                return parser.ParseFrom((await peers.CallAsync(member, method, request.ToByteArray(), timeout, limit).ConfigureAwait(false)).Span);
-            var reply = await answers.AnswerAsync(method, request.ToByteArray(), limit).AsTask().WaitAsync(limit).ConfigureAwait(false);
+                return parser.ParseFrom(
+                    (
+                        await peers
+                            .CallAsync(member, method, request.ToByteArray(), timeout, limit)
+                            .ConfigureAwait(false)
+                    ).Span
+                );
+            var reply = await answers
+                .AnswerAsync(method, request.ToByteArray(), limit)
+                .AsTask()
+                .WaitAsync(limit)
+                .ConfigureAwait(false);
             return reply.Error is null ? parser.ParseFrom(reply.Body.Span) : null;
         }
-        catch (Exception silent) when (silent is GrpcException or InvalidProtocolBufferException or OperationCanceledException)
+        catch (Exception silent)
+            when (silent is GrpcException or InvalidProtocolBufferException or OperationCanceledException)
         {
             return null;
         }
     }
 
-    private bool Knows(MemberId member) => member == node.Status.Self || peers.FeaturesOf(member).HasFlag(PeerFeatures.ComparedTables);
+    private bool Knows(MemberId member) =>
+        member == node.Status.Self || peers.FeaturesOf(member).HasFlag(PeerFeatures.ComparedTables);
 
     private async Task<bool> ProposeAsync(CommandKind kind, IMessage command) =>
-        (await calls.ProposeForNobodyAsync(call: null, kind, command.ToByteArray()).ConfigureAwait(false)).Error is null;
+        (await calls.ProposeForNobodyAsync(call: null, kind, command.ToByteArray()).ConfigureAwait(false)).Error
+            is null;
 }

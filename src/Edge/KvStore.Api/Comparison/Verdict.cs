@@ -20,14 +20,22 @@ public sealed class Verdict
         IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
         // The revision decides how entries are applied, so it may differ only if it can be aligned now. With other passwords too, a change was missed.
         if (hasTables)
-            _tables.AddRange(!IsComplete || Differs(ComparedTables.Passwords) ? [.. ComparedTables.Strict, ComparedTables.AuthRevision] : ComparedTables.Strict);
-        Groups = [.. states.Keys.GroupBy(member => string.Join(' ', PartsOf(member))).Select(static group => group.ToArray())];
+            _tables.AddRange(
+                !IsComplete || Differs(ComparedTables.Passwords)
+                    ? [.. ComparedTables.Strict, ComparedTables.AuthRevision]
+                    : ComparedTables.Strict
+            );
+        Groups =
+        [
+            .. states.Keys.GroupBy(member => string.Join(' ', PartsOf(member))).Select(static group => group.ToArray()),
+        ];
         Majority = Groups.FirstOrDefault(group => IsMajority(group, countsCopies: Groups.Count == 1));
         HasAllVoters = status.Members.All(member => member.IsLearner || states.ContainsKey(member.Id));
         NeedsOneRevision = hasTables && Groups.Count == 1 && Differs(ComparedTables.AuthRevision);
         NeedsAlignment = NeedsOneRevision || (hasTables && Groups.Count == 1 && Differs(ComparedTables.Passwords));
 
-        bool Differs(string table) => states.Values.DistinctBy(state => state.TableHashes.GetValueOrDefault(table)).Count() > 1;
+        bool Differs(string table) =>
+            states.Values.DistinctBy(state => state.TableHashes.GetValueOrDefault(table)).Count() > 1;
     }
 
     /// <summary>The members that were compared, grouped by their state.</summary>
@@ -36,10 +44,14 @@ public sealed class Verdict
     public MemberId[]? Majority { get; }
 
     /// <summary>The members that differ from the majority. If members differ and no majority agrees, this is member 0.</summary>
-    public MemberId[] Corrupt => Groups.Count == 1 ? [] : Majority is null ? [MemberId.None] : [.. States.Keys.Except(Majority)];
+    public MemberId[] Corrupt =>
+        Groups.Count == 1 ? []
+        : Majority is null ? [MemberId.None]
+        : [.. States.Keys.Except(Majority)];
 
     /// <summary>False if only members without a vote differ. That is no reason to stop a voter, with or without a majority.</summary>
-    public bool DoVotersDiffer => Groups.Count(group => _status.Members.Any(member => !member.IsLearner && group.Contains(member.Id))) > 1;
+    public bool DoVotersDiffer =>
+        Groups.Count(group => _status.Members.Any(member => !member.IsLearner && group.Contains(member.Id))) > 1;
 
     public IEnumerable<MemberId> Copies => States.Keys.Where(member => States[member].Copied);
 
@@ -60,7 +72,10 @@ public sealed class Verdict
 
     /// <summary>The value that a majority has, or else the leader's.</summary>
     internal string Choose(IReadOnlyDictionary<MemberId, string> values) =>
-        values.Keys.GroupBy(member => values[member]).FirstOrDefault(group => IsMajority(group, countsCopies: false))?.Key
+        values
+            .Keys.GroupBy(member => values[member])
+            .FirstOrDefault(group => IsMajority(group, countsCopies: false))
+            ?.Key
         ?? values.GetValueOrDefault(_status.Leader, values[_status.Self]);
 
     /// <summary>Two members that differ, and the first table in which they do.</summary>
@@ -74,8 +89,12 @@ public sealed class Verdict
     /// <summary>Where members differ, a damaged leader and its copy must not outvote a sound member.</summary>
     private bool IsMajority(IEnumerable<MemberId> group, bool countsCopies)
     {
-        var voters = _status.Members.Where(static member => !member.IsLearner).Select(static member => member.Id).ToList();
-        return group.Count(member => voters.Contains(member) && (countsCopies || !States[member].Copied)) > voters.Count / 2;
+        var voters = _status
+            .Members.Where(static member => !member.IsLearner)
+            .Select(static member => member.Id)
+            .ToList();
+        return group.Count(member => voters.Contains(member) && (countsCopies || !States[member].Copied))
+            > voters.Count / 2;
     }
 
     private IEnumerable<(string Table, object Hash)> PartsOf(MemberId member)
@@ -90,5 +109,6 @@ public sealed class Verdict
 /// <summary>Where two members differ. The record is null if one of them could not list the table.</summary>
 public sealed record Difference(MemberId Member, MemberId Other, string Table, string? Record)
 {
-    public override string ToString() => $"{Member} and {Other} differ in the table {Table}" + (Record is null ? "" : $", first in the record {Record}");
+    public override string ToString() =>
+        $"{Member} and {Other} differ in the table {Table}" + (Record is null ? "" : $", first in the record {Record}");
 }

@@ -19,7 +19,10 @@ internal static class GatewayHeaders
         {
             if (name.Equals("authorization", StringComparison.OrdinalIgnoreCase))
                 metadata["authorization"] = values;
-            else if (name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase) && name.Length > MetadataPrefix.Length)
+            else if (
+                name.StartsWith(MetadataPrefix, StringComparison.OrdinalIgnoreCase)
+                && name.Length > MetadataPrefix.Length
+            )
                 metadata[name[MetadataPrefix.Length..].ToLowerInvariant()] = Checked(name, values);
         }
 
@@ -36,9 +39,15 @@ internal static class GatewayHeaders
         return timeout == TimeSpan.Zero ? null : value;
     }
 
-    private static Microsoft.Extensions.Primitives.StringValues Checked(string name, Microsoft.Extensions.Primitives.StringValues values)
+    private static Microsoft.Extensions.Primitives.StringValues Checked(
+        string name,
+        Microsoft.Extensions.Primitives.StringValues values
+    )
     {
-        if (name.EndsWith(GrpcHeaders.BinarySuffix, StringComparison.OrdinalIgnoreCase) && !values.All(value => BinaryMetadata.TryDecode(value ?? "", out _)))
+        if (
+            name.EndsWith(GrpcHeaders.BinarySuffix, StringComparison.OrdinalIgnoreCase)
+            && !values.All(value => BinaryMetadata.TryDecode(value ?? "", out _))
+        )
             throw new GatewayException(StatusCode.InvalidArgument, $"invalid binary header {name}");
         return values;
     }

@@ -76,10 +76,12 @@ public static class GatewayRoutes
     private static FrozenDictionary<string, MethodDescriptor> Build()
     {
         var services = new[] { RpcReflection.Descriptor, ElectionReflection.Descriptor, LockReflection.Descriptor }
-            .SelectMany(file => file.Services).ToDictionary(service => service.Name, StringComparer.Ordinal);
+            .SelectMany(file => file.Services)
+            .ToDictionary(service => service.Name, StringComparer.Ordinal);
         return _table.ToFrozenDictionary(
             entry => Prefix + entry.Path,
             entry => services[entry.Service].FindMethodByName(entry.Method),
-            StringComparer.Ordinal);
+            StringComparer.Ordinal
+        );
     }
 }

@@ -34,7 +34,9 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
 
     /// <summary>Answers a request whose path begins with /v3/, also over a WebSocket.</summary>
     public Task AnswerAsync(HttpContext http, string path) =>
-        JsonSocket.IsAskedFor(http.Request) ? JsonSocket.AnswerAsync(http, post => AnswerPostAsync(post, path)) : AnswerPostAsync(http, path);
+        JsonSocket.IsAskedFor(http.Request)
+            ? JsonSocket.AnswerAsync(http, post => AnswerPostAsync(post, path))
+            : AnswerPostAsync(http, path);
 
     private async Task AnswerPostAsync(HttpContext http, string path)
     {
@@ -57,13 +59,15 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         try
         {
             LiftBodyLimits(http);
-            await CallAsync(http, method, replaces ? PipeReader.Create(Stream.Null) : http.Request.BodyReader).ConfigureAwait(false);
+            await CallAsync(http, method, replaces ? PipeReader.Create(Stream.Null) : http.Request.BodyReader)
+                .ConfigureAwait(false);
         }
         catch (GatewayException refused) when (!http.Response.HasStarted)
         {
             await WriteErrorAsync(http, refused.Status).ConfigureAwait(false);
         }
-        catch (Exception gone) when (gone is OperationCanceledException or IOException && http.RequestAborted.IsCancellationRequested)
+        catch (Exception gone)
+            when (gone is OperationCanceledException or IOException && http.RequestAborted.IsCancellationRequested)
         {
             // The client is gone, and the call ended with its request.
         }
@@ -75,7 +79,10 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
 
     private async Task CallAsync(HttpContext http, MethodDescriptor method, PipeReader body)
     {
-        var (metadata, timeout) = (GatewayHeaders.Metadata(http.Request.Headers), GatewayHeaders.Timeout(http.Request.Headers));
+        var (metadata, timeout) = (
+            GatewayHeaders.Metadata(http.Request.Headers),
+            GatewayHeaders.Timeout(http.Request.Headers)
+        );
         using var values = new JsonObjectReader(body, _bodyBytesMax) { Hold = HoldFor(http) };
         // A single request is read before the call begins, so an invalid one has no effect.
         ReadOnlyMemory<byte> request = default;
@@ -101,7 +108,9 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         {
             try
             {
-                return await budget.TakeAsync(http, Math.Min(bytes, budget.RequestBytesMax), cancellationToken).ConfigureAwait(false);
+                return await budget
+                    .TakeAsync(http, Math.Min(bytes, budget.RequestBytesMax), cancellationToken)
+                    .ConfigureAwait(false);
             }
             catch (GrpcException refused)
             {
@@ -118,7 +127,11 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     {
         method = request.Method;
         var named = request.Headers["X-HTTP-Method-Override"].ToString();
-        if (named.Length == 0 || !HttpMethods.IsPost(method) || request.ContentType != "application/x-www-form-urlencoded")
+        if (
+            named.Length == 0
+            || !HttpMethods.IsPost(method)
+            || request.ContentType != "application/x-www-form-urlencoded"
+        )
             return false;
         method = named;
         return true;
@@ -128,21 +141,26 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// A method for the gateway's calls: requests are already encoded, and answers become JSON while they are read. Kept and reused,
     /// because the package remembers each method object.
     /// </summary>
-    private static Method<Request, ByteWriter> JsonMethod(MethodDescriptor method) => _methods.GetOrAdd(method, static method => new(
-        method.IsServerStreaming ? MethodType.DuplexStreaming : MethodType.Unary,
-        method.Service.FullName,
-        method.Name,
-        Marshallers.Create<Request>(
-            static (request, context) =>
-            {
-                context.SetPayloadLength(request.Bytes.Length);
-                context.GetBufferWriter().Write(request.Bytes.Span);
-                context.Complete();
-            },
-            static _ => throw new NotSupportedException("requests can only be written")),
-        Marshallers.Create(
-            static (ByteWriter _, SerializationContext _) => throw new NotSupportedException("answers can only be read"),
-            context => JsonOf(method, context.PayloadAsReadOnlySequence()))));
+    private static Method<Request, ByteWriter> JsonMethod(MethodDescriptor method) =>
+        _methods.GetOrAdd(method, static method => new(
+                method.IsServerStreaming ? MethodType.DuplexStreaming : MethodType.Unary,
+                method.Service.FullName,
+                method.Name,
+                Marshallers.Create<Request>(
+                    static (request, context) =>
+                    {
+                        context.SetPayloadLength(request.Bytes.Length);
+                        context.GetBufferWriter().Write(request.Bytes.Span);
+                        context.Complete();
+                    },
+                    static _ => throw new NotSupportedException("requests can only be written")
+                ),
+                Marshallers.Create(
+                    static (ByteWriter _, SerializationContext _) =>
+                        throw new NotSupportedException("answers can only be read"),
+                    context => JsonOf(method, context.PayloadAsReadOnlySequence())
+                )
+            ));
 
     private static ByteWriter JsonOf(MethodDescriptor method, in ReadOnlySequence<byte> answer)
     {
@@ -155,29 +173,45 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         return json;
     }
 
-    private static async Task AnswerOnceAsync(HttpContext http, MethodDescriptor method, LocalChannel channel, ReadOnlyMemory<byte> request)
+    private static async Task AnswerOnceAsync(
+        HttpContext http,
+        MethodDescriptor method,
+        LocalChannel channel,
+        ReadOnlyMemory<byte> request
+    )
     {
         ByteWriter body;
         try
         {
-            body = await channel.Invoker.AsyncUnaryCall(JsonMethod(method), host: null, default, new Request(request)).ConfigureAwait(false);
+            body = await channel
+                .Invoker.AsyncUnaryCall(JsonMethod(method), host: null, default, new Request(request))
+                .ConfigureAwait(false);
         }
         catch (RpcException refused)
         {
             // With an exception, it is not the status of the service: its response could not be converted, usually for lack of memory.
             var isLost = refused.Status.DebugException is not null && channel.MayHaveEffect;
-            await WriteErrorAsync(http, isLost ? GrpcCall.OutcomeUnknown : refused.Status.ToStatus()).ConfigureAwait(false);
+            await WriteErrorAsync(http, isLost ? GrpcCall.OutcomeUnknown : refused.Status.ToStatus())
+                .ConfigureAwait(false);
             return;
         }
 
         BeginAnswer(http);
         http.Response.ContentLength = body.WrittenCount;
-        await channel.PassOnAsync(http.Response.BodyWriter, body.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
+        await channel
+            .PassOnAsync(http.Response.BodyWriter, body.WrittenMemory, http.RequestAborted)
+            .ConfigureAwait(false);
         body.Release();
     }
 
     /// <summary>Answers are sent while requests still arrive. The end of the requests does not end a watch.</summary>
-    private static async Task StreamAsync(HttpContext http, MethodDescriptor method, LocalChannel channel, JsonObjectReader values, ReadOnlyMemory<byte> request)
+    private static async Task StreamAsync(
+        HttpContext http,
+        MethodDescriptor method,
+        LocalChannel channel,
+        JsonObjectReader values,
+        ReadOnlyMemory<byte> request
+    )
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         using var call = channel.Invoker.AsyncDuplexStreamingCall(JsonMethod(method), host: null, default);
@@ -207,16 +241,27 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     /// Sends the request that was read before, or all requests in the body. As in etcd, an invalid request ends only the sending; the
     /// stream continues without it.
     /// </summary>
-    private static async Task SendAsync(IClientStreamWriter<Request> requests, MethodDescriptor method, JsonObjectReader values, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
+    private static async Task SendAsync(
+        IClientStreamWriter<Request> requests,
+        MethodDescriptor method,
+        JsonObjectReader values,
+        ReadOnlyMemory<byte> request,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
             if (!method.IsClientStreaming)
                 await requests.WriteAsync(new Request(request), cancellationToken).ConfigureAwait(false);
-            while (method.IsClientStreaming && await values.NextAsync(cancellationToken).ConfigureAwait(false) is { } json)
-                await requests.WriteAsync(new Request(JsonRequest.Encode(method.InputType, json)), cancellationToken).ConfigureAwait(false);
+            while (
+                method.IsClientStreaming && await values.NextAsync(cancellationToken).ConfigureAwait(false) is { } json
+            )
+                await requests
+                    .WriteAsync(new Request(JsonRequest.Encode(method.InputType, json)), cancellationToken)
+                    .ConfigureAwait(false);
         }
-        catch (Exception ended) when (ended is GatewayException or RpcException or OperationCanceledException or IOException)
+        catch (Exception ended)
+            when (ended is GatewayException or RpcException or OperationCanceledException or IOException)
         {
             // Ignored: the answers show how the call ended.
         }
@@ -248,7 +293,9 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         memory?.Add(bytes);
         try
         {
-            var sent = await http.Response.BodyWriter.WriteAsync(line.WrittenMemory, http.RequestAborted).ConfigureAwait(false);
+            var sent = await http
+                .Response.BodyWriter.WriteAsync(line.WrittenMemory, http.RequestAborted)
+                .ConfigureAwait(false);
             line.Release();
             return !sent.IsCompleted;
         }

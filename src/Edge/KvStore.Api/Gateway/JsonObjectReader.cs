@@ -32,9 +32,13 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
             var result = await body.ReadAsync(cancellationToken).ConfigureAwait(false);
             var buffer = result.Buffer;
             var value = Take(ref buffer, out var refusal);
-            refusal ??= value is null && buffer.Length > bytesMax
-                ? new GatewayException(StatusCode.ResourceExhausted, $"http: request body too large ({buffer.Length} vs. {bytesMax})")
-                : null;
+            refusal ??=
+                value is null && buffer.Length > bytesMax
+                    ? new GatewayException(
+                        StatusCode.ResourceExhausted,
+                        $"http: request body too large ({buffer.Length} vs. {bytesMax})"
+                    )
+                    : null;
             // Before an exception is thrown: a reader without this call would break the connection.
             body.AdvanceTo(buffer.Start, value is not null ? buffer.Start : buffer.End);
             if (refusal is not null)
@@ -74,7 +78,10 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
                 return null;
             if (first != (byte)'{')
             {
-                refusal = new GatewayException(StatusCode.InvalidArgument, $"proto: syntax error: unexpected character '{(char)first}'");
+                refusal = new GatewayException(
+                    StatusCode.InvalidArgument,
+                    $"proto: syntax error: unexpected character '{(char)first}'"
+                );
                 return null;
             }
         }

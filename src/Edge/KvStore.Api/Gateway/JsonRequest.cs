@@ -98,7 +98,10 @@ internal static class JsonRequest
                 WriteBytes(output, field, nested.WrittenSpan);
                 break;
             case FieldType.Bytes:
-                if (reader.TokenType != JsonTokenType.String || !JsonScalars.TryBytes(reader.GetString()!, out var bytes))
+                if (
+                    reader.TokenType != JsonTokenType.String
+                    || !JsonScalars.TryBytes(reader.GetString()!, out var bytes)
+                )
                     throw Invalid(field);
                 WriteBytes(output, field, bytes);
                 break;
@@ -133,7 +136,10 @@ internal static class JsonRequest
             return value is not null;
         }
 
-        if (reader.TokenType != JsonTokenType.Number || !JsonScalars.TryInteger(ref reader, int.MinValue, int.MaxValue, out var integer))
+        if (
+            reader.TokenType != JsonTokenType.Number
+            || !JsonScalars.TryInteger(ref reader, int.MinValue, int.MaxValue, out var integer)
+        )
             throw Invalid(field);
         number = (int)integer;
         return true;
@@ -162,7 +168,10 @@ internal static class JsonRequest
         {
             if (reader.TokenType is JsonTokenType.String or JsonTokenType.PropertyName && reader.ValueIsEscaped)
                 reader.GetString();
-            if (reader.TokenType is not (JsonTokenType.StartObject or JsonTokenType.StartArray) && reader.CurrentDepth == depth)
+            if (
+                reader.TokenType is not (JsonTokenType.StartObject or JsonTokenType.StartArray)
+                && reader.CurrentDepth == depth
+            )
                 return;
             reader.Read();
         }
@@ -181,18 +190,20 @@ internal static class JsonRequest
         output.Write(bytes);
     }
 
-    private static GatewayException Invalid(FieldDescriptor field) => Refuse($"invalid value for {Kind(field)} field {field.Name}");
+    private static GatewayException Invalid(FieldDescriptor field) =>
+        Refuse($"invalid value for {Kind(field)} field {field.Name}");
 
-    private static string Kind(FieldDescriptor field) => field.FieldType switch
-    {
-        FieldType.Int64 => "int64",
-        FieldType.UInt64 => "uint64",
-        FieldType.Bytes => "bytes",
-        FieldType.String => "string",
-        FieldType.Bool => "bool",
-        FieldType.Enum => "enum",
-        _ => "number",
-    };
+    private static string Kind(FieldDescriptor field) =>
+        field.FieldType switch
+        {
+            FieldType.Int64 => "int64",
+            FieldType.UInt64 => "uint64",
+            FieldType.Bytes => "bytes",
+            FieldType.String => "string",
+            FieldType.Bool => "bool",
+            FieldType.Enum => "enum",
+            _ => "number",
+        };
 
     private static GatewayException Refuse(string what) => new(StatusCode.InvalidArgument, "proto: " + what);
 }

@@ -24,7 +24,11 @@ internal static class JsonResponse
     }
 
     /// <summary>Writes one message of a stream on its own line.</summary>
-    public static void WriteResult(IBufferWriter<byte> output, MessageDescriptor type, in ReadOnlySequence<byte> message)
+    public static void WriteResult(
+        IBufferWriter<byte> output,
+        MessageDescriptor type,
+        in ReadOnlySequence<byte> message
+    )
     {
         using (var json = new Utf8JsonWriter(output, Options))
         {
@@ -56,7 +60,9 @@ internal static class JsonResponse
     private static IMessage ReadDeep(MessageDescriptor type, in ReadOnlySequence<byte> message)
     {
         using var bytes = new MemoryStream(message.ToArray(), writable: false);
-        return type.Parser.ParseFrom(CodedInputStream.CreateWithLimits(bytes, sizeLimit: int.MaxValue, recursionLimit: JsonRequest.DepthMax));
+        return type.Parser.ParseFrom(
+            CodedInputStream.CreateWithLimits(bytes, sizeLimit: int.MaxValue, recursionLimit: JsonRequest.DepthMax)
+        );
     }
 
     public static void WriteError(IBufferWriter<byte> output, in GrpcStatus status)

@@ -20,11 +20,13 @@ internal static partial class JsonScalars
     {
         value = default;
         return reader.TokenType switch
-        {
-            JsonTokenType.Number => TryInteger(Encoding.ASCII.GetString(reader.ValueSpan), out value),
-            JsonTokenType.String => TryQuoted(reader.GetString()!, out value),
-            _ => false,
-        } && value >= min && value <= max;
+            {
+                JsonTokenType.Number => TryInteger(Encoding.ASCII.GetString(reader.ValueSpan), out value),
+                JsonTokenType.String => TryQuoted(reader.GetString()!, out value),
+                _ => false,
+            }
+            && value >= min
+            && value <= max;
     }
 
     /// <summary>Accepts the standard and the URL alphabet, padded or not. Line ends between the characters are skipped, as in Go's decoder.</summary>
@@ -40,9 +42,18 @@ internal static partial class JsonScalars
         {
             if (character is '\r' or '\n')
                 continue;
-            if (character is '+' or '/' ? isUrl : !(char.IsAsciiLetterOrDigit(character) || character is '-' or '_' or '='))
+            if (
+                character is '+' or '/'
+                    ? isUrl
+                    : !(char.IsAsciiLetterOrDigit(character) || character is '-' or '_' or '=')
+            )
                 return false;
-            plain[count++] = character switch { '+' => '-', '/' => '_', _ => character };
+            plain[count++] = character switch
+            {
+                '+' => '-',
+                '/' => '_',
+                _ => character,
+            };
         }
 
         var padding = 0;
@@ -61,7 +72,12 @@ internal static partial class JsonScalars
     private static Span<char> Canonical(Span<char> body)
     {
         const string alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-        var spare = (body.Length % 4) switch { 2 => 4, 3 => 2, _ => 0 };
+        var spare = (body.Length % 4) switch
+        {
+            2 => 4,
+            3 => 2,
+            _ => 0,
+        };
         if (spare > 0)
             body[^1] = alphabet[alphabet.IndexOf(body[^1], StringComparison.Ordinal) >> spare << spare];
         return body;
@@ -85,7 +101,17 @@ internal static partial class JsonScalars
         value = default;
         var mark = text.IndexOfAny(['e', 'E']);
         var exponent = 0;
-        if (mark >= 0 && (!int.TryParse(text.AsSpan(mark + 1), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out exponent) || exponent is < -ExponentMax or > ExponentMax))
+        if (
+            mark >= 0
+            && (
+                !int.TryParse(
+                    text.AsSpan(mark + 1),
+                    NumberStyles.AllowLeadingSign,
+                    CultureInfo.InvariantCulture,
+                    out exponent
+                ) || exponent is < -ExponentMax or > ExponentMax
+            )
+        )
             return false;
         var mantissa = mark < 0 ? text : text[..mark];
         var point = mantissa.IndexOf('.', StringComparison.Ordinal);

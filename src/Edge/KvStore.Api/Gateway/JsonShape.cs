@@ -23,7 +23,8 @@ internal sealed class JsonShape
         _fields = names.ToFrozenDictionary(StringComparer.Ordinal);
     }
 
-    public static JsonShape Of(MessageDescriptor message) => Known.GetOrAdd(message, static message => new JsonShape(message));
+    public static JsonShape Of(MessageDescriptor message) =>
+        Known.GetOrAdd(message, static message => new JsonShape(message));
 
     /// <summary>Null if the message has no such field.</summary>
     public FieldDescriptor? Find(string name) => _fields.GetValueOrDefault(name);

@@ -27,7 +27,9 @@ internal static class JsonSocket
 
     /// <summary>Whether the request asks for a WebSocket.</summary>
     public static bool IsAskedFor(HttpRequest request) =>
-        HttpMethods.IsGet(request.Method) && request.Headers.SecWebSocketKey.Count == 1 && request.Headers.SecWebSocketVersion == Version
+        HttpMethods.IsGet(request.Method)
+        && request.Headers.SecWebSocketKey.Count == 1
+        && request.Headers.SecWebSocketVersion == Version
         && request.Headers.Upgrade.ToString().Equals("websocket", StringComparison.OrdinalIgnoreCase)
         && request.HttpContext.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true };
 
@@ -77,15 +79,25 @@ internal static class JsonSocket
         if (hasToken)
             response.SecWebSocketProtocol = TokenProtocol;
         var stream = await http.Features.GetRequiredFeature<IHttpUpgradeFeature>().UpgradeAsync().ConfigureAwait(false);
-        return WebSocket.CreateFromStream(stream, new WebSocketCreationOptions { IsServer = true, SubProtocol = hasToken ? TokenProtocol : null });
+        return WebSocket.CreateFromStream(
+            stream,
+            new WebSocketCreationOptions { IsServer = true, SubProtocol = hasToken ? TokenProtocol : null }
+        );
     }
 
 #pragma warning disable CA5350 // The protocol says SHA-1; nothing is kept secret by it.
-    private static string AcceptOf(string key) => Convert.ToBase64String(SHA1.HashData(Encoding.ASCII.GetBytes(key + KeySuffix)));
+    private static string AcceptOf(string key) =>
+        Convert.ToBase64String(SHA1.HashData(Encoding.ASCII.GetBytes(key + KeySuffix)));
 #pragma warning restore CA5350
 
     /// <summary>The same request as a POST. Its body and its answer are the messages of the socket.</summary>
-    private static DefaultHttpContext Post(HttpContext http, string? token, PipeReader body, Stream answer, CancellationToken ended)
+    private static DefaultHttpContext Post(
+        HttpContext http,
+        string? token,
+        PipeReader body,
+        Stream answer,
+        CancellationToken ended
+    )
     {
         IHeaderDictionary headers = new HeaderDictionary();
         foreach (var (name, value) in http.Request.Headers)
@@ -93,10 +105,17 @@ internal static class JsonSocket
         if (token is not null)
             headers.Authorization = $"{TokenProtocol} {token}";
         var features = new FeatureCollection(http.Features);
-        features.Set<IHttpRequestFeature>(new HttpRequestFeature
-        {
-            Method = HttpMethods.Post, Scheme = http.Request.Scheme, Path = http.Request.Path, QueryString = http.Request.QueryString.Value ?? "", Protocol = http.Request.Protocol, Headers = headers,
-        });
+        features.Set<IHttpRequestFeature>(
+            new HttpRequestFeature
+            {
+                Method = HttpMethods.Post,
+                Scheme = http.Request.Scheme,
+                Path = http.Request.Path,
+                QueryString = http.Request.QueryString.Value ?? "",
+                Protocol = http.Request.Protocol,
+                Headers = headers,
+            }
+        );
         features.Set<IRequestBodyPipeFeature>(new Body(body));
         features.Set<IHttpResponseFeature>(new HttpResponseFeature());
         features.Set<IHttpResponseBodyFeature>(new StreamResponseBodyFeature(answer));
@@ -114,7 +133,9 @@ internal static class JsonSocket
         {
             while (true)
             {
-                var received = await socket.ReceiveAsync(requests.GetMemory(ReceiveBytes), ended.Token).ConfigureAwait(false);
+                var received = await socket
+                    .ReceiveAsync(requests.GetMemory(ReceiveBytes), ended.Token)
+                    .ConfigureAwait(false);
                 if (received.MessageType == WebSocketMessageType.Close)
                     break;
                 requests.Advance(received.Count);
@@ -139,7 +160,9 @@ internal static class JsonSocket
     {
         try
         {
-            await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken).ConfigureAwait(false);
+            await socket
+                .CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken)
+                .ConfigureAwait(false);
         }
         catch (Exception gone) when (gone is OperationCanceledException or WebSocketException or IOException)
         {
@@ -180,7 +203,10 @@ internal sealed class SocketLines(WebSocket socket) : Stream
         set => throw new NotSupportedException();
     }
 
-    public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer,
+        CancellationToken cancellationToken = default
+    )
     {
         while (buffer.Span.IndexOf((byte)'\n') is >= 0 and var end)
         {
@@ -229,7 +255,9 @@ internal sealed class SocketLines(WebSocket socket) : Stream
     {
         try
         {
-            await socket.SendAsync(_line.WrittenMemory, WebSocketMessageType.Text, endOfMessage: true, cancellationToken).ConfigureAwait(false);
+            await socket
+                .SendAsync(_line.WrittenMemory, WebSocketMessageType.Text, endOfMessage: true, cancellationToken)
+                .ConfigureAwait(false);
         }
         catch (WebSocketException gone)
         {

@@ -18,7 +18,8 @@ public sealed class HealthEndpoint
     public static IReadOnlyList<string> LivenessChecks { get; } = [Progress, "serializable_read"];
 
     /// <summary>The checks of /readyz.</summary>
-    public static IReadOnlyList<string> ReadinessChecks { get; } = [Progress, "data_corruption", "serializable_read", "linearizable_read", "non_learner"];
+    public static IReadOnlyList<string> ReadinessChecks { get; } =
+    [Progress, "data_corruption", "serializable_read", "linearizable_read", "non_learner"];
 
     private readonly IKvNode _node;
     private readonly NodeCalls _calls;
@@ -28,7 +29,14 @@ public sealed class HealthEndpoint
     private readonly StoreProbe _store;
     private readonly ServiceEvents _events;
 
-    internal HealthEndpoint(IKvNode node, NodeCalls calls, LeaderMonitor leaders, WriteObstacles obstacles, HealthCounts counts, ServiceEvents events)
+    internal HealthEndpoint(
+        IKvNode node,
+        NodeCalls calls,
+        LeaderMonitor leaders,
+        WriteObstacles obstacles,
+        HealthCounts counts,
+        ServiceEvents events
+    )
     {
         _events = events;
         _leaders = leaders;
@@ -45,7 +53,11 @@ public sealed class HealthEndpoint
     public async ValueTask<HttpAnswer> AnswerAsync(IReadOnlyCollection<string> excluded, bool isSerializable)
     {
         var failure = Alarm(excluded)
-            ?? (isSerializable ? FailedRead(await _store.ReadAsync().ConfigureAwait(false)) : await CheckClusterAsync().ConfigureAwait(false));
+            ?? (
+                isSerializable
+                    ? FailedRead(await _store.ReadAsync().ConfigureAwait(false))
+                    : await CheckClusterAsync().ConfigureAwait(false)
+            );
         _counts.OnHealth(failure is null);
         if (failure is null)
             return new HttpAnswer(200, PlainText, """{"health":"true","reason":""}""");
@@ -59,7 +71,12 @@ public sealed class HealthEndpoint
     /// <param name="only">The name of the single check to run; null for all.</param>
     /// <param name="excluded">Checks to leave out.</param>
     /// <param name="isVerbose">Whether the answer lists every check.</param>
-    public async ValueTask<HttpAnswer> AnswerChecksAsync(bool isReadiness, string? only, IReadOnlyCollection<string> excluded, bool isVerbose)
+    public async ValueTask<HttpAnswer> AnswerChecksAsync(
+        bool isReadiness,
+        string? only,
+        IReadOnlyCollection<string> excluded,
+        bool isVerbose
+    )
     {
         var names = isReadiness ? ReadinessChecks : LivenessChecks;
         var chosen = names.Where(name => only is null ? !excluded.Contains(name) : name == only).ToList();
@@ -67,7 +84,9 @@ public sealed class HealthEndpoint
         var isHealthy = true;
         foreach (var name in chosen)
         {
-            var failure = isReadiness ? await CheckAsync(name).ConfigureAwait(false) : await CheckLivenessAsync(name).ConfigureAwait(false);
+            var failure = isReadiness
+                ? await CheckAsync(name).ConfigureAwait(false)
+                : await CheckLivenessAsync(name).ConfigureAwait(false);
             _counts.OnCheck(isReadiness ? "readyz" : "livez", name, failure is null);
             if (name == Progress && failure is null && only is null)
                 continue;
@@ -88,16 +107,21 @@ public sealed class HealthEndpoint
         return await CheckAsync(name).ConfigureAwait(false) is var failure and not StoreProbe.NoAnswer ? failure : null;
     }
 
-    private async ValueTask<string?> CheckAsync(string name) => name switch
-    {
-        Progress => _obstacles.Current,
-        // This read would wait for the stalled lane until its time limit.
-        "linearizable_read" when _node.Stall is { Kind: StallKind.Consensus or StallKind.Log or StallKind.Apply } stall => stall.Text,
-        "data_corruption" => _node.Applied.Alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt) ? "alarm activated: CORRUPT" : null,
-        "non_learner" => _node.Status.IsPlainLearner ? "not supported for learner" : null,
-        "linearizable_read" => await ReadLinearizablyAsync().ConfigureAwait(false),
-        _ => await _store.ReadAsync().ConfigureAwait(false),
-    };
+    private async ValueTask<string?> CheckAsync(string name) =>
+        name switch
+        {
+            Progress => _obstacles.Current,
+            // This read would wait for the stalled lane until its time limit.
+            "linearizable_read"
+                when _node.Stall is { Kind: StallKind.Consensus or StallKind.Log or StallKind.Apply } stall =>
+                stall.Text,
+            "data_corruption" => _node.Applied.Alarms.Any(alarm => alarm.Kind == AlarmKind.Corrupt)
+                ? "alarm activated: CORRUPT"
+                : null,
+            "non_learner" => _node.Status.IsPlainLearner ? "not supported for learner" : null,
+            "linearizable_read" => await ReadLinearizablyAsync().ConfigureAwait(false),
+            _ => await _store.ReadAsync().ConfigureAwait(false),
+        };
 
     private HealthFailure? Alarm(IReadOnlyCollection<string> excluded)
     {
@@ -131,10 +155,13 @@ public sealed class HealthEndpoint
         if (!_leaders.HasLeaderSoon)
             return null;
         var read = _calls.AskAsync(call: null, NodeRequest.ReadIndex).AsTask();
-        return await _leaders.WaitUnlessOverdueAsync(read).ConfigureAwait(false) ? await read.ConfigureAwait(false) : null;
+        return await _leaders.WaitUnlessOverdueAsync(read).ConfigureAwait(false)
+            ? await read.ConfigureAwait(false)
+            : null;
     }
 
-    private static HealthFailure? FailedRead(string? error) => error is null ? null : new HealthFailure(HealthCause.Read, error);
+    private static HealthFailure? FailedRead(string? error) =>
+        error is null ? null : new HealthFailure(HealthCause.Read, error);
 
     private async ValueTask<string?> ReadLinearizablyAsync() =>
         (await _calls.AskAsync(call: null, NodeRequest.ReadIndex).ConfigureAwait(false)).Error?.Text

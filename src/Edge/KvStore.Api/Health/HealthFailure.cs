@@ -8,13 +8,14 @@ public sealed record HealthFailure(HealthCause Cause, string Detail)
     internal static HealthFailure NoLeader { get; } = new(HealthCause.NoLeader, "");
 
     /// <summary>etcd's text for the field "reason".</summary>
-    internal string Reason => Cause switch
-    {
-        HealthCause.Alarm => "ALARM " + Detail,
-        HealthCause.NoLeader => "RAFT NO LEADER",
-        HealthCause.Stall => "STALLED: " + Detail,
-        _ => "RANGE ERROR:" + Detail,
-    };
+    internal string Reason =>
+        Cause switch
+        {
+            HealthCause.Alarm => "ALARM " + Detail,
+            HealthCause.NoLeader => "RAFT NO LEADER",
+            HealthCause.Stall => "STALLED: " + Detail,
+            _ => "RANGE ERROR:" + Detail,
+        };
 }
 
 /// <summary>The checks of /health, in their order.</summary>

@@ -13,8 +13,13 @@ namespace KvStore.Api;
 /// <param name="leaders">Knows whether there is a leader.</param>
 /// <param name="obstacles">Knows the other causes.</param>
 /// <param name="options">The clock.</param>
-internal sealed class HealthService(Func<string, bool> hasService, IKvNode node, LeaderMonitor leaders, WriteObstacles obstacles, ApiOptions options)
-    : HealthBase
+internal sealed class HealthService(
+    Func<string, bool> hasService,
+    IKvNode node,
+    LeaderMonitor leaders,
+    WriteObstacles obstacles,
+    ApiOptions options
+) : HealthBase
 {
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context) =>
         StatusOf(request.Service) is var status and not ServingStatus.ServiceUnknown
@@ -22,7 +27,11 @@ internal sealed class HealthService(Func<string, bool> hasService, IKvNode node,
             : throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
 
     /// <summary>Sends the status, and each change within an election timeout.</summary>
-    public override async Task Watch(HealthCheckRequest request, IServerStreamWriter<HealthCheckResponse> responses, ServerCallContext context)
+    public override async Task Watch(
+        HealthCheckRequest request,
+        IServerStreamWriter<HealthCheckResponse> responses,
+        ServerCallContext context
+    )
     {
         using var timer = new PeriodicTimer(options.ElectionTimeout, options.Time);
         ServingStatus? sent = null;
@@ -32,8 +41,7 @@ internal sealed class HealthService(Func<string, bool> hasService, IKvNode node,
             if (status != sent)
                 await responses.WriteAsync(new HealthCheckResponse { Status = status }).ConfigureAwait(false);
             sent = status;
-        }
-        while (await timer.WaitForNextTickAsync(context.CancellationToken).ConfigureAwait(false));
+        } while (await timer.WaitForNextTickAsync(context.CancellationToken).ConfigureAwait(false));
     }
 
     private ServingStatus StatusOf(string service)
@@ -42,6 +50,8 @@ internal sealed class HealthService(Func<string, bool> hasService, IKvNode node,
             return ServingStatus.ServiceUnknown;
         // NOSPACE does not count: deletions and compactions must reach the members, to end it.
         var isCorrupt = node.Applied.Alarms.Any(static alarm => alarm.Kind == AlarmKind.Corrupt);
-        return leaders.HasLeaderSoon && !isCorrupt && !obstacles.SendClientsAway ? ServingStatus.Serving : ServingStatus.NotServing;
+        return leaders.HasLeaderSoon && !isCorrupt && !obstacles.SendClientsAway
+            ? ServingStatus.Serving
+            : ServingStatus.NotServing;
     }
 }

@@ -53,12 +53,15 @@ public sealed class LeaderMonitor : IDisposable
     /// True if this member hangs while the others go on. Only then does it send renewals away. It can usually still answer them or pass
     /// them on, and if all members refused them, leases would end while the leader's clock runs (N-11).
     /// </summary>
-    private bool IsLeftBehind => Hangs && _node.Stall?.Kind switch
-    {
-        StallKind.Consensus => true,
-        StallKind.Log or StallKind.Apply => _node.Status is { IsLeader: false } status && status.AppliedIndex < status.CommitIndex,
-        _ => false,
-    };
+    private bool IsLeftBehind =>
+        Hangs
+        && _node.Stall?.Kind switch
+        {
+            StallKind.Consensus => true,
+            StallKind.Log or StallKind.Apply => _node.Status is { IsLeader: false } status
+                && status.AppliedIndex < status.CommitIndex,
+            _ => false,
+        };
 
     public void Dispose()
     {
@@ -74,12 +77,16 @@ public sealed class LeaderMonitor : IDisposable
     /// <summary>The token of a stream. It is cancelled with the call, when the member withdraws, and when the leader is lost if the client requires one.</summary>
     internal CancellationTokenSource Link(GrpcCall call, out CancellationToken leaderLost)
     {
-        leaderLost = RequestRules.WantsLeader(call) || _node.Status.IsLearner ? LeaderLost(call) : CancellationToken.None;
+        leaderLost =
+            RequestRules.WantsLeader(call) || _node.Status.IsLearner ? LeaderLost(call) : CancellationToken.None;
         return CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, leaderLost);
     }
 
     /// <summary>The error of a stream that this monitor has ended.</summary>
-    internal EtcdError Cause => _node.Status.Withdrawal is { } withdrawal ? new(GrpcCode.Unavailable, KvStoreErrors.WithdrawnPrefix + withdrawal.Reason) : EtcdErrors.NoLeader;
+    internal EtcdError Cause =>
+        _node.Status.Withdrawal is { } withdrawal
+            ? new(GrpcCode.Unavailable, KvStoreErrors.WithdrawnPrefix + withdrawal.Reason)
+            : EtcdErrors.NoLeader;
 
     /// <summary>Waits for the task. False if the next leader is overdue first, which is checked once per tick.</summary>
     internal async ValueTask<bool> WaitUnlessOverdueAsync(Task task)
@@ -99,10 +106,17 @@ public sealed class LeaderMonitor : IDisposable
     {
         // The timer starts with the first client that requires a leader, because most members never have one.
         if (Interlocked.Exchange(ref _isLooking, 1) == 0)
-            _timer = _options.Time.CreateTimer(static monitor => ((LeaderMonitor)monitor!).Look(), this, _options.ElectionTimeout, _options.ElectionTimeout);
+            _timer = _options.Time.CreateTimer(
+                static monitor => ((LeaderMonitor)monitor!).Look(),
+                this,
+                _options.ElectionTimeout,
+                _options.ElectionTimeout
+            );
         if (!RequestRules.WantsLeader(call))
             return Volatile.Read(ref _withdrawn).Token;
-        return (call.Method.Path == KeepAlivePath ? Volatile.Read(ref _lostForRenewals) : Volatile.Read(ref _lost)).Token;
+        return (
+            call.Method.Path == KeepAlivePath ? Volatile.Read(ref _lostForRenewals) : Volatile.Read(ref _lost)
+        ).Token;
     }
 
     private void Look()

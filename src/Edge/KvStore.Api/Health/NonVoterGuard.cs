@@ -17,9 +17,18 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     /// <summary>Above its share, the index takes the heap that the member needs for its work. Up to here, it waits for a compaction.</summary>
     private const double FillMax = 1.25;
 
-    private static readonly Withdrawal _differs = new(KvStoreErrors.DataDiffers + ": remove it, and add it as before, with an empty data directory", TakesEntries: true);
-    private static readonly Withdrawal _full = new("the keys do not fit into its memory: compact, delete keys, or raise its memory limit", TakesEntries: true);
-    private static readonly Withdrawal _overfull = new("the keys do not fit into its memory, so it takes no more changes: raise its memory limit", TakesEntries: false);
+    private static readonly Withdrawal _differs = new(
+        KvStoreErrors.DataDiffers + ": remove it, and add it as before, with an empty data directory",
+        TakesEntries: true
+    );
+    private static readonly Withdrawal _full = new(
+        "the keys do not fit into its memory: compact, delete keys, or raise its memory limit",
+        TakesEntries: true
+    );
+    private static readonly Withdrawal _overfull = new(
+        "the keys do not fit into its memory, so it takes no more changes: raise its memory limit",
+        TakesEntries: false
+    );
 
     private volatile bool _hasOtherData;
     private Withdrawal? _shown;
@@ -30,13 +39,22 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     /// <summary>Called with null when the member serves again.</summary>
     public Action<Withdrawal?>? OnChanged { get; set; }
 
-    public bool HasOtherData { get => _hasOtherData; set => _hasOtherData = value; }
+    public bool HasOtherData
+    {
+        get => _hasOtherData;
+        set => _hasOtherData = value;
+    }
 
     /// <summary>One thread.</summary>
     internal void OnTick()
     {
         var status = node.Status;
-        var wanted = !status.IsLearner ? null : keys.Fill > FillMax ? _overfull : HasOtherData ? _differs : keys.IsFull ? _full : null;
+        var wanted =
+            !status.IsLearner ? null
+            : keys.Fill > FillMax ? _overfull
+            : HasOtherData ? _differs
+            : keys.IsFull ? _full
+            : null;
         if (wanted != (status.Withdrawal == Withdrawal.ForDisk ? null : status.Withdrawal))
             node.TryAsk(RequestId.None, new NodeRequest.Withdraw(wanted));
         if (status.Withdrawal != _shown)

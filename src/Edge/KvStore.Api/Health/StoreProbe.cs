@@ -24,7 +24,8 @@ internal sealed class StoreProbe
 
     private readonly BackgroundRead<Outcome> _probe;
 
-    public StoreProbe(IKvNode node) => _probe = new(last => Read(node, last!.Next), _readMax) { Last = new Outcome(_beginning, Failure: null) };
+    public StoreProbe(IKvNode node) =>
+        _probe = new(last => Read(node, last!.Next), _readMax) { Last = new Outcome(_beginning, Failure: null) };
 
     /// <summary>Why the store cannot be read; null when it can.</summary>
     public async ValueTask<string?> ReadAsync() =>
@@ -60,7 +61,12 @@ internal sealed class StoreProbe
             next = [.. cursor.Key, 0];
         }
 
-        return new Outcome(next, last is not { } version || view.TryCopyKeyValue(version.Modified, new ByteWriter()) ? null : "a stored pair is missing");
+        return new Outcome(
+            next,
+            last is not { } version || view.TryCopyKeyValue(version.Modified, new ByteWriter())
+                ? null
+                : "a stored pair is missing"
+        );
     }
 
     private sealed record Outcome(byte[] Next, string? Failure);

@@ -26,6 +26,7 @@ public sealed class VersionEndpoint
         return new HttpAnswer(
             200,
             "application/json",
-            $$"""{"etcdserver":"{{_options.EtcdVersion}}","etcdcluster":"{{cluster}}","storage":"{{_options.StorageVersion}}"{{release}}}""");
+            $$"""{"etcdserver":"{{_options.EtcdVersion}}","etcdcluster":"{{cluster}}","storage":"{{_options.StorageVersion}}"{{release}}}"""
+        );
     }
 }

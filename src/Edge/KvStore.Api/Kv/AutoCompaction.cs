@@ -42,7 +42,9 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
         var started = options.Time.GetTimestamp();
         var request = new ByteWriter(16);
         request.WriteInt64Field(CompactionRequest.RevisionFieldNumber, revision.Value);
-        var reply = await calls.ProposeForNobodyAsync(call: null, CommandKind.Compaction, request.WrittenSpan).ConfigureAwait(false);
+        var reply = await calls
+            .ProposeForNobodyAsync(call: null, CommandKind.Compaction, request.WrittenSpan)
+            .ConfigureAwait(false);
         // After any other error, the next turn tries again.
         if (reply.Error is not null && reply.Error != EtcdErrors.Compacted)
             return;

@@ -38,7 +38,8 @@ internal sealed class DiskTurns(ApiOptions options)
             place = _waiting.AddLast(new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
         }
 
-        await place.Value.Task.WaitAsync(options.RequestTimeout, options.Time, call.CancellationToken)
+        await place
+            .Value.Task.WaitAsync(options.RequestTimeout, options.Time, call.CancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         lock (_lock)
         {

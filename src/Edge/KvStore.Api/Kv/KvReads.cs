@@ -12,7 +12,13 @@ namespace KvStore.Api;
 /// Answers ranges and read-only transactions (ADR 0063). A small response is built at once. Any other is first measured from the index,
 /// and then waits for its memory: for one piece if it can be sent while it is read, otherwise for all of it.
 /// </summary>
-internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
+internal sealed class KvReads(
+    IKvNode node,
+    NodeCalls calls,
+    ResponseHeaders headers,
+    ServiceMeasures measures,
+    ApiOptions options
+)
 {
     /// <summary>The largest message that gRPC's libraries take.</summary>
     private const int MessageBytesMax = int.MaxValue;
@@ -24,7 +30,12 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
     public ByteWriterPool Bodies { get; } = new();
 
     /// <summary>Answers a request that was checked.</summary>
-    public async Task<EncodedAnswer> AnswerAsync(ReadKind kind, ReadOnlyMemory<byte> request, bool isSerializable, ServerCallContext context)
+    public async Task<EncodedAnswer> AnswerAsync(
+        ReadKind kind,
+        ReadOnlyMemory<byte> request,
+        bool isSerializable,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         if (!isSerializable && await ConfirmAsync(call).ConfigureAwait(false) is { Error: { } unconfirmed })
@@ -44,7 +55,13 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
                 : await BuildLargeAsync(call, kind, request).ConfigureAwait(false);
         }
 
-        if ((read.Error ?? await Authorizer.StillPermitsAsync(call, authorization, kind, request).ConfigureAwait(false)) is { } error)
+        if (
+            (
+                read.Error
+                ?? await Authorizer.StillPermitsAsync(call, authorization, kind, request).ConfigureAwait(false)
+            ) is
+            { } error
+        )
             return context.Refuse(error);
         if (kind == ReadKind.Txn)
             EtcdCall.Of(call).FailedBranches = TxnBranches.Failed(read.Answer.Body.Span);
@@ -53,16 +70,20 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
     }
 
     /// <summary>As in etcd, a plain learner answers only serializable reads, from its own data.</summary>
-    public ValueTask<Reply> ConfirmAsync(GrpcCall call) => node.Status switch
-    {
-        { AnswersAlone: true } => new(default(Reply)),
-        { IsPlainLearner: true } => new(new Reply { Error = EtcdErrors.NotSupportedForLearner }),
-        _ => calls.AskAsync(call, NodeRequest.ReadIndex),
-    };
+    public ValueTask<Reply> ConfirmAsync(GrpcCall call) =>
+        node.Status switch
+        {
+            { AnswersAlone: true } => new(default(Reply)),
+            { IsPlainLearner: true } => new(new Reply { Error = EtcdErrors.NotSupportedForLearner }),
+            _ => calls.AskAsync(call, NodeRequest.ReadIndex),
+        };
 
     /// <summary>Waits until the call may hold so many bytes of its response.</summary>
     public async ValueTask<EtcdError?> HoldAsync(GrpcCall call, long bytes) =>
-        call.CanHoldAnswer(bytes) || await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false) ? null : EtcdErrors.TooManyRequests;
+        call.CanHoldAnswer(bytes)
+        || await call.UntilAnswerFitsAsync(bytes, options.RequestTimeout).ConfigureAwait(false)
+            ? null
+            : EtcdErrors.TooManyRequests;
 
     /// <summary>Reads a part of a response when it has its turn at the disk.</summary>
     public async ValueTask<EtcdError?> ReadInTurnAsync(GrpcCall call, Func<EtcdError?> read)
@@ -112,19 +133,35 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
                 : await BeginPiecesAsync(call, request, bytesMax).ConfigureAwait(false);
         }
 
-        var range = new LargeRange(pieces, Bodies, pieceBytes, piece => ReadInTurnAsync(call, () => view.Next(piece, pieceBytes))) { Head = head };
-        return new Read(await range.BeginAsync().ConfigureAwait(false)) { Answer = range, Revision = pieces.HeaderRevision };
+        var range = new LargeRange(pieces, Bodies, pieceBytes, piece =>
+            ReadInTurnAsync(call, () => view.Next(piece, pieceBytes))
+        )
+        {
+            Head = head,
+        };
+        return new Read(await range.BeginAsync().ConfigureAwait(false))
+        {
+            Answer = range,
+            Revision = pieces.HeaderRevision,
+        };
     }
 
     /// <summary>No view is held while the call waits for memory. If the keys grow much meanwhile, it waits again for more.</summary>
     private async ValueTask<Read> BuildLargeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
         // The JSON gateway needs several copies.
-        var bytesMax = Math.Min(options.ResponseBytesMax, options.Memory.BuiltResponseBytesMax / (call.Origin == call.Http ? 1 : 2));
+        var bytesMax = Math.Min(
+            options.ResponseBytesMax,
+            options.Memory.BuiltResponseBytesMax / (call.Origin == call.Http ? 1 : 2)
+        );
         var mayFit = kind != ReadKind.Range || BytesAtLeast(request.Span) <= bytesMax;
         for (var bytes = 0; mayFit && bytes < bytesMax; call.DropAnswer())
         {
-            bytes = (int)Math.Min(Math.Max(BytesToBuild(kind, request.Span) / 8 * 9, 2L * Math.Max(bytes, GrpcCall.SmallAnswerBytes)), bytesMax);
+            bytes = (int)
+                Math.Min(
+                    Math.Max(BytesToBuild(kind, request.Span) / 8 * 9, 2L * Math.Max(bytes, GrpcCall.SmallAnswerBytes)),
+                    bytesMax
+                );
             if (await HoldAsync(call, bytes).ConfigureAwait(false) is { } refused)
                 return new Read(refused);
             var read = await BuildAsync(call, kind, request, bytes).ConfigureAwait(false);
@@ -134,7 +171,11 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
             return read;
         }
 
-        return new Read(bytesMax < options.ResponseBytesMax ? KvStoreErrors.ResponseBeyondMemory : TooLarge(BytesToBuild(kind, request.Span), bytesMax));
+        return new Read(
+            bytesMax < options.ResponseBytesMax
+                ? KvStoreErrors.ResponseBeyondMemory
+                : TooLarge(BytesToBuild(kind, request.Span), bytesMax)
+        );
     }
 
     /// <summary>Slow readers must not give way to a range that is then refused.</summary>
@@ -156,7 +197,9 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
     }
 
     private ValueTask<Read> BuildAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, int bytesMax) =>
-        _disk.TryTake() ? new(BuildInTurn(kind, request.Span, bytesMax)) : BuildWithoutTurnAsync(call, kind, request, bytesMax);
+        _disk.TryTake()
+            ? new(BuildInTurn(kind, request.Span, bytesMax))
+            : BuildWithoutTurnAsync(call, kind, request, bytesMax);
 
     private Read BuildInTurn(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax)
     {
@@ -171,7 +214,12 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
     }
 
     /// <summary>The disk is slow or hangs. Only a read that needs it waits for a turn.</summary>
-    private async ValueTask<Read> BuildWithoutTurnAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request, int bytesMax)
+    private async ValueTask<Read> BuildWithoutTurnAsync(
+        GrpcCall call,
+        ReadKind kind,
+        ReadOnlyMemory<byte> request,
+        int bytesMax
+    )
     {
         try
         {
@@ -179,7 +227,9 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
         }
         catch (StorageException missed) when (missed.Failure == StorageFailure.NotInMemory)
         {
-            return await _disk.TakeAsync(call).ConfigureAwait(false) ? BuildInTurn(kind, request.Span, bytesMax) : new Read(EtcdErrors.Timeout);
+            return await _disk.TakeAsync(call).ConfigureAwait(false)
+                ? BuildInTurn(kind, request.Span, bytesMax)
+                : new Read(EtcdErrors.Timeout);
         }
     }
 
@@ -190,14 +240,31 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
         if (!mayUseDisk)
             view.StayInMemory();
         var (body, reads) = (Bodies.Rent(), 1);
-        var error = RefusalAsCorrupt() ?? kind switch
-        {
-            ReadKind.Range when RangeFields.TryRead(request, out var range) => RangeEvaluator.Evaluate(view, range, body, bytesMax),
-            ReadKind.Txn when TxnFields.TryRead(request, out var txn) => ReadOnlyTxn.Evaluate(view, txn, body, bytesMax, out reads),
-            _ => EtcdErrors.MalformedRequest,
-        };
+        var error = RefusalAsCorrupt()
+            ?? kind switch
+            {
+                ReadKind.Range when RangeFields.TryRead(request, out var range) => RangeEvaluator.Evaluate(
+                    view,
+                    range,
+                    body,
+                    bytesMax
+                ),
+                ReadKind.Txn when TxnFields.TryRead(request, out var txn) => ReadOnlyTxn.Evaluate(
+                    view,
+                    txn,
+                    body,
+                    bytesMax,
+                    out reads
+                ),
+                _ => EtcdErrors.MalformedRequest,
+            };
         if (error is null)
-            return new Read(null) { Answer = new PooledAnswer(Bodies, body) { Head = headers.Encoded(view.Current) }, Revision = view.Current, Reads = reads };
+            return new Read(null)
+            {
+                Answer = new PooledAnswer(Bodies, body) { Head = headers.Encoded(view.Current) },
+                Revision = view.Current,
+                Reads = reads,
+            };
         Bodies.Return(body);
         return new Read(error) { Reads = reads };
     }
@@ -205,7 +272,10 @@ internal sealed class KvReads(IKvNode node, NodeCalls calls, ResponseHeaders hea
     private EtcdError? RefusalAsCorrupt() => node.Applied.IsSuspected(node.Status.Self) ? EtcdErrors.Corrupt : null;
 
     private static EtcdError TooLarge(long bytes, int bytesMax) =>
-        EtcdErrors.ResponseTooLarge with { Text = FormattableString.Invariant($"{EtcdErrors.ResponseTooLarge.Text} ({bytes} vs. {bytesMax})") };
+        EtcdErrors.ResponseTooLarge with
+        {
+            Text = FormattableString.Invariant($"{EtcdErrors.ResponseTooLarge.Text} ({bytes} vs. {bytesMax})"),
+        };
 
     /// <summary>An answer with its header, or an error.</summary>
     private readonly record struct Read(EtcdError? Error)

@@ -10,13 +10,22 @@ namespace KvStore.Api;
 
 /// <summary>The KV service. Writes go into the log with the bytes that the client sent. Answers use the bytes that the state machine wrote.</summary>
 internal sealed class KvService(
-    IKvNode node, NodeCalls calls, KvReads reads, RangeStreams streams, QuotaGuard quota, LimitGuard limits, ResponseHeaders headers, ApiOptions options)
+    IKvNode node,
+    NodeCalls calls,
+    KvReads reads,
+    RangeStreams streams,
+    QuotaGuard quota,
+    LimitGuard limits,
+    ResponseHeaders headers,
+    ApiOptions options
+)
 {
     /// <summary>As the generated BindService, but messages stay encoded.</summary>
     public ServerServiceDefinition Bind()
     {
         var service = RpcReflection.Descriptor.Services.Single(service => service.Name == "KV");
-        return ServerServiceDefinition.CreateBuilder()
+        return ServerServiceDefinition
+            .CreateBuilder()
             .AddMethod(EncodedMethod.Of(service, "Range"), Range)
             .AddMethod(EncodedMethod.Of(service, "RangeStream"), streams.AnswerAsync)
             .AddMethod(EncodedMethod.Of(service, "Put"), Put)
@@ -29,7 +38,9 @@ internal sealed class KvService(
     private Task<EncodedAnswer> Range(EncodedRequest request, ServerCallContext context)
     {
         var refused = CheckRange(request.Bytes.Span, out var isSerializable);
-        return refused is null ? reads.AnswerAsync(ReadKind.Range, request.Bytes, isSerializable, context) : Refuse(context, refused);
+        return refused is null
+            ? reads.AnswerAsync(ReadKind.Range, request.Bytes, isSerializable, context)
+            : Refuse(context, refused);
     }
 
     private Task<EncodedAnswer> Put(EncodedRequest request, ServerCallContext context)
@@ -38,7 +49,9 @@ internal sealed class KvService(
             return Refuse(context, EtcdErrors.MalformedRequest);
         if (RequestValidator.Check(put) is { } refused)
             return Refuse(context, refused);
-        return quota.Allows(Quota.CostOf(put)) ? ProposeAsync(CommandKind.Put, request.Bytes, AnswerSize.HasPairs(put), context) : RefuseForQuotaAsync(context);
+        return quota.Allows(Quota.CostOf(put))
+            ? ProposeAsync(CommandKind.Put, request.Bytes, AnswerSize.HasPairs(put), context)
+            : RefuseForQuotaAsync(context);
     }
 
     private Task<EncodedAnswer> DeleteRange(EncodedRequest request, ServerCallContext context)
@@ -46,7 +59,9 @@ internal sealed class KvService(
         if (!DeleteRangeFields.TryRead(request.Bytes.Span, out var delete))
             return Refuse(context, EtcdErrors.MalformedRequest);
         var refused = RequestValidator.Check(delete) ?? quota.Keys.Refusal(delete);
-        return refused is null ? ProposeAsync(CommandKind.DeleteRange, request.Bytes, AnswerSize.HasPairs(delete), context) : Refuse(context, refused);
+        return refused is null
+            ? ProposeAsync(CommandKind.DeleteRange, request.Bytes, AnswerSize.HasPairs(delete), context)
+            : Refuse(context, refused);
     }
 
     /// <summary>A read-only transaction does not go through the log.</summary>
@@ -82,24 +97,34 @@ internal sealed class KvService(
     {
         if (quota.Keys.Refusal(txn) is { } tooLarge)
             return Refuse(context, tooLarge);
-        return quota.Allows(Quota.CostOf(txn)) ? ProposeAsync(CommandKind.Txn, request, AnswerSize.HasPairs(txn), context) : RefuseForQuotaAsync(context);
+        return quota.Allows(Quota.CostOf(txn))
+            ? ProposeAsync(CommandKind.Txn, request, AnswerSize.HasPairs(txn), context)
+            : RefuseForQuotaAsync(context);
     }
 
     private async Task<EncodedAnswer> Compact(EncodedRequest request, ServerCallContext context)
     {
         var refused = await calls.Identity.CheckRootAsync(GrpcCall.Of(context)).ConfigureAwait(false);
         return refused is null
-            ? await ProposeAsync(CommandKind.Compaction, request.Bytes, answersPairs: false, context).ConfigureAwait(false)
+            ? await ProposeAsync(CommandKind.Compaction, request.Bytes, answersPairs: false, context)
+                .ConfigureAwait(false)
             : context.Refuse(refused);
     }
 
-    private async Task<EncodedAnswer> ProposeAsync(CommandKind kind, ReadOnlyMemory<byte> request, bool answersPairs, ServerCallContext context)
+    private async Task<EncodedAnswer> ProposeAsync(
+        CommandKind kind,
+        ReadOnlyMemory<byte> request,
+        bool answersPairs,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         if (answersPairs && !await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
             return context.Refuse(EtcdErrors.TooManyRequests);
         var limited = limits.LimitedPutsOf(kind, request.Span);
-        var error = limited is null ? null : await limits.CheckAsync(call, kind, request, limited).ConfigureAwait(false);
+        var error = limited is null
+            ? null
+            : await limits.CheckAsync(call, kind, request, limited).ConfigureAwait(false);
         if (error is null)
         {
             var reply = await calls.ProposeAsync(call, kind, request.Span).ConfigureAwait(false);
@@ -129,7 +154,9 @@ internal sealed class KvService(
         return RequestValidator.Check(range);
     }
 
-    private async Task<EncodedAnswer> RefuseForQuotaAsync(ServerCallContext context) => context.Refuse(await quota.RefuseAsync().ConfigureAwait(false));
+    private async Task<EncodedAnswer> RefuseForQuotaAsync(ServerCallContext context) =>
+        context.Refuse(await quota.RefuseAsync().ConfigureAwait(false));
 
-    private static Task<EncodedAnswer> Refuse(ServerCallContext context, EtcdError error) => Task.FromResult(context.Refuse(error));
+    private static Task<EncodedAnswer> Refuse(ServerCallContext context, EtcdError error) =>
+        Task.FromResult(context.Refuse(error));
 }

@@ -9,8 +9,12 @@ namespace KvStore.Api;
 /// A response in key order that is read while it is sent. The client gets one message as usual, and the member holds one piece of it.
 /// The first piece is the <see cref="EncodedAnswer.Body"/>.
 /// </summary>
-internal sealed class LargeRange(RangePieces pieces, ByteWriterPool bodies, int pieceBytes, Func<ByteWriter, ValueTask<EtcdError?>> readPiece)
-    : PiecewiseAnswer(pieceBytes)
+internal sealed class LargeRange(
+    RangePieces pieces,
+    ByteWriterPool bodies,
+    int pieceBytes,
+    Func<ByteWriter, ValueTask<EtcdError?>> readPiece
+) : PiecewiseAnswer(pieceBytes)
 {
     private readonly ByteWriter _piece = bodies.Rent();
 

@@ -9,18 +9,32 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>Answers RangeStream: a range in several messages. No view is held between them.</summary>
-internal sealed class RangeStreams(IKvNode node, KvReads reads, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
+internal sealed class RangeStreams(
+    IKvNode node,
+    KvReads reads,
+    ResponseHeaders headers,
+    ServiceMeasures measures,
+    ApiOptions options
+)
 {
     private readonly int _chunkBytes = Math.Min(options.RequestBytesMax, options.Memory.ChunkBytesMax);
 
-    public async Task AnswerAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    public async Task AnswerAsync(
+        EncodedRequest request,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         CheckRangeStream(request.Bytes.Span, out var stream, out var isSerializable).ThrowIfRefused();
         if (!isSerializable)
             (await reads.ConfirmAsync(call).ConfigureAwait(false)).OrThrow();
-        var authorization = await reads.Authorizer.PermitAsync(call, ReadKind.Range, request.Bytes).ConfigureAwait(false);
-        (authorization.Error ?? await reads.HoldAsync(call, ChunkBytesOf(request.Bytes.Span)).ConfigureAwait(false)).ThrowIfRefused();
+        var authorization = await reads
+            .Authorizer.PermitAsync(call, ReadKind.Range, request.Bytes)
+            .ConfigureAwait(false);
+        (
+            authorization.Error ?? await reads.HoldAsync(call, ChunkBytesOf(request.Bytes.Span)).ConfigureAwait(false)
+        ).ThrowIfRefused();
         measures.OnRead(1);
         await WriteStreamAsync(call, authorization, request.Bytes, stream!, responses).ConfigureAwait(false);
     }
@@ -39,7 +53,13 @@ internal sealed class RangeStreams(IKvNode node, KvReads reads, ResponseHeaders 
     /// Reads the next chunk while the previous one is sent, because both take about as long. A client that stops reading holds two chunks
     /// in memory.
     /// </summary>
-    private async ValueTask WriteStreamAsync(GrpcCall call, ReadAuthorization authorization, ReadOnlyMemory<byte> request, RangeStream stream, IServerStreamWriter<EncodedAnswer> responses)
+    private async ValueTask WriteStreamAsync(
+        GrpcCall call,
+        ReadAuthorization authorization,
+        ReadOnlyMemory<byte> request,
+        RangeStream stream,
+        IServerStreamWriter<EncodedAnswer> responses
+    )
     {
         var (chunk, sent) = (reads.Bodies.Rent(), reads.Bodies.Rent());
         var sending = Task.CompletedTask;
@@ -51,9 +71,16 @@ internal sealed class RangeStreams(IKvNode node, KvReads reads, ResponseHeaders 
                 var refused = await reads.ReadInTurnAsync(call, () => NextChunk(stream, chunk)).ConfigureAwait(false);
                 await sending.ConfigureAwait(false);
                 // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or roles changed.
-                (refused ?? await reads.Authorizer.StillPermitsAsync(call, authorization, ReadKind.Range, request).ConfigureAwait(false)).ThrowIfRefused();
+                (
+                    refused
+                    ?? await reads
+                        .Authorizer.StillPermitsAsync(call, authorization, ReadKind.Range, request)
+                        .ConfigureAwait(false)
+                ).ThrowIfRefused();
                 options.Audit?.OnRead(call, stream.HeaderRevision);
-                sending = responses.WriteAsync(new EncodedAnswer { Head = ChunkHead(stream, chunk), Body = chunk.WrittenMemory });
+                sending = responses.WriteAsync(
+                    new EncodedAnswer { Head = ChunkHead(stream, chunk), Body = chunk.WrittenMemory }
+                );
                 (chunk, sent) = (sent, chunk);
             }
         }

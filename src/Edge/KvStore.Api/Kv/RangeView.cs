@@ -62,7 +62,8 @@ internal sealed class RangeView : IDisposable
     }
 
     /// <summary>A call waits for the sweep, or writes are refused until it has freed space.</summary>
-    private bool IsSweepUrgent => _calls.IsSweepAwaited || _node.Applied.Alarms.Any(static alarm => alarm.Kind == AlarmKind.NoSpace);
+    private bool IsSweepUrgent =>
+        _calls.IsSweepAwaited || _node.Applied.Alarms.Any(static alarm => alarm.Kind == AlarmKind.NoSpace);
 
     private void OnTimer()
     {

@@ -39,40 +39,74 @@ internal sealed class LeaderLeases
     /// Renews leases together with those of other streams, and appends their TTLs. It stops at the first lease that must be renewed alone,
     /// with <see cref="KeepAliveAsync"/>. Throws if no leader answers in time.
     /// </summary>
-    public async ValueTask KeepAliveTogetherAsync(List<LeaseId> leases, Caller caller, List<long> ttls, CancellationToken cancellationToken)
+    public async ValueTask KeepAliveTogetherAsync(
+        List<LeaseId> leases,
+        Caller caller,
+        List<long> ttls,
+        CancellationToken cancellationToken
+    )
     {
         if (!_leader.LeaderKnows(PeerFeatures.RenewalGroups))
             return;
         var (answer, first) = _groups.Join(CollectionsMarshal.AsSpan(leases), caller);
         var all = await answer.WaitAsync(cancellationToken).ConfigureAwait(false);
-        for (var i = first; i < Math.Min(first + leases.Count, all.Count) && all[i] != NodeRequest.KeepAlives.AskAlone; i++)
+        for (
+            var i = first;
+            i < Math.Min(first + leases.Count, all.Count) && all[i] != NodeRequest.KeepAlives.AskAlone;
+            i++
+        )
             ttls.Add(all[i]);
     }
 
     /// <summary>The body of a LeaseKeepAliveResponse, or the error.</summary>
     public ValueTask<Reply> KeepAliveAsync(LeaseId lease, Caller caller, CancellationToken cancellationToken) =>
-        _leader.AskAsync(KeepAliveMethod, new NodeRequest.KeepAlive(lease, caller), Encode, RenewAsync, cancellationToken);
+        _leader.AskAsync(
+            KeepAliveMethod,
+            new NodeRequest.KeepAlive(lease, caller),
+            Encode,
+            RenewAsync,
+            cancellationToken
+        );
 
     /// <summary>The body of a LeaseTimeToLiveResponse, or the error.</summary>
-    public ValueTask<Reply> TimeToLiveAsync(LeaseTimeToLiveRequest request, in Caller caller, CancellationToken cancellationToken) =>
-        _leader.AskAsync(TimeToLiveMethod, Question(request.ID, request.Keys, caller), static question => question.ToByteArray(), TimeToLiveAsync, cancellationToken);
+    public ValueTask<Reply> TimeToLiveAsync(
+        LeaseTimeToLiveRequest request,
+        in Caller caller,
+        CancellationToken cancellationToken
+    ) =>
+        _leader.AskAsync(
+            TimeToLiveMethod,
+            Question(request.ID, request.Keys, caller),
+            static question => question.ToByteArray(),
+            TimeToLiveAsync,
+            cancellationToken
+        );
 
     /// <summary>Answers as the leader if the caller is authorized. On another member the error is "not leader".</summary>
     public ValueTask<Reply> AnswerAsync(string method, ReadOnlyMemory<byte> request)
     {
         if (method == KeepAlivesMethod)
-            return RenewAsync(new NodeRequest.KeepAlives([.. LeaseQuestions.Parser.ParseFrom(request.Span).Questions.Select(RenewalOf)]));
+            return RenewAsync(
+                new NodeRequest.KeepAlives([
+                    .. LeaseQuestions.Parser.ParseFrom(request.Span).Questions.Select(RenewalOf),
+                ])
+            );
         var question = LeaseQuestion.Parser.ParseFrom(request.Span);
         return method == KeepAliveMethod ? RenewAsync(RenewalOf(question)) : TimeToLiveAsync(question);
     }
 
     private ValueTask<Reply> TimeToLiveAsync(LeaseQuestion question) =>
-        _calls.AskAsync(call: null, new NodeRequest.TimeToLive(new LeaseId(question.Lease), question.Keys, CallerOf(question)));
+        _calls.AskAsync(
+            call: null,
+            new NodeRequest.TimeToLive(new LeaseId(question.Lease), question.Keys, CallerOf(question))
+        );
 
     /// <summary>No TTLs if the group was refused, for example by a leader of an earlier release. Each renewal then gets its own answer.</summary>
     private async Task<IReadOnlyList<long>> AskAsync(NodeRequest.KeepAlives group)
     {
-        var reply = await _leader.AskAsync(KeepAlivesMethod, group, Encode, RenewAsync, CancellationToken.None).ConfigureAwait(false);
+        var reply = await _leader
+            .AskAsync(KeepAlivesMethod, group, Encode, RenewAsync, CancellationToken.None)
+            .ConfigureAwait(false);
         if (reply.Error == EtcdErrors.Timeout)
             throw EtcdErrors.Timeout.ToException();
         return reply.Error is null ? LeaseTtls.Parser.ParseFrom(reply.Body.Span).Ttls : [];
@@ -82,7 +116,10 @@ internal sealed class LeaderLeases
     {
         var reply = await _calls.AskAsync(call: null, group).ConfigureAwait(false);
         if (reply.Error is null)
-            Interlocked.Add(ref _renewals, LeaseTtls.Parser.ParseFrom(reply.Body.Span).Ttls.Count(static ttl => ttl > 0));
+            Interlocked.Add(
+                ref _renewals,
+                LeaseTtls.Parser.ParseFrom(reply.Body.Span).Ttls.Count(static ttl => ttl > 0)
+            );
         return reply;
     }
 
@@ -96,11 +133,14 @@ internal sealed class LeaderLeases
 
     private static byte[] Encode(NodeRequest.KeepAlive renewal) => Question(renewal).ToByteArray();
 
-    private static byte[] Encode(NodeRequest.KeepAlives group) => new LeaseQuestions { Questions = { group.Renewals.Select(Question) } }.ToByteArray();
+    private static byte[] Encode(NodeRequest.KeepAlives group) =>
+        new LeaseQuestions { Questions = { group.Renewals.Select(Question) } }.ToByteArray();
 
-    private static NodeRequest.KeepAlive RenewalOf(LeaseQuestion question) => new(new LeaseId(question.Lease), CallerOf(question));
+    private static NodeRequest.KeepAlive RenewalOf(LeaseQuestion question) =>
+        new(new LeaseId(question.Lease), CallerOf(question));
 
-    private static LeaseQuestion Question(NodeRequest.KeepAlive renewal) => Question(renewal.Lease.Value, withKeys: false, renewal.Caller);
+    private static LeaseQuestion Question(NodeRequest.KeepAlive renewal) =>
+        Question(renewal.Lease.Value, withKeys: false, renewal.Caller);
 
     private static Caller CallerOf(LeaseQuestion question) =>
         question.Caller is { } known ? new Caller(known.User, new AuthRevision(known.AuthRevision)) : Caller.None;

@@ -18,7 +18,8 @@ internal sealed class LeaseService(
     LeaderMonitor leaders,
     QuotaGuard quota,
     ResponseHeaders headers,
-    ApiOptions options) : LeaseBase
+    ApiOptions options
+) : LeaseBase
 {
     /// <summary>How many renewals of one stream are answered together. Enough that the question to the leader is a small part of their cost.</summary>
     private const int RenewalsAtOnceMax = 128;
@@ -29,7 +30,10 @@ internal sealed class LeaseService(
     public ServerServiceDefinition BindKeepAlive()
     {
         var service = RpcReflection.Descriptor.Services.Single(service => service.Name == "Lease");
-        return ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(service, "LeaseKeepAlive"), KeepAlive).Build();
+        return ServerServiceDefinition
+            .CreateBuilder()
+            .AddMethod(EncodedMethod.Of(service, "LeaseKeepAlive"), KeepAlive)
+            .Build();
     }
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
@@ -40,10 +44,16 @@ internal sealed class LeaseService(
         (await calls.Identity.CheckKnownAsync(call).ConfigureAwait(false)).ThrowIfRefused();
         // Lease IDs are random: an ID must be new on every member, and clients must not guess the leases of others.
         var drawn = BitConverter.ToUInt64(System.Security.Cryptography.RandomNumberGenerator.GetBytes(sizeof(ulong)));
-        var granted = LeaseRules.Resolve(new LeaseGrantFields(request.TTL, new LeaseId(request.ID)), _ttlSecondsMin, drawn);
+        var granted = LeaseRules.Resolve(
+            new LeaseGrantFields(request.TTL, new LeaseId(request.ID)),
+            _ttlSecondsMin,
+            drawn
+        );
         // As in etcd, the TTL is checked when the entry is applied, because an alarm is checked first.
         var resolved = new LeaseGrantRequest { TTL = granted.TtlSeconds, ID = granted.Lease.Value };
-        var reply = (await calls.ProposeAsync(call, CommandKind.LeaseGrant, resolved.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        var reply = (
+            await calls.ProposeAsync(call, CommandKind.LeaseGrant, resolved.ToByteArray()).ConfigureAwait(false)
+        ).OrThrow();
         return headers.Complete(LeaseGrantResponse.Parser, reply.Revision, reply.Body);
     }
 
@@ -51,16 +61,24 @@ internal sealed class LeaseService(
     {
         var call = GrpcCall.Of(context);
         (await calls.Identity.CheckKnownAsync(call).ConfigureAwait(false)).ThrowIfRefused();
-        var reply = (await calls.ProposeAsync(call, CommandKind.LeaseRevoke, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        var reply = (
+            await calls.ProposeAsync(call, CommandKind.LeaseRevoke, request.ToByteArray()).ConfigureAwait(false)
+        ).OrThrow();
         return headers.Complete(LeaseRevokeResponse.Parser, reply.Revision, reply.Body);
     }
 
-    public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
+    public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(
+        LeaseTimeToLiveRequest request,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = await AskWithinBudgetAsync(call, () => leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken)).ConfigureAwait(false);
+        var reply = await AskWithinBudgetAsync(call, () =>
+                leader.TimeToLiveAsync(request, identity.Caller, context.CancellationToken)
+            )
+            .ConfigureAwait(false);
         var response = LeaseTimeToLiveResponse.Parser.ParseFrom(reply.Body.Span);
         response.Header = headers.Current();
         response.ID = request.ID;
@@ -72,7 +90,10 @@ internal sealed class LeaseService(
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         identity.CheckKnown().ThrowIfRefused();
-        var reply = await AskWithinBudgetAsync(call, () => calls.AskAsync(call, new NodeRequest.ListLeases(identity.Caller))).ConfigureAwait(false);
+        var reply = await AskWithinBudgetAsync(call, () =>
+                calls.AskAsync(call, new NodeRequest.ListLeases(identity.Caller))
+            )
+            .ConfigureAwait(false);
         using var view = node.OpenView();
         return headers.Complete(LeaseLeasesResponse.Parser, view.Current, reply.Body);
     }
@@ -93,7 +114,11 @@ internal sealed class LeaseService(
         }
     }
 
-    private async Task KeepAlive(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    private async Task KeepAlive(
+        IAsyncStreamReader<EncodedRequest> requests,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         using var ending = leaders.Link(call, out var leaderLost);
@@ -123,7 +148,12 @@ internal sealed class LeaseService(
 
     /// <summary>Renews the leases that came together, and answers in their order.</summary>
     private async ValueTask RenewAsync(
-        GrpcCall call, List<LeaseId> leases, List<long> ttls, IServerStreamWriter<EncodedAnswer> responses, CancellationToken cancellationToken)
+        GrpcCall call,
+        List<LeaseId> leases,
+        List<long> ttls,
+        IServerStreamWriter<EncodedAnswer> responses,
+        CancellationToken cancellationToken
+    )
     {
         var header = CurrentHeader();
         // Checked each time, because a token may expire while its stream is open.
@@ -133,10 +163,14 @@ internal sealed class LeaseService(
         for (var i = 0; i < leases.Count; i++)
         {
             // After a renewal that had to wait, the later ones are repeated, too. Their TTLs would no longer be true.
-            var body = i < ttls.Count
-                ? Renewed(leases[i], ttls[i])
-                : (await leader.KeepAliveAsync(leases[i], identity.Caller, cancellationToken).ConfigureAwait(false)).OrThrow().Body;
-            await call.WriteFrameAsync(responses, new EncodedAnswer { Head = header, Body = body }).ConfigureAwait(false);
+            var body =
+                i < ttls.Count
+                    ? Renewed(leases[i], ttls[i])
+                    : (await leader.KeepAliveAsync(leases[i], identity.Caller, cancellationToken).ConfigureAwait(false))
+                        .OrThrow()
+                        .Body;
+            await call.WriteFrameAsync(responses, new EncodedAnswer { Head = header, Body = body })
+                .ConfigureAwait(false);
         }
     }
 

@@ -50,7 +50,9 @@ internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyL
     {
         // The earlier group may be lost, or wait for a leader that hangs. Renewals must not use up their time behind it.
         if (!earlier.IsCompleted)
-            await earlier.WaitAsync(options.TickInterval, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await earlier
+                .WaitAsync(options.TickInterval, options.Time)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_lock)
         {
             if (_open == group)

@@ -110,7 +110,8 @@ internal sealed class LimitAccounts(TimeProvider time)
             return _accounts.GetValueOrDefault(limit.Prefix)?.Refusals[(int)kind] ?? 0;
     }
 
-    private Account Of(PrefixLimit limit) => _accounts.GetValueOrDefault(limit.Prefix) ?? (_accounts[limit.Prefix] = new Account());
+    private Account Of(PrefixLimit limit) =>
+        _accounts.GetValueOrDefault(limit.Prefix) ?? (_accounts[limit.Prefix] = new Account());
 
     private sealed class Account
     {

@@ -26,13 +26,20 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
 
     /// <summary>Null if the write may be proposed. Its puts then count against the rates.</summary>
     public async ValueTask<EtcdError?> CheckAsync(
-        GrpcCall call, CommandKind kind, ReadOnlyMemory<byte> request, Dictionary<PrefixLimit, PutCost> puts)
+        GrpcCall call,
+        CommandKind kind,
+        ReadOnlyMemory<byte> request,
+        Dictionary<PrefixLimit, PutCost> puts
+    )
     {
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         // A caller without permission neither learns a figure nor uses up the rate. The state machine refuses its write.
         if (identity.Error is not null || !IsPermitted(identity.Access, kind, request.Span))
             return identity.Error;
-        if (accounts.IsAnyFull(puts) && await ConfirmedSizeRefusalAsync(call, identity.Table, kind, request).ConfigureAwait(false) is { } full)
+        if (
+            accounts.IsAnyFull(puts)
+            && await ConfirmedSizeRefusalAsync(call, identity.Table, kind, request).ConfigureAwait(false) is { } full
+        )
             return full;
         return accounts.Take(puts);
     }
@@ -43,20 +50,27 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     public ValueTask DelayRefusalAsync(GrpcCall call, EtcdError error, Dictionary<PrefixLimit, PutCost> puts) =>
         PauseAsync(call, Count(error, puts), CallBytes + (long)call.Request.Length);
 
-    private static bool IsPermitted(KeyAccess access, CommandKind kind, ReadOnlySpan<byte> request) => kind == CommandKind.Put
-        ? PutFields.TryRead(request, out var put) && access.Check(put, leases: null) is null
-        : TxnFields.TryRead(request, out var txn) && access.Check(txn, leases: null) is null;
+    private static bool IsPermitted(KeyAccess access, CommandKind kind, ReadOnlySpan<byte> request) =>
+        kind == CommandKind.Put
+            ? PutFields.TryRead(request, out var put) && access.Check(put, leases: null) is null
+            : TxnFields.TryRead(request, out var txn) && access.Check(txn, leases: null) is null;
 
     /// <summary>
     /// This member may not yet have applied a delete that made space. So it refuses a write only by a state that is confirmed as
     /// for a linearizable read. If users or limits have changed meanwhile, the state machine decides.
     /// </summary>
-    private async ValueTask<EtcdError?> ConfirmedSizeRefusalAsync(GrpcCall call, AuthTable users, CommandKind kind, ReadOnlyMemory<byte> request)
+    private async ValueTask<EtcdError?> ConfirmedSizeRefusalAsync(
+        GrpcCall call,
+        AuthTable users,
+        CommandKind kind,
+        ReadOnlyMemory<byte> request
+    )
     {
         if (SizeRefusal(kind, request.Span) is null)
             return null;
         var confirmed = await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false);
-        return confirmed.Error ?? (SizeRefusal(kind, request.Span) is { } refused && node.IsCurrent(users) ? refused : null);
+        return confirmed.Error
+            ?? (SizeRefusal(kind, request.Span) is { } refused && node.IsCurrent(users) ? refused : null);
     }
 
     private EtcdError? SizeRefusal(CommandKind kind, ReadOnlySpan<byte> request)

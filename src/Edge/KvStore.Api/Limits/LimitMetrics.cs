@@ -29,12 +29,12 @@ internal sealed class LimitMetrics(IKvNode node, LimitAccounts accounts)
     }
 
     private static Figure[] FiguresOf(PrefixLimit limit) =>
-    [
-        new(limit, LimitKind.Keys, "keys", limit.Keys),
-        new(limit, LimitKind.Bytes, "bytes", limit.Bytes),
-        new(limit, LimitKind.Rate, "writes_per_second", limit.WritesPerSecond),
-        new(limit, LimitKind.ByteRate, "bytes_per_second", limit.BytesPerSecond),
-    ];
+        [
+            new(limit, LimitKind.Keys, "keys", limit.Keys),
+            new(limit, LimitKind.Bytes, "bytes", limit.Bytes),
+            new(limit, LimitKind.Rate, "writes_per_second", limit.WritesPerSecond),
+            new(limit, LimitKind.ByteRate, "bytes_per_second", limit.BytesPerSecond),
+        ];
 
     private sealed record Figure(PrefixLimit Limit, LimitKind Kind, string Name, long Max)
     {

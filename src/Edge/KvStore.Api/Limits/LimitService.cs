@@ -13,7 +13,8 @@ namespace KvStore.Api;
 /// . So a command is proposed only if the cluster already has a limit, or if every member answers that it supports them.
 /// The same holds for byte rates, which came in a later release and have a command of their own.
 /// </summary>
-internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls peers, ResponseHeaders headers) : Limits.LimitsBase
+internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls peers, ResponseHeaders headers)
+    : Limits.LimitsBase
 {
     /// <summary>A call between members, without content. Releases without limits answer Unimplemented.</summary>
     public const string SupportMethod = "limits/supported";
@@ -31,10 +32,18 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
         limits.CheckSet(request, out _).ThrowIfRefused();
         var hasByteRates = limits.All.Any(static limit => limit.BytesPerSecond > 0);
         if (request.BytesPerSecond > 0 && !hasByteRates)
-            (await CheckMembersAsync(ByteRateSupportMethod, "limits of bytes per second", call.CancellationToken).ConfigureAwait(false)).ThrowIfRefused();
+            (
+                await CheckMembersAsync(ByteRateSupportMethod, "limits of bytes per second", call.CancellationToken)
+                    .ConfigureAwait(false)
+            ).ThrowIfRefused();
         else if (limits.IsEmpty)
-            (await CheckMembersAsync(SupportMethod, "limits", call.CancellationToken).ConfigureAwait(false)).ThrowIfRefused();
-        var kind = request.BytesPerSecond > 0 || (request.HasBytesPerSecond && hasByteRates) ? CommandKind.LimitSetWithByteRate : CommandKind.LimitSet;
+            (
+                await CheckMembersAsync(SupportMethod, "limits", call.CancellationToken).ConfigureAwait(false)
+            ).ThrowIfRefused();
+        var kind =
+            request.BytesPerSecond > 0 || (request.HasBytesPerSecond && hasByteRates)
+                ? CommandKind.LimitSetWithByteRate
+                : CommandKind.LimitSet;
         var reply = (await calls.ProposeAsync(call, kind, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
         return headers.Complete(LimitSetResponse.Parser, reply.Revision, reply.Body);
     }
@@ -45,7 +54,9 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
         var limits = await CurrentForRootAsync(call).ConfigureAwait(false);
         if (limits.Find(request.Prefix.Span) is null)
             throw LimitErrors.NotFound.ToException();
-        var reply = (await calls.ProposeAsync(call, CommandKind.LimitRemove, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        var reply = (
+            await calls.ProposeAsync(call, CommandKind.LimitRemove, request.ToByteArray()).ConfigureAwait(false)
+        ).OrThrow();
         return new LimitRemoveResponse { Header = headers.Message(reply.Revision) };
     }
 
@@ -53,7 +64,11 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
     {
         var limits = await CurrentForRootAsync(GrpcCall.Of(context)).ConfigureAwait(false);
         using var view = node.OpenView();
-        return new LimitListResponse { Header = headers.Message(view.Current), Limits = { limits.All.Select(limit => limit.UseIn(view)) } };
+        return new LimitListResponse
+        {
+            Header = headers.Message(view.Current),
+            Limits = { limits.All.Select(limit => limit.UseIn(view)) },
+        };
     }
 
     private async Task<LimitTable> CurrentForRootAsync(GrpcCall call)
@@ -67,12 +82,18 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
     {
         var status = node.Status;
         // Every release with read replicas has both kinds of limits, so one that is away holds nothing up.
-        var asked = status.Members.Where(member => member.Id != status.Self && !member.IsReadReplica)
+        var asked = status
+            .Members.Where(member => member.Id != status.Self && !member.IsReadReplica)
             .Select(member => CheckMemberAsync(member, method, feature, cancellationToken));
         return Array.Find(await Task.WhenAll(asked).ConfigureAwait(false), static error => error is not null);
     }
 
-    private async Task<EtcdError?> CheckMemberAsync(Member member, string method, string feature, CancellationToken cancellationToken)
+    private async Task<EtcdError?> CheckMemberAsync(
+        Member member,
+        string method,
+        string feature,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
@@ -81,9 +102,12 @@ internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls pee
         }
         catch (Grpc.GrpcException failed)
         {
-            return new EtcdError(GrpcCode.FailedPrecondition, failed.Code == Grpc.StatusCode.Unimplemented
-                ? $"kvstore: member {member.Id} runs a release without {feature}; upgrade all members first"
-                : $"kvstore: member {member.Id} does not answer; start or remove it, because all members must confirm that they support {feature}");
+            return new EtcdError(
+                GrpcCode.FailedPrecondition,
+                failed.Code == Grpc.StatusCode.Unimplemented
+                    ? $"kvstore: member {member.Id} runs a release without {feature}; upgrade all members first"
+                    : $"kvstore: member {member.Id} does not answer; start or remove it, because all members must confirm that they support {feature}"
+            );
         }
     }
 }

@@ -19,7 +19,11 @@ internal readonly struct LimitedPuts(LimitTable limits, IKvNode node)
 
     private void AddPut(ReadOnlySpan<byte> request, ref Dictionary<PrefixLimit, PutCost>? puts)
     {
-        for (var limit = PutFields.TryRead(request, out var put) ? limits.Innermost(put.Key) : null; limit is not null; limit = limit.Outer)
+        for (
+            var limit = PutFields.TryRead(request, out var put) ? limits.Innermost(put.Key) : null;
+            limit is not null;
+            limit = limit.Outer
+        )
             Add(ref puts, limit, new PutCost(1, limit.BytesPerSecond == 0 ? 0 : BytesOf(put)));
     }
 

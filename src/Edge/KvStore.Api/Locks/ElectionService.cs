@@ -20,7 +20,10 @@ internal sealed class ElectionService : ElectionBase
         var lease = await queue.LeaseAsync(request.Lease).ConfigureAwait(false);
         var entry = await queue.EnterAsync(lease, request.Value).ConfigureAwait(false);
         // A second campaign with the same lease keeps its place in the queue and updates the value.
-        if (entry.Value != request.Value && await queue.ChangeAsync(entry.Key, entry.CreatedAt, request.Value, lease).ConfigureAwait(false) is null)
+        if (
+            entry.Value != request.Value
+            && await queue.ChangeAsync(entry.Key, entry.CreatedAt, request.Value, lease).ConfigureAwait(false) is null
+        )
             throw EtcdErrors.ElectionNotLeader.ToException();
 
         if (await queue.UntilFirstAsync(entry).ConfigureAwait(false) is null)
@@ -29,7 +32,13 @@ internal sealed class ElectionService : ElectionBase
         return new CampaignResponse
         {
             Header = entry.Header,
-            Leader = new LeaderKey { Name = request.Name, Key = entry.Key, Rev = entry.CreatedAt.Value, Lease = lease.Value },
+            Leader = new LeaderKey
+            {
+                Name = request.Name,
+                Key = entry.Key,
+                Rev = entry.CreatedAt.Value,
+                Lease = lease.Value,
+            },
         };
     }
 
@@ -37,7 +46,9 @@ internal sealed class ElectionService : ElectionBase
     {
         var leader = request.Leader ?? throw new RpcException(MissingLeader);
         var queue = new LockQueue(new CallerServices(GrpcCall.Of(context)), leader.Name);
-        var header = await queue.ChangeAsync(leader.Key, new Revision(leader.Rev), request.Value, new LeaseId(leader.Lease)).ConfigureAwait(false);
+        var header = await queue
+            .ChangeAsync(leader.Key, new Revision(leader.Rev), request.Value, new LeaseId(leader.Lease))
+            .ConfigureAwait(false);
         return new ProclaimResponse { Header = header ?? throw EtcdErrors.ElectionNotLeader.ToException() };
     }
 
@@ -45,17 +56,26 @@ internal sealed class ElectionService : ElectionBase
     {
         var leader = request.Leader ?? throw new RpcException(MissingLeader);
         var queue = new LockQueue(new CallerServices(GrpcCall.Of(context)), leader.Name);
-        return new ResignResponse { Header = await queue.LeaveAsync(leader.Key, new Revision(leader.Rev)).ConfigureAwait(false) };
+        return new ResignResponse
+        {
+            Header = await queue.LeaveAsync(leader.Key, new Revision(leader.Rev)).ConfigureAwait(false),
+        };
     }
 
     public override async Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context)
     {
-        var (first, header) = await new LockQueue(new CallerServices(GrpcCall.Of(context)), request.Name).FirstAsync().ConfigureAwait(false);
+        var (first, header) = await new LockQueue(new CallerServices(GrpcCall.Of(context)), request.Name)
+            .FirstAsync()
+            .ConfigureAwait(false);
         return new LeaderResponse { Header = header, Kv = first ?? throw EtcdErrors.ElectionNoLeader.ToException() };
     }
 
     /// <summary>Sends each new leader and each new value of the leader, until the call ends.</summary>
-    public override async Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responses, ServerCallContext context)
+    public override async Task Observe(
+        LeaderRequest request,
+        IServerStreamWriter<LeaderResponse> responses,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         var services = new CallerServices(call);
@@ -78,7 +98,10 @@ internal sealed class ElectionService : ElectionBase
         Task TellAsync(LeaderResponse response) => call.WriteFrameAsync(responses, response);
     }
 
-    private static async ValueTask<(KeyValue? Leader, ResponseHeader Header)> UntilSomebodyComesAsync(LockQueue queue, long from)
+    private static async ValueTask<(KeyValue? Leader, ResponseHeader Header)> UntilSomebodyComesAsync(
+        LockQueue queue,
+        long from
+    )
     {
         await foreach (var answer in queue.WatchAllAsync(from).ConfigureAwait(false))
         {
@@ -95,10 +118,19 @@ internal sealed class ElectionService : ElectionBase
     }
 
     /// <summary>Sends the leader's new values until the leader's key is deleted. Returns the last value sent.</summary>
-    private static async ValueTask<KeyValue> FollowAsync(CallerServices services, Func<LeaderResponse, Task> tellAsync, KeyValue leader, long seenAt)
+    private static async ValueTask<KeyValue> FollowAsync(
+        CallerServices services,
+        Func<LeaderResponse, Task> tellAsync,
+        KeyValue leader,
+        long seenAt
+    )
     {
         var told = leader;
-        await foreach (var answer in services.WatchAsync(new WatchCreateRequest { Key = leader.Key, StartRevision = seenAt + 1 }).ConfigureAwait(false))
+        await foreach (
+            var answer in services
+                .WatchAsync(new WatchCreateRequest { Key = leader.Key, StartRevision = seenAt + 1 })
+                .ConfigureAwait(false)
+        )
         {
             ThrowIfRefused(answer);
             foreach (var change in answer.Events)

@@ -26,20 +26,44 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
 
     /// <summary>The caller's lease, or a new one with etcd's TTL.</summary>
     public async ValueTask<LeaseId> LeaseAsync(long brought) =>
-        new(brought != 0 ? brought : (await services.GrantAsync(new LeaseGrantRequest { TTL = SessionSeconds }).ConfigureAwait(false)).ID);
+        new(
+            brought != 0
+                ? brought
+                : (await services.GrantAsync(new LeaseGrantRequest { TTL = SessionSeconds }).ConfigureAwait(false)).ID
+        );
 
     /// <summary>Adds an entry at the end. If the lease already has an entry, returns that.</summary>
     public async ValueTask<QueueEntry> EnterAsync(LeaseId lease, ByteString value)
     {
         var key = KeyOf(lease);
-        var answer = await services.TxnAsync(new TxnRequest
-        {
-            Compare = { CreatedAt(key, 0) },
-            Success = { new RequestOp { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease.Value } } },
-            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
-        }).ConfigureAwait(false);
+        var answer = await services
+            .TxnAsync(
+                new TxnRequest
+                {
+                    Compare = { CreatedAt(key, 0) },
+                    Success =
+                    {
+                        new RequestOp
+                        {
+                            RequestPut = new PutRequest
+                            {
+                                Key = key,
+                                Value = value,
+                                Lease = lease.Value,
+                            },
+                        },
+                    },
+                    Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key } } },
+                }
+            )
+            .ConfigureAwait(false);
         var present = answer.Succeeded ? null : answer.Responses[0].ResponseRange.Kvs[0];
-        return new QueueEntry(key, new Revision(present?.CreateRevision ?? answer.Header.Revision), present?.Value ?? value, answer.Header);
+        return new QueueEntry(
+            key,
+            new Revision(present?.CreateRevision ?? answer.Header.Revision),
+            present?.Value ?? value,
+            answer.Header
+        );
     }
 
     /// <summary>
@@ -63,7 +87,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
             var own = await services.RangeAsync(new RangeRequest { Key = entry.Key }).ConfigureAwait(false);
             return own.Kvs.Count > 0 && own.Kvs[0].CreateRevision == entry.CreatedAt.Value ? own.Header : null;
         }
-        catch (Exception failed) when (failed is OperationCanceledException or RpcException { StatusCode: not StatusCode.Unavailable })
+        catch (Exception failed)
+            when (failed is OperationCanceledException or RpcException { StatusCode: not StatusCode.Unavailable })
         {
             // If the server itself is stopping, the lease keeps the entry, so that the caller can continue at another member.
             await LeaveAsync(entry.Key, entry.CreatedAt).ConfigureAwait(false);
@@ -72,60 +97,102 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     }
 
     /// <summary>Changes the value of an entry; null if the entry no longer exists.</summary>
-    public async ValueTask<ResponseHeader?> ChangeAsync(ByteString key, Revision createdAt, ByteString value, LeaseId lease)
+    public async ValueTask<ResponseHeader?> ChangeAsync(
+        ByteString key,
+        Revision createdAt,
+        ByteString value,
+        LeaseId lease
+    )
     {
-        var answer = await services.TxnAsync(new TxnRequest
-        {
-            Compare = { CreatedAt(key, createdAt.Value) },
-            Success = { new RequestOp { RequestPut = new PutRequest { Key = key, Value = value, Lease = lease.Value } } },
-        }).ConfigureAwait(false);
+        var answer = await services
+            .TxnAsync(
+                new TxnRequest
+                {
+                    Compare = { CreatedAt(key, createdAt.Value) },
+                    Success =
+                    {
+                        new RequestOp
+                        {
+                            RequestPut = new PutRequest
+                            {
+                                Key = key,
+                                Value = value,
+                                Lease = lease.Value,
+                            },
+                        },
+                    },
+                }
+            )
+            .ConfigureAwait(false);
         return answer.Succeeded ? answer.Header : null;
     }
 
     /// <summary>Removes an entry. It is not an error if the entry no longer exists.</summary>
     public async ValueTask<ResponseHeader> LeaveAsync(ByteString key, Revision createdAt)
     {
-        var answer = await services.TxnAsync(new TxnRequest
-        {
-            Compare = { CreatedAt(key, createdAt.Value) },
-            Success = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } } },
-        }).ConfigureAwait(false);
+        var answer = await services
+            .TxnAsync(
+                new TxnRequest
+                {
+                    Compare = { CreatedAt(key, createdAt.Value) },
+                    Success = { new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } } },
+                }
+            )
+            .ConfigureAwait(false);
         return answer.Header;
     }
 
     /// <summary>The first entry, if there is one, and the header of the response.</summary>
     public async ValueTask<(KeyValue? First, ResponseHeader Header)> FirstAsync()
     {
-        var answer = await services.RangeAsync(new RangeRequest
-        {
-            Key = _prefix,
-            RangeEnd = _end,
-            SortTarget = RangeRequest.Types.SortTarget.Create,
-            SortOrder = RangeRequest.Types.SortOrder.Ascend,
-            Limit = 1,
-        }).ConfigureAwait(false);
+        var answer = await services
+            .RangeAsync(
+                new RangeRequest
+                {
+                    Key = _prefix,
+                    RangeEnd = _end,
+                    SortTarget = RangeRequest.Types.SortTarget.Create,
+                    SortOrder = RangeRequest.Types.SortOrder.Ascend,
+                    Limit = 1,
+                }
+            )
+            .ConfigureAwait(false);
         return (answer.Kvs.Count > 0 ? answer.Kvs[0] : null, answer.Header);
     }
 
     /// <summary>Watches all entries from a revision on.</summary>
     public IAsyncEnumerable<WatchResponse> WatchAllAsync(long from) =>
-        services.WatchAsync(new WatchCreateRequest { Key = _prefix, RangeEnd = _end, StartRevision = from });
+        services.WatchAsync(
+            new WatchCreateRequest
+            {
+                Key = _prefix,
+                RangeEnd = _end,
+                StartRevision = from,
+            }
+        );
 
     private ByteString KeyOf(LeaseId lease) =>
-        ByteString.CopyFrom([.. _prefix.Span, .. Encoding.ASCII.GetBytes(lease.Value.ToString("x", CultureInfo.InvariantCulture))]);
+        ByteString.CopyFrom([
+            .. _prefix.Span,
+            .. Encoding.ASCII.GetBytes(lease.Value.ToString("x", CultureInfo.InvariantCulture)),
+        ]);
 
     private async ValueTask<(ByteString? Key, long At)> LastBeforeAsync(QueueEntry entry)
     {
         services.Caller.ThrowIfCancellationRequested();
-        var answer = await services.RangeAsync(new RangeRequest
-        {
-            Key = _prefix,
-            RangeEnd = _end,
-            SortTarget = RangeRequest.Types.SortTarget.Create,
-            SortOrder = RangeRequest.Types.SortOrder.Descend,
-            Limit = 1,
-            MaxCreateRevision = entry.CreatedAt.Value - 1,
-        }).ConfigureAwait(false);
+        var answer = await services
+            .RangeAsync(
+                new RangeRequest
+                {
+                    Key = _prefix,
+                    RangeEnd = _end,
+                    SortTarget = RangeRequest.Types.SortTarget.Create,
+                    SortOrder = RangeRequest.Types.SortOrder.Descend,
+                    Limit = 1,
+                    MaxCreateRevision = entry.CreatedAt.Value - 1,
+                }
+            )
+            .ConfigureAwait(false);
         return (answer.Kvs.Count > 0 ? answer.Kvs[0].Key : null, answer.Header.Revision);
     }
 
@@ -134,7 +201,11 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     /// </summary>
     private async ValueTask UntilDeletedAsync(ByteString key, long from)
     {
-        await foreach (var answer in services.WatchAsync(new WatchCreateRequest { Key = key, StartRevision = from }).ConfigureAwait(false))
+        await foreach (
+            var answer in services
+                .WatchAsync(new WatchCreateRequest { Key = key, StartRevision = from })
+                .ConfigureAwait(false)
+        )
         {
             if (answer.Events.Any(change => change.Type == Event.Types.EventType.Delete) || answer.CompactRevision > 0)
                 return;
@@ -143,13 +214,14 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
         }
     }
 
-    private static Compare CreatedAt(ByteString key, long revision) => new()
-    {
-        Key = key,
-        Target = Compare.Types.CompareTarget.Create,
-        Result = Compare.Types.CompareResult.Equal,
-        CreateRevision = revision,
-    };
+    private static Compare CreatedAt(ByteString key, long revision) =>
+        new()
+        {
+            Key = key,
+            Target = Compare.Types.CompareTarget.Create,
+            Result = Compare.Types.CompareResult.Equal,
+            CreateRevision = revision,
+        };
 }
 
 /// <summary>An entry in the queue.</summary>

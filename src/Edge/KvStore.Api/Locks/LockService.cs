@@ -27,7 +27,9 @@ internal sealed class LockService : LockBase
 
     public override async Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context)
     {
-        var answer = await new CallerServices(GrpcCall.Of(context)).DeleteAsync(new DeleteRangeRequest { Key = request.Key }).ConfigureAwait(false);
+        var answer = await new CallerServices(GrpcCall.Of(context))
+            .DeleteAsync(new DeleteRangeRequest { Key = request.Key })
+            .ConfigureAwait(false);
         return new UnlockResponse { Header = answer.Header };
     }
 }

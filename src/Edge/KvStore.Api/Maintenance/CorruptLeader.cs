@@ -17,8 +17,10 @@ public sealed class CorruptLeader(IKvNode node, NodeCalls calls)
         var (status, applied) = (node.Status, node.Applied);
         if (!status.IsLeader || !_transfer.IsCompleted || !applied.IsNamedCorrupt(status.Self))
             return;
-        var successor = status.Peers
-            .Where(peer => peer is { IsLearner: false, RecentlyActive: true } && !applied.IsNamedCorrupt(peer.Member))
+        var successor = status
+            .Peers.Where(peer =>
+                peer is { IsLearner: false, RecentlyActive: true } && !applied.IsNamedCorrupt(peer.Member)
+            )
             .OrderByDescending(peer => peer.Match.Value)
             .Select(peer => peer.Member)
             .FirstOrDefault();

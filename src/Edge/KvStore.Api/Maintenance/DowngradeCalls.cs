@@ -23,7 +23,8 @@ internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHead
         var error = request.Action switch
         {
             DowngradeRequest.Types.DowngradeAction.Validate => Check(request.Version),
-            DowngradeRequest.Types.DowngradeAction.Enable => await EnableAsync(call, request.Version).ConfigureAwait(false),
+            DowngradeRequest.Types.DowngradeAction.Enable => await EnableAsync(call, request.Version)
+                .ConfigureAwait(false),
             DowngradeRequest.Types.DowngradeAction.Cancel => await CancelAsync(call).ConfigureAwait(false),
             _ => EtcdErrors.UnknownMethod,
         };
@@ -48,16 +49,26 @@ internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHead
         if (Check(version) is { } refused)
             return refused;
         TryReadVersion(version, out var target);
-        return await ProposeAsync(call, new Downgrade { Enabled = true, TargetVersion = $"{target.Major}.{target.Minor}.0" }).ConfigureAwait(false);
+        return await ProposeAsync(
+                call,
+                new Downgrade { Enabled = true, TargetVersion = $"{target.Major}.{target.Minor}.0" }
+            )
+            .ConfigureAwait(false);
     }
 
     /// <summary>Succeeds without a downgrade in progress, too, as in etcd since 3.6.</summary>
     private async ValueTask<EtcdError?> CancelAsync(GrpcCall call) =>
-        node.Status.DowngradeTarget.Length == 0 ? null : await ProposeAsync(call, new Downgrade()).ConfigureAwait(false);
+        node.Status.DowngradeTarget.Length == 0
+            ? null
+            : await ProposeAsync(call, new Downgrade()).ConfigureAwait(false);
 
     /// <summary>Proposes the change, then waits until the member's status shows it, so that the caller's next request sees it.</summary>
     private async ValueTask<EtcdError?> ProposeAsync(GrpcCall call, Downgrade downgrade) =>
-        (await calls.ProposeForNobodyAsync(call, CommandKind.Downgrade, downgrade.ToByteArray()).ConfigureAwait(false)).Error
+        (
+            await calls
+                .ProposeForNobodyAsync(call, CommandKind.Downgrade, downgrade.ToByteArray())
+                .ConfigureAwait(false)
+        ).Error
         ?? (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).Error;
 
     /// <summary>Reads major.minor or a semantic version. Only the first two numbers count.</summary>
@@ -67,7 +78,10 @@ internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHead
         var parts = text.Split('-', '+')[0].Split('.');
         if (parts.Length is not (2 or 3) || !Array.TrueForAll(parts, IsNumber))
             return false;
-        version = (uint.Parse(parts[0], System.Globalization.CultureInfo.InvariantCulture), uint.Parse(parts[1], System.Globalization.CultureInfo.InvariantCulture));
+        version = (
+            uint.Parse(parts[0], System.Globalization.CultureInfo.InvariantCulture),
+            uint.Parse(parts[1], System.Globalization.CultureInfo.InvariantCulture)
+        );
         return true;
     }
 

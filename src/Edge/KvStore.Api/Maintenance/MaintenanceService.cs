@@ -12,8 +12,14 @@ namespace KvStore.Api;
 
 /// <summary>The Maintenance service. Most calls concern only the member that receives them.</summary>
 internal sealed class MaintenanceService(
-    IKvNode node, NodeCalls calls, QuotaGuard quota, WriteObstacles obstacles, ResponseHeaders headers, ServiceMeasures measures, ApiOptions options)
-    : MaintenanceBase
+    IKvNode node,
+    NodeCalls calls,
+    QuotaGuard quota,
+    WriteObstacles obstacles,
+    ResponseHeaders headers,
+    ServiceMeasures measures,
+    ApiOptions options
+) : MaintenanceBase
 {
     private readonly SnapshotStream _snapshots = new(node, calls, measures, options);
     private readonly DowngradeCalls _downgrades = new(node, calls, headers);
@@ -39,18 +45,28 @@ internal sealed class MaintenanceService(
             IsReadReplica = status.IsReadReplica,
             Placement = options.Placement,
             StorageVersion = options.StorageVersion,
-            DowngradeInfo = new DowngradeInfo { Enabled = status.DowngradeTarget.Length > 0, TargetVersion = status.DowngradeTarget },
+            DowngradeInfo = new DowngradeInfo
+            {
+                Enabled = status.DowngradeTarget.Length > 0,
+                TargetVersion = status.DowngradeTarget,
+            },
             Archive = options.ArchiveStatus?.Invoke(),
             CatchingUp = { status.CatchingUp.Select(static behind => CatchUpLine.Of(behind).ToString()) },
         };
         if (!status.HasLeader)
             response.Errors.Add(EtcdErrors.NoLeader.Text);
         if (obstacles.Current is { } obstacle)
-            response.Errors.Add((status.Withdrawal is null ? KvStoreErrors.StalledPrefix : KvStoreErrors.WithdrawnPrefix) + obstacle);
+            response.Errors.Add(
+                (status.Withdrawal is null ? KvStoreErrors.StalledPrefix : KvStoreErrors.WithdrawnPrefix) + obstacle
+            );
         if (quota.Keys.IsFull && !status.IsLearner)
             response.Errors.Add(KvStoreErrors.KeysBeyondMemory);
         // The format of Go's AlarmMember: a member ID of 0 is left out, and the text ends with a space.
-        response.Errors.Add(node.Applied.Alarms.Select(alarm => $"{(alarm.Member.Value == 0 ? "" : $"memberID:{alarm.Member.Value} ")}alarm:{AlarmNames.Of(alarm.Kind)} "));
+        response.Errors.Add(
+            node.Applied.Alarms.Select(alarm =>
+                $"{(alarm.Member.Value == 0 ? "" : $"memberID:{alarm.Member.Value} ")}alarm:{AlarmNames.Of(alarm.Kind)} "
+            )
+        );
         return response;
     }
 
@@ -59,11 +75,20 @@ internal sealed class MaintenanceService(
         // Raising an alarm stops all writes, so it needs the root role. Listing alarms shows only what Status also shows.
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
-        var refused = request.Action == AlarmRequest.Types.AlarmAction.Get ? identity.CheckKnown() : identity.CheckRoot();
+        var refused =
+            request.Action == AlarmRequest.Types.AlarmAction.Get ? identity.CheckKnown() : identity.CheckRoot();
         // An alarm of an unknown kind may have come from etcd, and must not stay forever.
-        var isRaised = node.Applied.Alarms.Contains(new Alarm((AlarmKind)request.Alarm, new MemberId(request.MemberID)));
-        (refused ?? RequestValidator.CheckAlarmAction((int)request.Action) ?? (isRaised ? null : RequestValidator.CheckAlarmKind((int)request.Alarm))).ThrowIfRefused();
-        var reply = (await calls.ProposeAsync(call, CommandKind.Alarm, request.ToByteArray()).ConfigureAwait(false)).OrThrow();
+        var isRaised = node.Applied.Alarms.Contains(
+            new Alarm((AlarmKind)request.Alarm, new MemberId(request.MemberID))
+        );
+        (
+            refused
+            ?? RequestValidator.CheckAlarmAction((int)request.Action)
+            ?? (isRaised ? null : RequestValidator.CheckAlarmKind((int)request.Alarm))
+        ).ThrowIfRefused();
+        var reply = (
+            await calls.ProposeAsync(call, CommandKind.Alarm, request.ToByteArray()).ConfigureAwait(false)
+        ).OrThrow();
         return headers.Complete(AlarmResponse.Parser, reply.Revision, reply.Body);
     }
 
@@ -97,10 +122,14 @@ internal sealed class MaintenanceService(
         }
     }
 
-    public override Task Snapshot(SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responses, ServerCallContext context) =>
-        _snapshots.AnswerAsync(GrpcCall.Of(context), responses);
+    public override Task Snapshot(
+        SnapshotRequest request,
+        IServerStreamWriter<SnapshotResponse> responses,
+        ServerCallContext context
+    ) => _snapshots.AnswerAsync(GrpcCall.Of(context), responses);
 
-    public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) => _downgrades.AnswerAsync(GrpcCall.Of(context), request);
+    public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
+        _downgrades.AnswerAsync(GrpcCall.Of(context), request);
 
     public override async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context)
     {
@@ -108,7 +137,11 @@ internal sealed class MaintenanceService(
         (await calls.Identity.CheckRootAsync(call).ConfigureAwait(false)).ThrowIfRefused();
         if (!node.Status.IsLeader)
             throw EtcdErrors.NotLeader.ToException();
-        (await calls.AskAsync(call, new NodeRequest.TransferLeadership(new MemberId(request.TargetID))).ConfigureAwait(false)).OrThrow();
+        (
+            await calls
+                .AskAsync(call, new NodeRequest.TransferLeadership(new MemberId(request.TargetID)))
+                .ConfigureAwait(false)
+        ).OrThrow();
         return new MoveLeaderResponse();
     }
 
@@ -126,10 +159,11 @@ internal sealed class MaintenanceService(
 /// <summary>etcd's names for the alarms.</summary>
 internal static class AlarmNames
 {
-    public static string Of(AlarmKind alarm) => alarm switch
-    {
-        AlarmKind.NoSpace => "NOSPACE",
-        AlarmKind.Corrupt => "CORRUPT",
-        _ => "UNKNOWN",
-    };
+    public static string Of(AlarmKind alarm) =>
+        alarm switch
+        {
+            AlarmKind.NoSpace => "NOSPACE",
+            AlarmKind.Corrupt => "CORRUPT",
+            _ => "UNKNOWN",
+        };
 }

@@ -20,8 +20,9 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     /// <summary>A slower client would keep its copy of a 4 GB store for more than an hour.</summary>
     private const int BytesPerSecondMin = 1 << 20;
 
-    private readonly StreamPlaces _places =
-        new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time, () => options.Refusals.Count(Overload.SlowClient));
+    private readonly StreamPlaces _places = new(options.Memory.SnapshotsMax, BytesPerSecondMin, options.Time, () =>
+        options.Refusals.Count(Overload.SlowClient)
+    );
 
     public async Task AnswerAsync(GrpcCall call, IServerStreamWriter<SnapshotResponse> responses)
     {
@@ -33,7 +34,8 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         {
             (await calls.AskAsync(call, new NodeRequest.CopyStore(copy)).ConfigureAwait(false)).OrThrow();
             // Null if the server stops or the client disconnects. The call must then fail, or an incomplete snapshot would look complete.
-            var image = await LayOutAsync(copy.Store!, call.CancellationToken).ConfigureAwait(false) ?? throw new OperationCanceledException();
+            var image = await LayOutAsync(copy.Store!, call.CancellationToken).ConfigureAwait(false)
+                ?? throw new OperationCanceledException();
             options.Audit?.OnRead(call, Revision.Zero);
             // As in etcd, the size is that of the database file, without the checksum.
             var bytes = image.TotalBytes - SnapshotImage.SumBytes;
@@ -51,10 +53,20 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
     }
 
     /// <summary>Reads the whole store, on a thread of its own. The pool has only one thread for each core, and other calls need them.</summary>
-    private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) => Task.Factory.StartNew(
-        () => SnapshotImage.Of(store, () => !ending.IsCancellationRequested), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) =>
+        Task.Factory.StartNew(
+            () => SnapshotImage.Of(store, () => !ending.IsCancellationRequested),
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
 
-    private static async ValueTask SendAsync(GrpcCall call, StreamPlace place, SnapshotImage image, IServerStreamWriter<SnapshotResponse> responses)
+    private static async ValueTask SendAsync(
+        GrpcCall call,
+        StreamPlace place,
+        SnapshotImage image,
+        IServerStreamWriter<SnapshotResponse> responses
+    )
     {
         // The checksum is not counted, because etcd's clients expect 0 remaining bytes with it.
         var left = image.TotalBytes - SnapshotImage.SumBytes;
@@ -64,7 +76,12 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
             call.CancellationToken.ThrowIfCancellationRequested();
             left = Math.Max(left - piece.Length, 0);
             // The message uses the piece's memory, so it must be written before the next piece is made.
-            var response = new SnapshotResponse { RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(piece), Version = version };
+            var response = new SnapshotResponse
+            {
+                RemainingBytes = (ulong)left,
+                Blob = UnsafeByteOperations.UnsafeWrap(piece),
+                Version = version,
+            };
             await place.WaitForAsync(responses.WriteAsync(response), piece.Length).ConfigureAwait(false);
         }
     }

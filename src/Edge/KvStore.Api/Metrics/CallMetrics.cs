@@ -30,12 +30,21 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     private readonly long[] _unknown = new long[2];
 
     private readonly FrozenDictionary<RpcMethod, Histogram> _times = measuresTime
-        ? table.Counters.ToFrozenDictionary(counters => counters.Method, counters => new Histogram("grpc_server_handling_seconds", _seconds, Labels(counters.Method)))
+        ? table.Counters.ToFrozenDictionary(
+            counters => counters.Method,
+            counters => new Histogram("grpc_server_handling_seconds", _seconds, Labels(counters.Method))
+        )
         : FrozenDictionary<RpcMethod, Histogram>.Empty;
 
-    private readonly FrozenDictionary<string, (Histogram Failed, Histogram Done)> _requests = table.Counters
-        .Where(counters => counters.Method.Service == "etcdserverpb.KV" && counters.Method.Shape == RpcShape.Unary)
-        .ToFrozenDictionary(counters => counters.Method.Path, counters => (OfRequest(counters.Method, "false"), OfRequest(counters.Method, "true")), StringComparer.Ordinal);
+    private readonly FrozenDictionary<string, (Histogram Failed, Histogram Done)> _requests = table
+        .Counters.Where(counters =>
+            counters.Method.Service == "etcdserverpb.KV" && counters.Method.Shape == RpcShape.Unary
+        )
+        .ToFrozenDictionary(
+            counters => counters.Method.Path,
+            counters => (OfRequest(counters.Method, "false"), OfRequest(counters.Method, "true")),
+            StringComparer.Ordinal
+        );
 
     private readonly (Histogram Failed, Histogram Done) _ranges = (OfRange("false"), OfRange("true"));
     private readonly ConcurrentDictionary<string, long> _streamFailures = new(StringComparer.Ordinal);
@@ -76,7 +85,8 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
         if (call.IsNested)
             return;
         var version = call.Header(VersionHeader);
-        var counts = version is null || !MetadataText.TryDecode(version, out version) ? _unknown
+        var counts =
+            version is null || !MetadataText.TryDecode(version, out version) ? _unknown
             : _byVersion.TryGetValue(version, out var known) ? known
             : _byVersion.Count < VersionsMax ? _byVersion.GetOrAdd(version, static _ => new long[2])
             : _unknown;
@@ -86,11 +96,24 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     public void WriteTo(PrometheusText text, GrpcMiddleware middleware)
     {
         text.Family("etcd_server_client_requests_total");
-        foreach (var (version, counts) in _byVersion.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal).Append(new(Unknown, _unknown)))
+        foreach (
+            var (version, counts) in _byVersion
+                .ToArray()
+                .OrderBy(entry => entry.Key, StringComparer.Ordinal)
+                .Append(new(Unknown, _unknown))
+        )
         {
             var label = PrometheusText.Label("client_api_version", version);
-            text.Sample("etcd_server_client_requests_total", $"{label},type=\"unary\"", Interlocked.Read(ref counts[0]));
-            text.Sample("etcd_server_client_requests_total", $"{label},type=\"stream\"", Interlocked.Read(ref counts[1]));
+            text.Sample(
+                "etcd_server_client_requests_total",
+                $"{label},type=\"unary\"",
+                Interlocked.Read(ref counts[0])
+            );
+            text.Sample(
+                "etcd_server_client_requests_total",
+                $"{label},type=\"stream\"",
+                Interlocked.Read(ref counts[1])
+            );
         }
 
         text.Only("etcd_network_client_grpc_received_bytes_total", middleware.BytesReceived);
@@ -118,13 +141,15 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     private static Histogram OfRequest(RpcMethod method, string success) =>
         new("etcd_server_request_duration_seconds", _requestSeconds, $"success=\"{success}\",type=\"{method.Name}\"");
 
-    private static Histogram OfRange(string success) => new("etcd_server_range_duration_seconds", _rangeSeconds, $"success=\"{success}\"");
+    private static Histogram OfRange(string success) =>
+        new("etcd_server_range_duration_seconds", _rangeSeconds, $"success=\"{success}\"");
 
     /// <summary>etcd's name for a method with a stream of requests; null for another method.</summary>
-    private static string? ApiOf(RpcMethod method) => method.Name switch
-    {
-        "Watch" when method.Shape == RpcShape.Duplex => "watch",
-        "LeaseKeepAlive" => "lease-keepalive",
-        _ => null,
-    };
+    private static string? ApiOf(RpcMethod method) =>
+        method.Name switch
+        {
+            "Watch" when method.Shape == RpcShape.Duplex => "watch",
+            "LeaseKeepAlive" => "lease-keepalive",
+            _ => null,
+        };
 }

@@ -17,12 +17,20 @@ internal static class CatchUpMetrics
             }
         }
 
-        Family("kvstore_catch_up_elapsed_seconds", static report => report.Elapsed.TotalSeconds, static report => $",stage=\"{report.StageName}\"");
+        Family(
+            "kvstore_catch_up_elapsed_seconds",
+            static report => report.Elapsed.TotalSeconds,
+            static report => $",stage=\"{report.StageName}\""
+        );
         Family("kvstore_catch_up_received_bytes", static report => report.BytesDone);
         Family("kvstore_catch_up_remaining_bytes", static report => report.BytesLeft);
         Family("kvstore_catch_up_remaining_entries", static report => report.EntriesLeft);
         Family("kvstore_catch_up_remaining_seconds", static report => report.TimeLeft?.TotalSeconds);
         Family("kvstore_catch_up_bytes_per_second", static report => report.BytesPerSecond);
-        Family("kvstore_catch_up_blocked", static report => report.Problem == CatchUpProblem.None ? null : 1, static report => $",reason=\"{report.Problem.Name()}\"");
+        Family(
+            "kvstore_catch_up_blocked",
+            static report => report.Problem == CatchUpProblem.None ? null : 1,
+            static report => $",reason=\"{report.Problem.Name()}\""
+        );
     }
 }

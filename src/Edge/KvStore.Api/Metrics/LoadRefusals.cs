@@ -12,7 +12,10 @@ public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRe
 {
     private const string Metric = "kvstore_overload_refusals_total";
 
-    private readonly Dictionary<Overload, LogThrottle> _counts = Overload.All.ToDictionary(static cause => cause, _ => new LogThrottle(time));
+    private readonly Dictionary<Overload, LogThrottle> _counts = Overload.All.ToDictionary(
+        static cause => cause,
+        _ => new LogThrottle(time)
+    );
 
     public void Count(Overload cause)
     {

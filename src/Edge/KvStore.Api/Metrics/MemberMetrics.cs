@@ -22,7 +22,16 @@ public sealed class MemberMetrics
     private readonly LimitMetrics _limits;
     private readonly Func<long> _renewals;
 
-    internal MemberMetrics(IKvNode node, PendingCalls calls, GrpcServiceTable table, ICallerTokens tokens, HealthCounts health, ServiceMeasures measures, LimitMetrics limits, Func<long> renewals)
+    internal MemberMetrics(
+        IKvNode node,
+        PendingCalls calls,
+        GrpcServiceTable table,
+        ICallerTokens tokens,
+        HealthCounts health,
+        ServiceMeasures measures,
+        LimitMetrics limits,
+        Func<long> renewals
+    )
     {
         _fileBytes = new(_ => new(node.Sizes.TotalBytes), SizeTimeMax) { Last = new(0) };
         _node = node;
@@ -55,8 +64,10 @@ public sealed class MemberMetrics
 
     private void WriteCalls(PrometheusText text)
     {
-        var methods = _table.Counters.OrderBy(counters => counters.Method.Path, StringComparer.Ordinal)
-            .Select(counters => (Labels: CallMetrics.Labels(counters.Method), Counters: counters)).ToList();
+        var methods = _table
+            .Counters.OrderBy(counters => counters.Method.Path, StringComparer.Ordinal)
+            .Select(counters => (Labels: CallMetrics.Labels(counters.Method), Counters: counters))
+            .ToList();
         text.Family("grpc_server_started_total");
         foreach (var (labels, counters) in methods)
             text.Sample("grpc_server_started_total", labels, counters.Started);
@@ -93,11 +104,18 @@ public sealed class MemberMetrics
         text.Only("etcd_server_learner_promote_successes", Handled("/etcdserverpb.Cluster/MemberPromote"));
         var stall = _node.Stall;
         text.Family("kvstore_stalled_seconds");
-        foreach (var part in Enum.GetValues<StallKind>().Select(kind => stall?.Kind == kind ? stall.Value : new Stall(kind, TimeSpan.Zero)))
+        foreach (
+            var part in Enum.GetValues<StallKind>()
+                .Select(kind => stall?.Kind == kind ? stall.Value : new Stall(kind, TimeSpan.Zero))
+        )
             text.Sample("kvstore_stalled_seconds", $"part=\"{part.Part}\"", part.Duration.TotalSeconds);
         text.Family("etcd_debugging_server_alarms");
         foreach (var alarm in _node.Applied.Alarms)
-            text.Sample("etcd_debugging_server_alarms", $"alarm_type=\"{AlarmNames.Of(alarm.Kind)}\",server_id=\"{alarm.Member}\"", 1);
+            text.Sample(
+                "etcd_debugging_server_alarms",
+                $"alarm_type=\"{AlarmNames.Of(alarm.Kind)}\",server_id=\"{alarm.Member}\"",
+                1
+            );
         text.Family("etcd_cluster_version");
         if (status.ClusterVersion is { Length: > 0 } version)
             text.Sample("etcd_cluster_version", $"cluster_version=\"{MajorAndMinor(version)}\"", 1);
@@ -143,5 +161,6 @@ public sealed class MemberMetrics
         text.Only("etcd_debugging_mvcc_events_total", watch.EventsSent);
     }
 
-    private long Handled(string path) => _table.Counters.Single(counters => counters.Method.Path == path).Handled(StatusCode.OK);
+    private long Handled(string path) =>
+        _table.Counters.Single(counters => counters.Method.Path == path).Handled(StatusCode.OK);
 }

@@ -187,7 +187,10 @@ public static class MetricTable
         new("kvstore_store_files_size_in_bytes", Gauge, "Disk space of the database files, after compression. Defragment makes it as small as possible."),
     ];
 
-    private static readonly Dictionary<string, Metric> ByName = All.ToDictionary(metric => metric.Name, StringComparer.Ordinal);
+    private static readonly Dictionary<string, Metric> ByName = All.ToDictionary(
+        metric => metric.Name,
+        StringComparer.Ordinal
+    );
 
     internal static Metric Find(string name) => ByName[name];
 }

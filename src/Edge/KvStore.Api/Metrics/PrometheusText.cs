@@ -32,7 +32,8 @@ public sealed class PrometheusText
     }
 
     /// <summary>Writes a family with a single sample.</summary>
-    public PrometheusText Only(string name, double value, string labels = "") => Family(name).Sample(name, labels, value);
+    public PrometheusText Only(string name, double value, string labels = "") =>
+        Family(name).Sample(name, labels, value);
 
     public static string Label(string name, string value) =>
         $"{name}=\"{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("\"", "\\\"", StringComparison.Ordinal).Replace("\n", "\\n", StringComparison.Ordinal)}\"";

@@ -21,21 +21,28 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
 
     public Histogram Hash { get; } = new("etcd_mvcc_hash_duration_seconds", Histogram.Exponential(0.01, 2, 15));
 
-    public Histogram HashOfRevision { get; } = new("etcd_mvcc_hash_rev_duration_seconds", Histogram.Exponential(0.01, 2, 15));
+    public Histogram HashOfRevision { get; } =
+        new("etcd_mvcc_hash_rev_duration_seconds", Histogram.Exponential(0.01, 2, 15));
 
-    public Histogram Snapshot { get; } = new("etcd_disk_backend_snapshot_duration_seconds", Histogram.Exponential(0.01, 2, 17));
+    public Histogram Snapshot { get; } =
+        new("etcd_disk_backend_snapshot_duration_seconds", Histogram.Exponential(0.01, 2, 17));
 
     /// <summary>Time to send a response with events to a watcher, and the share of one event.</summary>
-    public Histogram SendEvents { get; } = new("etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds", _sendSeconds);
+    public Histogram SendEvents { get; } =
+        new("etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds", _sendSeconds);
 
-    public Histogram SendEachEvent { get; } = new("etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds", _sendSeconds);
+    public Histogram SendEachEvent { get; } =
+        new("etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds", _sendSeconds);
 
     /// <summary>Time to send a response about the watcher itself: created, cancelled or refused.</summary>
-    public Histogram SendControl { get; } = new("etcd_debugging_server_watch_send_loop_control_stream_duration_seconds", _sendSeconds);
+    public Histogram SendControl { get; } =
+        new("etcd_debugging_server_watch_send_loop_control_stream_duration_seconds", _sendSeconds);
 
-    public Histogram SendProgress { get; } = new("etcd_debugging_server_watch_send_loop_progress_duration_seconds", _sendSeconds);
+    public Histogram SendProgress { get; } =
+        new("etcd_debugging_server_watch_send_loop_progress_duration_seconds", _sendSeconds);
 
-    private Histogram Defragment { get; } = new("etcd_disk_backend_defrag_duration_seconds", Histogram.Exponential(0.1, 2, 13));
+    private Histogram Defragment { get; } =
+        new("etcd_disk_backend_defrag_duration_seconds", Histogram.Exponential(0.1, 2, 13));
 
     /// <summary>Counts the ranges and comparisons of one request.</summary>
     public void OnRead(int reads)
@@ -64,10 +71,24 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
     {
         refusals.WriteTo(text);
         text.Only("etcd_disk_defrag_inflight", Interlocked.Read(ref _defragmenting));
-        foreach (var histogram in new[] { Hash, HashOfRevision, Snapshot, Defragment, SendEvents, SendEachEvent, SendControl, SendProgress })
+        foreach (
+            var histogram in new[]
+            {
+                Hash,
+                HashOfRevision,
+                Snapshot,
+                Defragment,
+                SendEvents,
+                SendEachEvent,
+                SendControl,
+                SendProgress,
+            }
+        )
             histogram.WriteFamilyTo(text);
         text.Family("etcd_server_learner_promote_failures");
-        foreach (var (reason, count) in _promotionFailures.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal))
+        foreach (
+            var (reason, count) in _promotionFailures.ToArray().OrderBy(entry => entry.Key, StringComparer.Ordinal)
+        )
             text.Sample("etcd_server_learner_promote_failures", PrometheusText.Label("Reason", reason), count);
     }
 }
@@ -96,8 +117,16 @@ internal sealed class HealthCounts
         text.Family("etcd_server_healthchecks_total");
         foreach (var ((type, name), check) in checks)
         {
-            text.Sample("etcd_server_healthchecks_total", $"name=\"{name}\",status=\"success\",type=\"{type}\"", check.Healthy);
-            text.Sample("etcd_server_healthchecks_total", $"name=\"{name}\",status=\"error\",type=\"{type}\"", check.Unhealthy);
+            text.Sample(
+                "etcd_server_healthchecks_total",
+                $"name=\"{name}\",status=\"success\",type=\"{type}\"",
+                check.Healthy
+            );
+            text.Sample(
+                "etcd_server_healthchecks_total",
+                $"name=\"{name}\",status=\"error\",type=\"{type}\"",
+                check.Unhealthy
+            );
         }
     }
 

@@ -20,12 +20,17 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
     public void OnFinished(GrpcCall call, GrpcStatus status, long now)
     {
         var kind = KindOf(call.Method);
-        if (kind == OpKind.None && (call.IsNested || call.Method.Shape == RpcShape.Duplex || call.Method.Path == TopService.Path))
+        if (
+            kind == OpKind.None
+            && (call.IsNested || call.Method.Shape == RpcShape.Duplex || call.Method.Path == TopService.Path)
+        )
             return;
         if (kind is OpKind.None or OpKind.Range && call.Header(KvStoreHeaders.Observer) is not null)
             return;
         // Some calls are refused before their user is identified. An invalid token is not checked twice.
-        var name = status.Code is StatusCode.OK or StatusCode.Unauthenticated ? EtcdCall.Of(call).User : identity.UserOf(call);
+        var name = status.Code is StatusCode.OK or StatusCode.Unauthenticated
+            ? EtcdCall.Of(call).User
+            : identity.UserOf(call);
         Span<byte> client = stackalloc byte[AddressBytesMax];
         client = client[..WriteClient(call, client)];
         Span<byte> user = name is null ? default : stackalloc byte[TopOptions.NameBytesMax];
@@ -50,7 +55,14 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
     {
         Span<byte> user = stackalloc byte[TopOptions.NameBytesMax];
         // An empty key means the smallest key.
-        Uses.Add(options.Time.GetTimestamp(), UseKinds.NewWatcher, 0, client, user[..WriteUser(EtcdCall.Of(call).User, user)], key.IsEmpty ? [0] : key);
+        Uses.Add(
+            options.Time.GetTimestamp(),
+            UseKinds.NewWatcher,
+            0,
+            client,
+            user[..WriteUser(EtcdCall.Of(call).User, user)],
+            key.IsEmpty ? [0] : key
+        );
     }
 
     /// <summary>The bytes of the caller's IP address; empty for a Unix socket.</summary>
@@ -60,7 +72,8 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         return client[..WriteClient(call, client)].ToArray();
     }
 
-    public static string ClientText(ReadOnlySpan<byte> client) => client.IsEmpty ? "" : new IPAddress(client).ToString();
+    public static string ClientText(ReadOnlySpan<byte> client) =>
+        client.IsEmpty ? "" : new IPAddress(client).ToString();
 
     /// <summary>Writes as many whole characters as fit, and returns their length.</summary>
     public static int WriteUser(string? user, Span<byte> destination)
@@ -73,7 +86,10 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
 
     private static int WriteClient(GrpcCall call, Span<byte> destination)
     {
-        if (call.Http.Features.Find<IHttpConnectionFeature>() is not { RemoteIpAddress: { } address } || !address.TryWriteBytes(destination, out var length))
+        if (
+            call.Http.Features.Find<IHttpConnectionFeature>() is not { RemoteIpAddress: { } address }
+            || !address.TryWriteBytes(destination, out var length)
+        )
             return 0;
         if (!address.IsIPv4MappedToIPv6)
             return length;
@@ -81,16 +97,19 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         return sizeof(uint);
     }
 
-    private static OpKind KindOf(RpcMethod method) => method.Path switch
-    {
-        "/etcdserverpb.KV/Range" or "/etcdserverpb.KV/RangeStream" => OpKind.Range,
-        "/etcdserverpb.KV/Put" => OpKind.Put,
-        "/etcdserverpb.KV/DeleteRange" => OpKind.DeleteRange,
-        "/etcdserverpb.KV/Txn" => OpKind.Txn,
-        _ => OpKind.None,
-    };
+    private static OpKind KindOf(RpcMethod method) =>
+        method.Path switch
+        {
+            "/etcdserverpb.KV/Range" or "/etcdserverpb.KV/RangeStream" => OpKind.Range,
+            "/etcdserverpb.KV/Put" => OpKind.Put,
+            "/etcdserverpb.KV/DeleteRange" => OpKind.DeleteRange,
+            "/etcdserverpb.KV/Txn" => OpKind.Txn,
+            _ => OpKind.None,
+        };
 
     /// <summary>Such calls would hide those that are slow: they wait for clients or for nested calls, or are delayed by a limit.</summary>
     private static bool WaitsByDesign(GrpcCall call, GrpcStatus status) =>
-        call.Method.Shape != RpcShape.Unary || call.Method.Service is "v3lockpb.Lock" or "v3electionpb.Election" || status.Code == StatusCode.ResourceExhausted;
+        call.Method.Shape != RpcShape.Unary
+        || call.Method.Service is "v3lockpb.Lock" or "v3electionpb.Election"
+        || status.Code == StatusCode.ResourceExhausted;
 }

@@ -4,7 +4,14 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>Adds the reads and writes of one call to the buffer. The request may be malformed, because refused calls count too.</summary>
-internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> client, ReadOnlySpan<byte> user, GrpcCall call, bool isOk)
+internal ref struct CallUses(
+    UseBuffer buffer,
+    long time,
+    ReadOnlySpan<byte> client,
+    ReadOnlySpan<byte> user,
+    GrpcCall call,
+    bool isOk
+)
 {
     private readonly ReadOnlySpan<byte> _client = client;
     private readonly ReadOnlySpan<byte> _user = user;
@@ -31,7 +38,11 @@ internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> cli
             Add(UseKinds.Write, put.Key, put.Key.Length + put.Value.Length);
         else if (kind == OpKind.DeleteRange && DeleteRangeFields.TryRead(request, out var delete))
             Add(UseKinds.Write, delete.Key, 0);
-        else if (kind == OpKind.Txn && nesting <= RequestValidator.NestedTxnsMax && TxnFields.TryRead(request, out var txn))
+        else if (
+            kind == OpKind.Txn
+            && nesting <= RequestValidator.NestedTxnsMax
+            && TxnFields.TryRead(request, out var txn)
+        )
             AddTxn(txn, nesting);
     }
 
@@ -44,7 +55,12 @@ internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> cli
 
         // Otherwise a loop of failing compare-and-swaps would have no prefix.
         var compares = txn.Compares;
-        if (nesting == 0 && !_hasAdded && compares.MoveNext() && CompareFields.TryRead(compares.Current, out var compare))
+        if (
+            nesting == 0
+            && !_hasAdded
+            && compares.MoveNext()
+            && CompareFields.TryRead(compares.Current, out var compare)
+        )
             AddRead(compare.Key);
     }
 
@@ -69,7 +85,11 @@ internal ref struct CallUses(UseBuffer buffer, long time, ReadOnlySpan<byte> cli
         {
             if (!OpFields.TryRead(branch.Current, out var op))
                 continue;
-            if (op.Kind == OpKind.Txn && nesting <= RequestValidator.NestedTxnsMax && TxnFields.TryRead(op.Request, out var nested))
+            if (
+                op.Kind == OpKind.Txn
+                && nesting <= RequestValidator.NestedTxnsMax
+                && TxnFields.TryRead(op.Request, out var nested)
+            )
                 TryAddFirst(nested, nesting, onlyPuts);
             else if (op.Kind == OpKind.Put || (!onlyPuts && op.Kind != OpKind.Txn))
                 AddOperation(op.Kind, op.Request, nesting);

@@ -82,16 +82,17 @@ internal struct UseCounts
         int One(UseKinds kind) => (kinds & kind) == 0 ? 0 : 1;
     }
 
-    public readonly TopRow ToRow(ReadOnlySpan<byte> name) => new()
-    {
-        Name = Google.Protobuf.ByteString.CopyFrom(name),
-        Calls = _calls,
-        Errors = _errors,
-        Writes = _writes,
-        Reads = _reads,
-        Watchers = _watchers,
-        NewWatchers = _newWatchers,
-        WrittenBytes = _writtenBytes,
-        ReadBytes = _readBytes,
-    };
+    public readonly TopRow ToRow(ReadOnlySpan<byte> name) =>
+        new()
+        {
+            Name = Google.Protobuf.ByteString.CopyFrom(name),
+            Calls = _calls,
+            Errors = _errors,
+            Writes = _writes,
+            Reads = _reads,
+            Watchers = _watchers,
+            NewWatchers = _newWatchers,
+            WrittenBytes = _writtenBytes,
+            ReadBytes = _readBytes,
+        };
 }

@@ -28,7 +28,10 @@ public sealed class PrefixMetrics(IKvNode node, TopOptions options)
     private List<(ReadOnlyMemory<byte> Name, RangeSize Size)> Measure()
     {
         using var view = node.OpenView();
-        var stored = new StoredPrefixes(view, new PrefixRule([], Encoding.UTF8.GetBytes(options.MetricsDelimiter), options.MetricsDepth));
+        var stored = new StoredPrefixes(
+            view,
+            new PrefixRule([], Encoding.UTF8.GetBytes(options.MetricsDelimiter), options.MetricsDepth)
+        );
         return [.. stored.Names(options.RowsMax, out _).Select(name => (name, stored.SizeOf(name.Span, out _)))];
     }
 
@@ -37,7 +40,9 @@ public sealed class PrefixMetrics(IKvNode node, TopOptions options)
     {
         var label = new StringBuilder();
         foreach (var each in name)
-            _ = (char)each is >= ' ' and <= '~' and not '%' ? label.Append((char)each) : label.Append(CultureInfo.InvariantCulture, $"%{each:X2}");
+            _ = (char)each is >= ' ' and <= '~' and not '%'
+                ? label.Append((char)each)
+                : label.Append(CultureInfo.InvariantCulture, $"%{each:X2}");
         return label.ToString();
     }
 }

@@ -15,7 +15,8 @@ internal sealed class SlowestCalls(TimeProvider time)
     private long _tookMin;
 
     /// <summary>Whether a call is slow enough to be added. Takes no lock.</summary>
-    public bool Accepts(long ended, long took) => ended >= Volatile.Read(ref _currentEnd) || took > Volatile.Read(ref _tookMin);
+    public bool Accepts(long ended, long took) =>
+        ended >= Volatile.Read(ref _currentEnd) || took > Volatile.Read(ref _tookMin);
 
     public void Add(long ended, long took, SlowCall call)
     {
@@ -46,7 +47,9 @@ internal sealed class SlowestCalls(TimeProvider time)
         lock (_lock)
             kept = [.. _seconds.SelectMany(static second => second).Where(entry => entry.Ended >= from)];
         return kept.Where(entry => entry.Call.Key.Span.StartsWith(prefix.Span))
-            .OrderByDescending(static entry => entry.Took).Take(CallsMax).Select(static entry => entry.Call);
+            .OrderByDescending(static entry => entry.Took)
+            .Take(CallsMax)
+            .Select(static entry => entry.Call);
     }
 
     private sealed record Entry(long Ended, long Took, SlowCall Call);

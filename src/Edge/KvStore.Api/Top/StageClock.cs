@@ -49,7 +49,13 @@ public sealed class StageClock(TimeProvider time)
     {
         var (now, batch) = (time.GetTimestamp(), Volatile.Read(ref _batchBegan));
         // Everything before a command is its preparation. A login first reads, and then checks the password for a long time.
-        return new CallMarks(isCommand || earlier.Asked == 0 ? asked : earlier.Asked, !isCommand ? 0 : batch == 0 ? now : batch, now);
+        return new CallMarks(
+            isCommand || earlier.Asked == 0 ? asked : earlier.Asked,
+            !isCommand ? 0
+                : batch == 0 ? now
+                : batch,
+            now
+        );
     }
 
     internal SlowCall Divide(long arrived, CallMarks marks, long ended)

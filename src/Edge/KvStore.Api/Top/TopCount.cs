@@ -15,7 +15,13 @@ internal sealed class TopCount(PrefixRule rule, int rowsMax)
     private UseCounts _total;
 
     /// <summary>Counts the records whose time is in [<paramref name="from"/>, <paramref name="to"/>].</summary>
-    public TopResponse Run(MvccReader index, ListedWatcher[] watchers, List<ReadOnlyMemory<byte>> blocks, long from, long to)
+    public TopResponse Run(
+        MvccReader index,
+        ListedWatcher[] watchers,
+        List<ReadOnlyMemory<byte>> blocks,
+        long from,
+        long to
+    )
     {
         var stored = new StoredPrefixes(index, rule);
         Count();
@@ -60,12 +66,24 @@ internal sealed class TopCount(PrefixRule rule, int rowsMax)
         {
             var head = MemoryMarshal.Read<UseHead>(rest.Span);
             if (head.Time >= from && head.Time <= to)
-                Add(head.Kinds, head.Bytes, rest[UseHead.Size..head.UserStart], rest[head.UserStart..head.KeyStart], rest[head.KeyStart..head.RecordBytes]);
+                Add(
+                    head.Kinds,
+                    head.Bytes,
+                    rest[UseHead.Size..head.UserStart],
+                    rest[head.UserStart..head.KeyStart],
+                    rest[head.KeyStart..head.RecordBytes]
+                );
             rest = rest[head.RecordBytes..];
         }
     }
 
-    private void Add(UseKinds kinds, long bytes, ReadOnlyMemory<byte> client, ReadOnlyMemory<byte> user, ReadOnlyMemory<byte> key)
+    private void Add(
+        UseKinds kinds,
+        long bytes,
+        ReadOnlyMemory<byte> client,
+        ReadOnlyMemory<byte> user,
+        ReadOnlyMemory<byte> key
+    )
     {
         if (!key.Span.StartsWith(rule.Prefix))
             return;

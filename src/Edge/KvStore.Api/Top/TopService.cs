@@ -9,7 +9,13 @@ namespace KvStore.Api;
 /// The Top service, which etcd does not have (ADR 0034). It needs the root role, because it names keys and users. It does not need a
 /// leader, because operators use it when the cluster is in trouble.
 /// </summary>
-internal sealed class TopService(IKvNode node, NodeCalls calls, CallRecorder? recorder, ResponseHeaders headers, ApiOptions options) : Top.TopBase, IDisposable
+internal sealed class TopService(
+    IKvNode node,
+    NodeCalls calls,
+    CallRecorder? recorder,
+    ResponseHeaders headers,
+    ApiOptions options
+) : Top.TopBase, IDisposable
 {
     public const string Path = "/kvstore.top.Top/Report";
 
@@ -34,8 +40,12 @@ internal sealed class TopService(IKvNode node, NodeCalls calls, CallRecorder? re
             // Answers that clients do not read must not pile up.
             if (!await call.UntilCommandFitsAsync(options.RequestTimeout).ConfigureAwait(false))
                 throw Protocol.EtcdErrors.TooManyRequests.ToException();
-            var watchers = new TaskCompletionSource<ListedWatcher[]>(TaskCreationOptions.RunContinuationsAsynchronously);
-            await _watchLane.PostAsync(WatchMessage.ListWatchers(watchers.SetResult), context.CancellationToken).ConfigureAwait(false);
+            var watchers = new TaskCompletionSource<ListedWatcher[]>(
+                TaskCreationOptions.RunContinuationsAsynchronously
+            );
+            await _watchLane
+                .PostAsync(WatchMessage.ListWatchers(watchers.SetResult), context.CancellationToken)
+                .ConfigureAwait(false);
             return Count(request, await watchers.Task.WaitAsync(context.CancellationToken).ConfigureAwait(false));
         }
         finally
@@ -46,14 +56,18 @@ internal sealed class TopService(IKvNode node, NodeCalls calls, CallRecorder? re
 
     public void Dispose() => _turn.Dispose();
 
-    private static string? ProblemOf(TopRequest request) => request switch
-    {
-        { Prefix.Length: >= TopOptions.NameBytesMax } => $"the prefix must have fewer than {TopOptions.NameBytesMax} bytes",
-        { Delimiter.Length: 0 or > TopOptions.DelimiterBytesMax } => $"the delimiter must have 1 to {TopOptions.DelimiterBytesMax} bytes",
-        { Depth: < 1 or > TopOptions.DepthMax } => $"the depth must be 1 to {TopOptions.DepthMax}",
-        { WindowSeconds: < 1 or > TopOptions.WindowSecondsMax } => $"the window must be 1 to {TopOptions.WindowSecondsMax} seconds",
-        _ => null,
-    };
+    private static string? ProblemOf(TopRequest request) =>
+        request switch
+        {
+            { Prefix.Length: >= TopOptions.NameBytesMax } =>
+                $"the prefix must have fewer than {TopOptions.NameBytesMax} bytes",
+            { Delimiter.Length: 0 or > TopOptions.DelimiterBytesMax } =>
+                $"the delimiter must have 1 to {TopOptions.DelimiterBytesMax} bytes",
+            { Depth: < 1 or > TopOptions.DepthMax } => $"the depth must be 1 to {TopOptions.DepthMax}",
+            { WindowSeconds: < 1 or > TopOptions.WindowSecondsMax } =>
+                $"the window must be 1 to {TopOptions.WindowSecondsMax} seconds",
+            _ => null,
+        };
 
     private TopResponse Count(TopRequest request, ListedWatcher[] watchers)
     {
@@ -68,7 +82,9 @@ internal sealed class TopService(IKvNode node, NodeCalls calls, CallRecorder? re
             var response = new TopCount(rule, options.Top.RowsMax).Run(view, watchers, blocks, from, now);
             response.Header = headers.Message(view.Current);
             response.Counting = recorder is not null;
-            response.WindowMicros = recorder is null ? 0 : Math.Max(1, (long)options.Time.GetElapsedTime(from, now).TotalMicroseconds);
+            response.WindowMicros = recorder is null
+                ? 0
+                : Math.Max(1, (long)options.Time.GetElapsedTime(from, now).TotalMicroseconds);
             response.Slowest.AddRange(slowest);
             response.Members.AddRange(node.Status.Members.Select(static member => member.ToMessage()));
             return response;

@@ -30,14 +30,29 @@ internal sealed class UseBuffer
         _completeFrom = time.GetTimestamp();
     }
 
-    public void Add(long time, UseKinds kinds, long bytes, ReadOnlySpan<byte> client, ReadOnlySpan<byte> user, ReadOnlySpan<byte> key)
+    public void Add(
+        long time,
+        UseKinds kinds,
+        long bytes,
+        ReadOnlySpan<byte> client,
+        ReadOnlySpan<byte> user,
+        ReadOnlySpan<byte> key
+    )
     {
         key = key[..Math.Min(key.Length, TopOptions.NameBytesMax)];
-        var head = new UseHead(time, (uint)Math.Min(bytes, uint.MaxValue), kinds, (byte)client.Length, (byte)user.Length, (byte)key.Length);
+        var head = new UseHead(
+            time,
+            (uint)Math.Min(bytes, uint.MaxValue),
+            kinds,
+            (byte)client.Length,
+            (byte)user.Length,
+            (byte)key.Length
+        );
         var stripe = _stripes[Thread.GetCurrentProcessorId() & (Stripes - 1)];
         lock (stripe.Lock)
         {
-            var block = stripe.Open is { } open && open.Length + head.RecordBytes <= BlockBytes ? open : Renew(stripe, time);
+            var block =
+                stripe.Open is { } open && open.Length + head.RecordBytes <= BlockBytes ? open : Renew(stripe, time);
             var record = block.Bytes.AsSpan(block.Length);
             MemoryMarshal.Write(record, in head);
             client.CopyTo(record[UseHead.Size..]);
@@ -55,9 +70,13 @@ internal sealed class UseBuffer
         lock (_lock)
         {
             var earliest = from = Math.Max(from, _completeFrom);
-            List<ReadOnlyMemory<byte>> blocks = [.. _full.Where(block => block.Newest >= earliest)
-                .Concat(_stripes.Select(static stripe => stripe.Open).OfType<Block>())
-                .Select(static block => new ReadOnlyMemory<byte>(block.Bytes, 0, block.Length))];
+            List<ReadOnlyMemory<byte>> blocks =
+            [
+                .. _full
+                    .Where(block => block.Newest >= earliest)
+                    .Concat(_stripes.Select(static stripe => stripe.Open).OfType<Block>())
+                    .Select(static block => new ReadOnlyMemory<byte>(block.Bytes, 0, block.Length)),
+            ];
             _readers++;
             return blocks;
         }
@@ -98,7 +117,11 @@ internal sealed class UseBuffer
         public byte[] Bytes { get; } = GC.AllocateUninitializedArray<byte>(BlockBytes, pinned: true);
 
         /// <summary>Written after a record, so a reader sees only whole records.</summary>
-        public int Length { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+        public int Length
+        {
+            get => Volatile.Read(ref field);
+            set => Volatile.Write(ref field, value);
+        }
 
         public long Newest { get; set; }
     }
@@ -106,7 +129,14 @@ internal sealed class UseBuffer
 
 /// <summary>The part of a record that has a fixed size.</summary>
 [StructLayout(LayoutKind.Sequential)]
-internal readonly record struct UseHead(long Time, uint Bytes, UseKinds Kinds, byte ClientLength, byte UserLength, byte KeyLength)
+internal readonly record struct UseHead(
+    long Time,
+    uint Bytes,
+    UseKinds Kinds,
+    byte ClientLength,
+    byte UserLength,
+    byte KeyLength
+)
 {
     public const int Size = 16;
 

@@ -11,11 +11,11 @@ namespace KvStore.Api;
 internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 {
     private readonly Lock _lock = new();
-    private Queue<WatchFrame> _written = new();     // used by the lane
-    private Queue<WatchFrame> _flushed = new();     // under the lock
-    private Queue<WatchFrame> _taken = new();       // used by the reader
+    private Queue<WatchFrame> _written = new(); // used by the lane
+    private Queue<WatchFrame> _flushed = new(); // under the lock
+    private Queue<WatchFrame> _taken = new(); // used by the reader
     private ManualResetValueTaskSourceCore<bool> _arrival = new() { RunContinuationsAsynchronously = true };
-    private KeptCredit _credit;                     // under the lock
+    private KeptCredit _credit; // under the lock
     private bool _isWaitedFor;
     private volatile bool _isClosed;
 
@@ -133,8 +133,12 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 
     ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => _arrival.GetStatus(token);
 
-    void IValueTaskSource.OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
-        _arrival.OnCompleted(continuation, state, token, flags);
+    void IValueTaskSource.OnCompleted(
+        Action<object?> continuation,
+        object? state,
+        short token,
+        ValueTaskSourceOnCompletedFlags flags
+    ) => _arrival.OnCompleted(continuation, state, token, flags);
 
     private void Append()
     {

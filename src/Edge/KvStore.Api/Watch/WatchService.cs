@@ -8,7 +8,15 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api;
 
 /// <summary>The Watch service. Each call is one stream of the Watch lane.</summary>
-internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeaders headers, LeaderMonitor leaders, ServiceMeasures measures, CallRecorder? recorder, ApiOptions options)
+internal sealed class WatchService(
+    IKvNode node,
+    NodeCalls calls,
+    ResponseHeaders headers,
+    LeaderMonitor leaders,
+    ServiceMeasures measures,
+    CallRecorder? recorder,
+    ApiOptions options
+)
 {
     private readonly WatchLaneSender _lane = new(node, options);
     private long _streams;
@@ -17,10 +25,17 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
     public ServerServiceDefinition Bind()
     {
         var service = RpcReflection.Descriptor.Services.Single(service => service.Name == "Watch");
-        return ServerServiceDefinition.CreateBuilder().AddMethod(EncodedMethod.Of(service, "Watch", WatchRequest.Parser), Watch).Build();
+        return ServerServiceDefinition
+            .CreateBuilder()
+            .AddMethod(EncodedMethod.Of(service, "Watch", WatchRequest.Parser), Watch)
+            .Build();
     }
 
-    private async Task Watch(IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    private async Task Watch(
+        IAsyncStreamReader<WatchRequest> requests,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         using var ending = leaders.Link(call, out var leaderLost);
@@ -31,7 +46,13 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         {
             await context.WriteResponseHeadersAsync(Metadata.Empty).ConfigureAwait(false);
             var writer = new WatchWriter(node, stream, queue, call, responses, headers, _lane, measures, options);
-            await RunAsync(ReadAsync(call, stream, queue, requests, ending.Token), writer.RunAsync(ending.Token), queue, ending).ConfigureAwait(false);
+            await RunAsync(
+                    ReadAsync(call, stream, queue, requests, ending.Token),
+                    writer.RunAsync(ending.Token),
+                    queue,
+                    ending
+                )
+                .ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (leaderLost.IsCancellationRequested)
         {
@@ -50,7 +71,9 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
     /// </summary>
     private static async Task RunAsync(Task reading, Task writing, WatchQueue queue, CancellationTokenSource ending)
     {
-        await using var registration = ending.Token.UnsafeRegister(static q => ((WatchQueue)q!).Close(), queue).ConfigureAwait(false);
+        await using var registration = ending
+            .Token.UnsafeRegister(static q => ((WatchQueue)q!).Close(), queue)
+            .ConfigureAwait(false);
         var first = await Task.WhenAny(reading, writing).ConfigureAwait(false);
         if (first == writing || !reading.IsCompletedSuccessfully)
             await ending.CancelAsync().ConfigureAwait(false);
@@ -58,7 +81,13 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         ending.Token.ThrowIfCancellationRequested();
     }
 
-    private async Task ReadAsync(GrpcCall call, WatchStreamId stream, WatchQueue queue, IAsyncStreamReader<WatchRequest> requests, CancellationToken cancellationToken)
+    private async Task ReadAsync(
+        GrpcCall call,
+        WatchStreamId stream,
+        WatchQueue queue,
+        IAsyncStreamReader<WatchRequest> requests,
+        CancellationToken cancellationToken
+    )
     {
         while (await requests.MoveNext(cancellationToken).ConfigureAwait(false))
         {
@@ -75,15 +104,24 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
         }
     }
 
-    private async ValueTask<WatchMessage?> MessageAsync(GrpcCall call, WatchStreamId stream, WatchRequest request) => request.RequestUnionCase switch
-    {
-        WatchRequest.RequestUnionOneofCase.CreateRequest =>
-            WatchMessage.CreateWatcher(stream, ToLane(request.CreateRequest) with { Refusal = await RefusalAsync(call, request.CreateRequest).ConfigureAwait(false) }),
-        WatchRequest.RequestUnionOneofCase.CancelRequest => WatchMessage.CancelWatcher(stream, request.CancelRequest.WatchId),
-        WatchRequest.RequestUnionOneofCase.ProgressRequest => WatchMessage.RequestProgress(stream),
-        // As in etcd, unknown requests are ignored. They may come from a newer client.
-        _ => null,
-    };
+    private async ValueTask<WatchMessage?> MessageAsync(GrpcCall call, WatchStreamId stream, WatchRequest request) =>
+        request.RequestUnionCase switch
+        {
+            WatchRequest.RequestUnionOneofCase.CreateRequest => WatchMessage.CreateWatcher(
+                stream,
+                ToLane(request.CreateRequest) with
+                {
+                    Refusal = await RefusalAsync(call, request.CreateRequest).ConfigureAwait(false),
+                }
+            ),
+            WatchRequest.RequestUnionOneofCase.CancelRequest => WatchMessage.CancelWatcher(
+                stream,
+                request.CancelRequest.WatchId
+            ),
+            WatchRequest.RequestUnionOneofCase.ProgressRequest => WatchMessage.RequestProgress(stream),
+            // As in etcd, unknown requests are ignored. They may come from a newer client.
+            _ => null,
+        };
 
     /// <summary>
     /// As in etcd, a watch is authorized only when it is created, for the range in the request. A range end of one zero byte means all
@@ -124,7 +162,8 @@ internal sealed class WatchService(IKvNode node, NodeCalls calls, ResponseHeader
             filters,
             request.PrevKv,
             request.ProgressNotify,
-            request.Fragment);
+            request.Fragment
+        );
     }
 }
 
@@ -136,8 +175,7 @@ internal sealed class WatchLaneSender(IKvNode node, ApiOptions options)
 
     private async ValueTask RetryAsync(WatchMessage message, CancellationToken cancellationToken)
     {
-        do
-            await Task.Delay(options.LaneRetryInterval, options.Time, cancellationToken).ConfigureAwait(false);
+        do await Task.Delay(options.LaneRetryInterval, options.Time, cancellationToken).ConfigureAwait(false);
         while (!node.TryPost(message));
     }
 }

@@ -10,8 +10,16 @@ namespace KvStore.Api;
 /// limits how much the lane sends.
 /// </summary>
 internal sealed class WatchWriter(
-    IKvNode node, WatchStreamId stream, WatchQueue queue, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses,
-    ResponseHeaders headers, WatchLaneSender lane, ServiceMeasures measures, ApiOptions options)
+    IKvNode node,
+    WatchStreamId stream,
+    WatchQueue queue,
+    GrpcCall call,
+    IServerStreamWriter<EncodedAnswer> responses,
+    ResponseHeaders headers,
+    WatchLaneSender lane,
+    ServiceMeasures measures,
+    ApiOptions options
+)
 {
     /// <summary>
     /// A larger frame is flushed before the next one is written. Its pieces are not copied, and other streams of the connection can send in
@@ -80,7 +88,12 @@ internal sealed class WatchWriter(
         {
             if (content.HeaderRevision != _content?.HeaderRevision)
                 _headerBytes = headers.Write(_header, content.HeaderRevision);
-            (_content, _answer.Body, _answer.Rest, _answer.RestBytes) = (content, content.Head, content.Events, content.EventsBytes);
+            (_content, _answer.Body, _answer.Rest, _answer.RestBytes) = (
+                content,
+                content.Head,
+                content.Events,
+                content.EventsBytes
+            );
         }
 
         _answer.Head = _header.AsMemory(0, _headerBytes + frame.WriteId(_header.AsSpan(_headerBytes)));

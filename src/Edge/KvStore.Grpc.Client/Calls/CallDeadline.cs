@@ -16,13 +16,16 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
             if (!HasLimit)
                 return caller;
             _timer ??= new CancellationTokenSource(TimeSpan.FromTicks(Math.Max(0, Left.Ticks)), time);
-            return caller.CanBeCanceled ? (_either ??= CancellationTokenSource.CreateLinkedTokenSource(caller, _timer.Token)).Token : _timer.Token;
+            return caller.CanBeCanceled
+                ? (_either ??= CancellationTokenSource.CreateLinkedTokenSource(caller, _timer.Token)).Token
+                : _timer.Token;
         }
     }
 
     public bool IsCanceled => caller.IsCancellationRequested;
 
-    public bool HasPassed => HasLimit && !IsCanceled && (_timer is { IsCancellationRequested: true } || Left <= TimeSpan.Zero);
+    public bool HasPassed =>
+        HasLimit && !IsCanceled && (_timer is { IsCancellationRequested: true } || Left <= TimeSpan.Zero);
 
     /// <summary>
     /// The deadline as the package needs it for its header. Its timer is not enough: if the system's clock is set back during the call,

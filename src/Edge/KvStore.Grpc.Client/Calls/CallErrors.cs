@@ -9,7 +9,8 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal static class CallErrors
 {
-    private const string Unreadable = "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data";
+    private const string Unreadable =
+        "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data";
 
     /// <summary>The package's text for an answer that ended before its status. It has the same code as a cancelled call.</summary>
     private const string NoStatus = "No grpc-status found on response.";
@@ -31,10 +32,15 @@ internal static class CallErrors
         };
 
     /// <summary>Parses an answer. An invalid one fails the call.</summary>
-    public static T Read<T>(Func<ReadOnlyMemory<byte>, T> read, ReadOnlyMemory<byte> answer) => Read(static (bytes, given) => given(bytes), answer, read);
+    public static T Read<T>(Func<ReadOnlyMemory<byte>, T> read, ReadOnlyMemory<byte> answer) =>
+        Read(static (bytes, given) => given(bytes), answer, read);
 
     /// <summary>Parses an answer without a closure. An invalid one fails the call.</summary>
-    public static T Read<TState, T>(Func<ReadOnlyMemory<byte>, TState, T> read, ReadOnlyMemory<byte> answer, TState state)
+    public static T Read<TState, T>(
+        Func<ReadOnlyMemory<byte>, TState, T> read,
+        ReadOnlyMemory<byte> answer,
+        TState state
+    )
     {
         try
         {
@@ -46,17 +52,29 @@ internal static class CallErrors
         }
     }
 
-    private static GrpcException OfMessage(string text, Exception broken) => new(new GrpcStatus(StatusCode.Internal, text), inner: broken);
+    private static GrpcException OfMessage(string text, Exception broken) =>
+        new(new GrpcStatus(StatusCode.Internal, text), inner: broken);
 
-    private static GrpcException OfAnswer(RpcException answered, GrpcException? before) => answered.Status switch
-    {
-        { StatusCode: PackageCode.OK } => new GrpcException(StatusCode.Unavailable, "the call has ended"),
-        { StatusCode: PackageCode.Cancelled, Detail: NoStatus } => new GrpcException(StatusCode.Internal, "server closed the stream without sending trailers"),
-        { StatusCode: PackageCode.ResourceExhausted, Detail: Oversize } =>
-            new GrpcException(new GrpcStatus(StatusCode.ResourceExhausted, Oversize), inner: new InvalidDataException(Oversize)),
-        // The package's timer ended the call.
-        { StatusCode: PackageCode.DeadlineExceeded, Detail: "" } =>
-            new GrpcException(new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded), inner: before),
-        var status => new GrpcException(new GrpcStatus((StatusCode)status.StatusCode, status.Detail), PackageOptions.Of(answered.Trailers)),
-    };
+    private static GrpcException OfAnswer(RpcException answered, GrpcException? before) =>
+        answered.Status switch
+        {
+            { StatusCode: PackageCode.OK } => new GrpcException(StatusCode.Unavailable, "the call has ended"),
+            { StatusCode: PackageCode.Cancelled, Detail: NoStatus } => new GrpcException(
+                StatusCode.Internal,
+                "server closed the stream without sending trailers"
+            ),
+            { StatusCode: PackageCode.ResourceExhausted, Detail: Oversize } => new GrpcException(
+                new GrpcStatus(StatusCode.ResourceExhausted, Oversize),
+                inner: new InvalidDataException(Oversize)
+            ),
+            // The package's timer ended the call.
+            { StatusCode: PackageCode.DeadlineExceeded, Detail: "" } => new GrpcException(
+                new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded),
+                inner: before
+            ),
+            var status => new GrpcException(
+                new GrpcStatus((StatusCode)status.StatusCode, status.Detail),
+                PackageOptions.Of(answered.Trailers)
+            ),
+        };
 }

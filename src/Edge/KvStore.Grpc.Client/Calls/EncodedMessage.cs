@@ -35,17 +35,19 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
     /// Encodes and decodes the messages of one channel. It checks the length itself, because the package's own error does not contain the
     /// length, as that of etcd's client does.
     /// </summary>
-    public static Marshaller<EncodedMessage> Marshaller(int receiveBytesMax) => Marshallers.Create(
-        static (EncodedMessage message, SerializationContext context) =>
-        {
-            context.SetPayloadLength(message.Length);
-            if (message._typed is { } typed)
-                typed.WriteTo(context.GetBufferWriter());
-            else
-                context.GetBufferWriter().Write(message.Bytes.Span);
-            context.Complete();
-        },
-        context => Read(context, receiveBytesMax));
+    public static Marshaller<EncodedMessage> Marshaller(int receiveBytesMax) =>
+        Marshallers.Create(
+            static (EncodedMessage message, SerializationContext context) =>
+            {
+                context.SetPayloadLength(message.Length);
+                if (message._typed is { } typed)
+                    typed.WriteTo(context.GetBufferWriter());
+                else
+                    context.GetBufferWriter().Write(message.Bytes.Span);
+                context.Complete();
+            },
+            context => Read(context, receiveBytesMax)
+        );
 
     public void Dispose()
     {
@@ -59,7 +61,10 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
     {
         var length = context.PayloadLength;
         if (length > receiveBytesMax)
-            throw new GrpcException(GrpcTexts.TooLarge(length, receiveBytesMax), inner: new InvalidDataException("the answer exceeds ReceiveBytesMax"));
+            throw new GrpcException(
+                GrpcTexts.TooLarge(length, receiveBytesMax),
+                inner: new InvalidDataException("the answer exceeds ReceiveBytesMax")
+            );
         var rented = ArrayPool<byte>.Shared.Rent(length);
         context.PayloadAsReadOnlySequence().CopyTo(rented);
         var message = _spare ?? new EncodedMessage(ReadOnlyMemory<byte>.Empty);

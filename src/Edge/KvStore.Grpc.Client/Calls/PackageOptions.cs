@@ -11,15 +11,22 @@ internal static class PackageOptions
     private const int OversizeBytesMax = 16 * 1024 * 1024;
 
     /// <summary>Makes a channel of the package. It is never disposed, because that would end its calls, and it holds no other resources.</summary>
-    public static CallInvoker Invoker(Uri address, HttpMessageHandler handler, GrpcChannelOptions options) => PackageChannel.ForAddress(address, new()
-    {
-        HttpHandler = handler,
-        // Messages that are slightly too large are received, so that the error can contain the length, as in etcd's client.
-        MaxReceiveMessageSize = (int)Math.Min(int.MaxValue, (long)options.ReceiveBytesMax + OversizeBytesMax),
-        MaxSendMessageSize = null,
-        // Accept no compressed answers, because even a small one could need any amount of memory.
-        CompressionProviders = [],
-    }).CreateCallInvoker();
+    public static CallInvoker Invoker(Uri address, HttpMessageHandler handler, GrpcChannelOptions options) =>
+        PackageChannel
+            .ForAddress(
+                address,
+                new()
+                {
+                    HttpHandler = handler,
+                    // Messages that are slightly too large are received, so that the error can contain the length, as in etcd's client.
+                    MaxReceiveMessageSize = (int)
+                        Math.Min(int.MaxValue, (long)options.ReceiveBytesMax + OversizeBytesMax),
+                    MaxSendMessageSize = null,
+                    // Accept no compressed answers, because even a small one could need any amount of memory.
+                    CompressionProviders = [],
+                }
+            )
+            .CreateCallInvoker();
 
     public static PackageCallOptions Of(CallOptions call, CallDeadline deadline, CancellationToken ending) =>
         new(call.Headers.Count == 0 ? null : Of(call.Headers), deadline.Utc, ending);
@@ -41,7 +48,10 @@ internal static class PackageOptions
         var metadata = new PackageMetadata();
         foreach (var (name, value) in headers)
         {
-            if (name.EndsWith(GrpcHeaders.BinarySuffix, StringComparison.Ordinal) && BinaryMetadata.TryDecode(value, out var bytes))
+            if (
+                name.EndsWith(GrpcHeaders.BinarySuffix, StringComparison.Ordinal)
+                && BinaryMetadata.TryDecode(value, out var bytes)
+            )
                 metadata.Add(name, bytes);
             else
                 metadata.Add(name, value);

@@ -9,7 +9,13 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal static class PlainGet
 {
-    public static async Task<string> RunAsync(EndpointPool pool, GrpcChannelOptions channel, string path, CallOptions call, CancellationToken cancellationToken)
+    public static async Task<string> RunAsync(
+        EndpointPool pool,
+        GrpcChannelOptions channel,
+        string path,
+        CallOptions call,
+        CancellationToken cancellationToken
+    )
     {
         using var deadline = new CallDeadline(call.Timeout, channel.Time, cancellationToken);
         var endpoint = pool.Next();
@@ -26,7 +32,8 @@ internal static class PlainGet
                 throw new GrpcException(HttpStatusMapping.Unexpected((int)response.StatusCode, contentType: null));
             return await response.Content.ReadAsStringAsync(deadline.Token).ConfigureAwait(false);
         }
-        catch (Exception exception) when (exception is HttpRequestException or IOException or OperationCanceledException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or IOException or OperationCanceledException)
         {
             throw TransportErrors.Translate(exception, deadline, endpoint.Label);
         }

@@ -49,17 +49,18 @@ internal sealed class ReadAheadStream(Stream body, OpenCall? call = null) : Stre
     {
         if (_ahead is not null)
             return new(Take(buffer.Span));
-        return buffer.Length is 0 or >= AheadBytesMax ? body.ReadAsync(buffer, cancellationToken) : FillAsync(buffer, cancellationToken);
+        return buffer.Length is 0 or >= AheadBytesMax
+            ? body.ReadAsync(buffer, cancellationToken)
+            : FillAsync(buffer, cancellationToken);
     }
 
     public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException("answers are only read asynchronously");
+    public override int Read(byte[] buffer, int offset, int count) =>
+        throw new NotSupportedException("answers are only read asynchronously");
 
-    public override void Flush()
-    {
-    }
+    public override void Flush() { }
 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 

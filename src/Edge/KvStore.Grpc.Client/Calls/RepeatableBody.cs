@@ -36,8 +36,10 @@ internal sealed class RepeatableBody : HttpContent
             _connection = stream;
             if (_writing is not null)
             {
-                var kept = _kept ?? throw new IOException("the request cannot be sent again: it is too large to keep a copy");
-                await SendAsync(kept.GetBuffer().AsMemory(0, (int)kept.Length), CancellationToken.None).ConfigureAwait(false);
+                var kept = _kept
+                    ?? throw new IOException("the request cannot be sent again: it is too large to keep a copy");
+                await SendAsync(kept.GetBuffer().AsMemory(0, (int)kept.Length), CancellationToken.None)
+                    .ConfigureAwait(false);
                 await SendAsync(null, CancellationToken.None).ConfigureAwait(false);
             }
         }
@@ -111,9 +113,13 @@ internal sealed class RepeatableBody : HttpContent
             set => throw new NotSupportedException();
         }
 
-        public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) => body.WriteAsync(buffer, cancellationToken);
+        public override ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer,
+            CancellationToken cancellationToken = default
+        ) => body.WriteAsync(buffer, cancellationToken);
 
-        public override Task FlushAsync(CancellationToken cancellationToken) => body.WriteAsync(null, cancellationToken).AsTask();
+        public override Task FlushAsync(CancellationToken cancellationToken) =>
+            body.WriteAsync(null, cancellationToken).AsTask();
 
         public override void Flush() => throw new NotSupportedException();
 

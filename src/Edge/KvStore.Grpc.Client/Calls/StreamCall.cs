@@ -22,7 +22,13 @@ public sealed class StreamCall : IDisposable
     private EncodedMessage? _current;
     private bool _ended;
 
-    internal StreamCall(CallInvoker calls, Method<EncodedMessage, EncodedMessage> method, CallOptions call, GrpcChannelOptions channel, CancellationToken cancellationToken)
+    internal StreamCall(
+        CallInvoker calls,
+        Method<EncodedMessage, EncodedMessage> method,
+        CallOptions call,
+        GrpcChannelOptions channel,
+        CancellationToken cancellationToken
+    )
     {
         _sendBytesMax = channel.SendBytesMax;
         _deadline = new CallDeadline(call.Timeout, channel.Time, cancellationToken);
@@ -43,7 +49,8 @@ public sealed class StreamCall : IDisposable
             _writing = _call.RequestStream.WriteAsync(new EncodedMessage(message), CancellationToken.None);
             await _writing.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
-        catch (Exception failure) when (failure is RpcException or HttpRequestException or IOException or ObjectDisposedException)
+        catch (Exception failure)
+            when (failure is RpcException or HttpRequestException or IOException or ObjectDisposedException)
         {
             cancellationToken.ThrowIfCancellationRequested();
             throw CallErrors.Translate(failure, _deadline);
@@ -63,16 +70,28 @@ public sealed class StreamCall : IDisposable
         if (_ended)
             return new(false);
         _reading ??= BeginRead();
-        return _reading.IsCompletedSuccessfully ? new(EndRead(_reading.Result)) : WaitForReadAsync(_reading, cancellationToken);
+        return _reading.IsCompletedSuccessfully
+            ? new(EndRead(_reading.Result))
+            : WaitForReadAsync(_reading, cancellationToken);
     }
 
     public void Dispose()
     {
         _call.Dispose();
         _deadline.Dispose();
-        _ = _reading?.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+        _ = _reading?.ContinueWith(
+            static task => task.Exception,
+            CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted,
+            TaskScheduler.Default
+        );
         if (!_writing.IsCompletedSuccessfully)
-            _ = _writing.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+            _ = _writing.ContinueWith(
+                static task => task.Exception,
+                CancellationToken.None,
+                TaskContinuationOptions.OnlyOnFaulted,
+                TaskScheduler.Default
+            );
     }
 
     /// <summary>Sends the only request. Do not wait for it: if it fails, the reader gets the status with the reason.</summary>
@@ -104,7 +123,11 @@ public sealed class StreamCall : IDisposable
         try
         {
             // The call's own token ends the read anyway, without a further task for each message.
-            return EndRead(await reading.WaitAsync(cancellationToken == _ending ? CancellationToken.None : cancellationToken).ConfigureAwait(false));
+            return EndRead(
+                await reading
+                    .WaitAsync(cancellationToken == _ending ? CancellationToken.None : cancellationToken)
+                    .ConfigureAwait(false)
+            );
         }
         catch (RpcException failure)
         {

@@ -16,7 +16,8 @@ internal static class UnaryCall
         Func<ReadOnlyMemory<byte>, TState, T> read,
         TState state,
         CallOptions call,
-        CancellationToken cancellationToken)
+        CancellationToken cancellationToken
+    )
     {
         var method = channel.MethodAt(path, MethodType.Unary);
         var length = request.Length;
@@ -32,10 +33,14 @@ internal static class UnaryCall
                 var isReady = next.IsReady;
                 if (!isReady || length > UnaryHandler.ShortBytesMax || call.Repeat != RepeatRule.Never)
                     request.Encode();
-                endpoint = isReady ? next : await channel.Pool.OtherAsync(next, deadline.Token).AsTask().ConfigureAwait(false);
+                endpoint = isReady
+                    ? next
+                    : await channel.Pool.OtherAsync(next, deadline.Token).AsTask().ConfigureAwait(false);
                 call.OnSending?.Invoke(endpoint.Name);
                 using var waiting = endpoint.Silence?.BeginCall();
-                using var sent = endpoint.UnaryCalls(length).AsyncUnaryCall(method, host: null, PackageOptions.Of(call, deadline, deadline.Token), request);
+                using var sent = endpoint
+                    .UnaryCalls(length)
+                    .AsyncUnaryCall(method, host: null, PackageOptions.Of(call, deadline, deadline.Token), request);
                 using var answer = await sent.ResponseAsync.ConfigureAwait(false);
                 return CallErrors.Read(read, answer.Bytes, state);
             }
@@ -43,7 +48,10 @@ internal static class UnaryCall
             {
                 before = Failed(failure, endpoint, deadline, before);
             }
-            catch (Exception failure) when (endpoint is null && failure is GrpcException or OperationCanceledException or ObjectDisposedException)
+            catch (Exception failure)
+                when (endpoint is null
+                    && failure is GrpcException or OperationCanceledException or ObjectDisposedException
+                )
             {
                 before = NotConnected(failure, deadline, before);
                 attempt = (attempt + channel.Pool.Count - 1) / channel.Pool.Count * channel.Pool.Count; // every endpoint was tried
@@ -60,10 +68,18 @@ internal static class UnaryCall
     internal static void CheckLength(int length, int lengthMax)
     {
         if (length > lengthMax)
-            throw new GrpcException(StatusCode.ResourceExhausted, $"trying to send message larger than max ({length} vs. {lengthMax})");
+            throw new GrpcException(
+                StatusCode.ResourceExhausted,
+                $"trying to send message larger than max ({length} vs. {lengthMax})"
+            );
     }
 
-    private static GrpcException Failed(RpcException failure, Endpoint endpoint, CallDeadline deadline, GrpcException? before)
+    private static GrpcException Failed(
+        RpcException failure,
+        Endpoint endpoint,
+        CallDeadline deadline,
+        GrpcException? before
+    )
     {
         if (failure.Status.DebugException is HttpRequestException unsent && TransportErrors.NeverSent(unsent))
             return TransportErrors.Unreachable(unsent, endpoint);
@@ -87,7 +103,9 @@ internal static class UnaryCall
         // Nothing was sent, so the other endpoints of this round get the request under every rule.
         if (failure.NeverSent && attempts % channel.Pool.Count != 0)
             return true;
-        return rule == RepeatRule.IfUnavailable && !(failure.NeverSent && channel.Options.BacksOff) && attempts < (long)channel.Options.RepeatsMax * channel.Pool.Count;
+        return rule == RepeatRule.IfUnavailable
+            && !(failure.NeverSent && channel.Options.BacksOff)
+            && attempts < (long)channel.Options.RepeatsMax * channel.Pool.Count;
     }
 
     private static async Task PauseAsync(GrpcChannelOptions channel, CallDeadline deadline, GrpcException failure)

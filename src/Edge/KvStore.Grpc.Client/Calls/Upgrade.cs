@@ -7,7 +7,13 @@ namespace KvStore.Grpc.Client;
 internal static class Upgrade
 {
     public static async Task<Stream> OpenAsync(
-        EndpointPool pool, GrpcChannelOptions channel, string path, string protocol, CallOptions call, CancellationToken cancellationToken)
+        EndpointPool pool,
+        GrpcChannelOptions channel,
+        string path,
+        string protocol,
+        CallOptions call,
+        CancellationToken cancellationToken
+    )
     {
         using var deadline = new CallDeadline(call.Timeout, channel.Time, cancellationToken);
         var endpoint = pool.Next();
@@ -18,15 +24,24 @@ internal static class Upgrade
             if (response.StatusCode == HttpStatusCode.SwitchingProtocols)
                 return await response.Content.ReadAsStreamAsync(deadline.Token).ConfigureAwait(false);
             using (response)
-                throw new GrpcException(RefusalIn(response) ?? HttpStatusMapping.Unexpected((int)response.StatusCode, contentType: null));
+                throw new GrpcException(
+                    RefusalIn(response) ?? HttpStatusMapping.Unexpected((int)response.StatusCode, contentType: null)
+                );
         }
-        catch (Exception exception) when (exception is HttpRequestException or IOException or OperationCanceledException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or IOException or OperationCanceledException)
         {
             throw TransportErrors.Translate(exception, deadline, endpoint.Label);
         }
     }
 
-    private static HttpRequestMessage Request(EndpointName endpoint, string path, string protocol, CallOptions call, GrpcChannelOptions channel)
+    private static HttpRequestMessage Request(
+        EndpointName endpoint,
+        string path,
+        string protocol,
+        CallOptions call,
+        GrpcChannelOptions channel
+    )
     {
         var request = new HttpRequestMessage(HttpMethod.Get, new Uri(endpoint.Address, path))
         {
@@ -45,8 +60,16 @@ internal static class Upgrade
     private static GrpcStatus? RefusalIn(HttpResponseMessage response)
     {
         var headers = response.Headers.NonValidated;
-        if (!headers.TryGetValues(GrpcHeaders.Status, out var codes) || !int.TryParse(codes.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out var code))
+        if (
+            !headers.TryGetValues(GrpcHeaders.Status, out var codes)
+            || !int.TryParse(codes.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out var code)
+        )
             return null;
-        return new GrpcStatus((StatusCode)code, headers.TryGetValues(GrpcHeaders.Message, out var messages) ? PercentEncoding.Decode(messages.ToString()) : "");
+        return new GrpcStatus(
+            (StatusCode)code,
+            headers.TryGetValues(GrpcHeaders.Message, out var messages)
+                ? PercentEncoding.Decode(messages.ToString())
+                : ""
+        );
     }
 }

@@ -17,25 +17,48 @@ internal static class AddressRace
     /// <param name="open">Makes a socket for one attempt.</param>
     /// <param name="time">Measures the head start.</param>
     /// <param name="cancellationToken">Ends all attempts.</param>
-    public static async Task<Socket> ConnectAsync(EndPoint place, Func<Socket> open, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<Socket> ConnectAsync(
+        EndPoint place,
+        Func<Socket> open,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
     {
         if (place is not DnsEndPoint name)
             return await AttemptAsync(place, open, cancellationToken).ConfigureAwait(false);
         // A look-up that has begun cannot be cancelled.
-        var found = await Dns.GetHostAddressesAsync(name.Host, cancellationToken).WaitAsync(cancellationToken).ConfigureAwait(false);
+        var found = await Dns.GetHostAddressesAsync(name.Host, cancellationToken)
+            .WaitAsync(cancellationToken)
+            .ConfigureAwait(false);
         var families = found.GroupBy(static address => address.AddressFamily);
-        var inTurn = families.SelectMany(static family => family.Select(static (address, rank) => (Address: address, Rank: rank))).OrderBy(static ranked => ranked.Rank);
+        var inTurn = families
+            .SelectMany(static family => family.Select(static (address, rank) => (Address: address, Rank: rank)))
+            .OrderBy(static ranked => ranked.Rank);
         return found.Length > 0
-            ? await RaceAsync([.. inTurn.Select(ranked => new IPEndPoint(ranked.Address, name.Port))], open, time, cancellationToken).ConfigureAwait(false)
+            ? await RaceAsync(
+                    [.. inTurn.Select(ranked => new IPEndPoint(ranked.Address, name.Port))],
+                    open,
+                    time,
+                    cancellationToken
+                )
+                .ConfigureAwait(false)
             : throw new SocketException((int)SocketError.NoData);
     }
 
-    private static async Task<Socket> RaceAsync(IPEndPoint[] addresses, Func<Socket> open, TimeProvider time, CancellationToken cancellationToken)
+    private static async Task<Socket> RaceAsync(
+        IPEndPoint[] addresses,
+        Func<Socket> open,
+        TimeProvider time,
+        CancellationToken cancellationToken
+    )
     {
         using var decided = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var attempts = new List<Task<Socket>>(addresses.Length);
         Task<Socket>? winner = null;
-        while (winner is null && (attempts.Count < addresses.Length || attempts.Exists(static attempt => !attempt.IsCompleted)))
+        while (
+            winner is null
+            && (attempts.Count < addresses.Length || attempts.Exists(static attempt => !attempt.IsCompleted))
+        )
         {
             if (attempts.Count < addresses.Length)
                 attempts.Add(AttemptAsync(addresses[attempts.Count], open, decided.Token));
@@ -55,7 +78,11 @@ internal static class AddressRace
         return await (winner ?? attempts[0]).ConfigureAwait(false);
     }
 
-    private static async Task<Socket> AttemptAsync(EndPoint address, Func<Socket> open, CancellationToken cancellationToken)
+    private static async Task<Socket> AttemptAsync(
+        EndPoint address,
+        Func<Socket> open,
+        CancellationToken cancellationToken
+    )
     {
         if (address.AddressFamily == AddressFamily.InterNetworkV6 && !Socket.OSSupportsIPv6)
             throw new SocketException((int)SocketError.NetworkUnreachable);

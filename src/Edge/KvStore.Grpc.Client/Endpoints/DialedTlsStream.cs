@@ -26,7 +26,9 @@ internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInne
     }
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
-        _preface.Unsaid(buffer) is { IsEmpty: false } rest ? base.WriteAsync(rest, cancellationToken) : ValueTask.CompletedTask;
+        _preface.Unsaid(buffer) is { IsEmpty: false } rest
+            ? base.WriteAsync(rest, cancellationToken)
+            : ValueTask.CompletedTask;
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

@@ -9,7 +9,9 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
-    private readonly TlsClientHandshake? _tls = name.IsTls ? new TlsClientHandshake(name, options.Tls ?? new TlsClientOptions()) : null;
+    private readonly TlsClientHandshake? _tls = name.IsTls
+        ? new TlsClientHandshake(name, options.Tls ?? new TlsClientOptions())
+        : null;
     private volatile bool _doubtsScheme = options.ChecksScheme;
 
     /// <summary>
@@ -24,7 +26,8 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         {
             return await ConnectAsync(http, ended.Token).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (timer.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (timer.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             throw new SocketException((int)SocketError.TimedOut);
         }
@@ -53,8 +56,14 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         catch (Exception failure)
         {
             await connected.DisposeAsync().ConfigureAwait(false);
-            var isUnexplained = failure is DialException known ? known is { Cause: ConnectionCause.Handshake, IsFromTlsServer: false } : failure is IOException or SocketException;
-            if (_doubtsScheme && isUnexplained && await ProbeAsync(cancellationToken).ConfigureAwait(false) is { } wrongScheme)
+            var isUnexplained = failure is DialException known
+                ? known is { Cause: ConnectionCause.Handshake, IsFromTlsServer: false }
+                : failure is IOException or SocketException;
+            if (
+                _doubtsScheme
+                && isUnexplained
+                && await ProbeAsync(cancellationToken).ConfigureAwait(false) is { } wrongScheme
+            )
                 throw wrongScheme;
             throw;
         }
@@ -64,7 +73,9 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     {
         await connected.MeetAsync(cancellationToken).ConfigureAwait(false);
         if (_doubtsScheme && !connected.BeginsWithFrame())
-            throw new IOException("the server did not answer with HTTP/2; check that this is the client port of a member");
+            throw new IOException(
+                "the server did not answer with HTTP/2; check that this is the client port of a member"
+            );
     }
 
     private async Task<DialException?> ProbeAsync(CancellationToken cancellationToken)
@@ -80,7 +91,8 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
         }
     }
 
-    private Task<Socket> ConnectSocketAsync(CancellationToken cancellationToken) => AddressRace.ConnectAsync(name.ToDial(), OpenSocket, options.Time, cancellationToken);
+    private Task<Socket> ConnectSocketAsync(CancellationToken cancellationToken) =>
+        AddressRace.ConnectAsync(name.ToDial(), OpenSocket, options.Time, cancellationToken);
 
     // Uses the same settings as HttpClient, and the kernel's keep-alive probes, because HTTP/2 pings do not work on an upgraded connection.
     private Socket OpenSocket()
@@ -147,7 +159,9 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
     }
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
-        _preface.Unsaid(buffer) is { IsEmpty: false } rest ? base.WriteAsync(rest, cancellationToken) : ValueTask.CompletedTask;
+        _preface.Unsaid(buffer) is { IsEmpty: false } rest
+            ? base.WriteAsync(rest, cancellationToken)
+            : ValueTask.CompletedTask;
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

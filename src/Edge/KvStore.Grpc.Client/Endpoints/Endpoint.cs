@@ -82,9 +82,10 @@ internal sealed class Endpoint : IDisposable
     }
 
     /// <summary>Sends unary requests of this length to this endpoint.</summary>
-    public CallInvoker UnaryCalls(int requestBytes) => requestBytes <= UnaryHandler.ShortBytesMax
-        ? _shortCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: true), _options)
-        : _longCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: false), _options);
+    public CallInvoker UnaryCalls(int requestBytes) =>
+        requestBytes <= UnaryHandler.ShortBytesMax
+            ? _shortCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: true), _options)
+            : _longCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: false), _options);
 
     /// <summary>
     /// Completes when there is a connection. Throws <see cref="GrpcException"/> if none can be made (nothing was sent), or
@@ -97,13 +98,21 @@ internal sealed class Endpoint : IDisposable
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(GrpcChannel));
             if (IsReady)
                 return Task.CompletedTask;
-            if (_backOff is { } backOff && _options.Time.GetElapsedTime(backOff.Since).TotalMilliseconds < backOff.Millis)
+            if (
+                _backOff is { } backOff
+                && _options.Time.GetElapsedTime(backOff.Since).TotalMilliseconds < backOff.Millis
+            )
                 return Task.FromException(TransportErrors.Unreachable(backOff.Failure, this));
             if (_dialing is null)
             {
                 _dialing = Task.Run(DialAsync);
                 // Observe the exception, because the caller may stop waiting.
-                _ = _dialing.ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+                _ = _dialing.ContinueWith(
+                    static task => task.Exception,
+                    CancellationToken.None,
+                    TaskContinuationOptions.OnlyOnFaulted,
+                    TaskScheduler.Default
+                );
             }
 
             return _dialing;
@@ -135,7 +144,9 @@ internal sealed class Endpoint : IDisposable
 
     public void OnSilent(TimeSpan time)
     {
-        var failure = new IOException(FormattableString.Invariant($"no answer for {time.TotalSeconds} s; closed the connection"));
+        var failure = new IOException(
+            FormattableString.Invariant($"no answer for {time.TotalSeconds} s; closed the connection")
+        );
         _options.OnTrace?.Invoke($"{Name.Address}: {failure.Message}");
         OnUnreachable(failure);
     }
@@ -156,27 +167,28 @@ internal sealed class Endpoint : IDisposable
         _handler.Dispose();
     }
 
-    private SocketsHttpHandler MakeHandler() => new()
-    {
-        UseProxy = false,
-        UseCookies = false,
-        AllowAutoRedirect = false,
-        AutomaticDecompression = System.Net.DecompressionMethods.None,
-        ActivityHeadersPropagator = null,
-        // Only one connection: the caller decides how many there are, not the pool.
-        EnableMultipleHttp2Connections = false,
-        PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-        PooledConnectionLifetime = Timeout.InfiniteTimeSpan,
-        ConnectTimeout = Timeout.InfiniteTimeSpan, // the dialer has its own limit
-        ConnectCallback = TakeAsync,
-        InitialHttp2StreamWindowSize = _options.InitialStreamWindowBytes,
-        KeepAlivePingDelay = _options.KeepAliveTime is { } silence ? PingTime(silence) : Timeout.InfiniteTimeSpan,
-        KeepAlivePingTimeout = PingTime(_options.KeepAliveTimeout),
-        KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-        // Send header values unchanged. Text that may contain any character is already percent-encoded.
-        RequestHeaderEncodingSelector = static (_, _) => System.Text.Encoding.Latin1,
-        ResponseHeaderEncodingSelector = static (_, _) => System.Text.Encoding.Latin1,
-    };
+    private SocketsHttpHandler MakeHandler() =>
+        new()
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            AutomaticDecompression = System.Net.DecompressionMethods.None,
+            ActivityHeadersPropagator = null,
+            // Only one connection: the caller decides how many there are, not the pool.
+            EnableMultipleHttp2Connections = false,
+            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+            PooledConnectionLifetime = Timeout.InfiniteTimeSpan,
+            ConnectTimeout = Timeout.InfiniteTimeSpan, // the dialer has its own limit
+            ConnectCallback = TakeAsync,
+            InitialHttp2StreamWindowSize = _options.InitialStreamWindowBytes,
+            KeepAlivePingDelay = _options.KeepAliveTime is { } silence ? PingTime(silence) : Timeout.InfiniteTimeSpan,
+            KeepAlivePingTimeout = PingTime(_options.KeepAliveTimeout),
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            // Send header values unchanged. Text that may contain any character is already percent-encoded.
+            RequestHeaderEncodingSelector = static (_, _) => System.Text.Encoding.Latin1,
+            ResponseHeaderEncodingSelector = static (_, _) => System.Text.Encoding.Latin1,
+        };
 
     /// <summary>The handler accepts at least one second, and at most as many milliseconds as fit into 31 bits.</summary>
     private static TimeSpan PingTime(TimeSpan time) =>
@@ -249,10 +261,19 @@ internal sealed class Endpoint : IDisposable
     {
         var failures = Math.Min(Interlocked.Increment(ref _failures), 16);
         var pauseMillis = Math.Min(PauseMillisFirst << (failures - 1), PauseMillisMax);
-        Interlocked.Exchange(ref _pauseUntil, _options.Time.GetTimestamp() + pauseMillis * _options.Time.TimestampFrequency / 1000);
+        Interlocked.Exchange(
+            ref _pauseUntil,
+            _options.Time.GetTimestamp() + pauseMillis * _options.Time.TimestampFrequency / 1000
+        );
         var failure = ConnectionFailure.Of(Name.Text, cause);
-        var backOffMillis = Math.Min(_backOff?.Millis * 2 ?? TlsPauseMillisFirst, failure.IsPermanent ? PauseMillisMax : HandshakePauseMillisMax);
-        _backOff = _options.BacksOff && failure.IsTls ? new TlsBackOff(cause, _options.Time.GetTimestamp(), backOffMillis) : null;
+        var backOffMillis = Math.Min(
+            _backOff?.Millis * 2 ?? TlsPauseMillisFirst,
+            failure.IsPermanent ? PauseMillisMax : HandshakePauseMillisMax
+        );
+        _backOff =
+            _options.BacksOff && failure.IsTls
+                ? new TlsBackOff(cause, _options.Time.GetTimestamp(), backOffMillis)
+                : null;
         _options.OnDialed?.Invoke(Name, failure);
     }
 

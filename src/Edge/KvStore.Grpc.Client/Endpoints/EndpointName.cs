@@ -20,9 +20,14 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     /// The address in requests. For a socket it has a placeholder host, because a path is not valid there. The zone of an IPv6 address is
     /// removed, because it names an interface of this machine.
     /// </summary>
-    public Uri Address { get; } = SocketPath is null
-        ? new UriBuilder(IsTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, Host.Trim('[', ']').Split('%')[0], Port).Uri
-        : new UriBuilder(IsTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, "localhost").Uri;
+    public Uri Address { get; } =
+        SocketPath is null
+            ? new UriBuilder(
+                IsTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp,
+                Host.Trim('[', ']').Split('%')[0],
+                Port
+            ).Uri
+            : new UriBuilder(IsTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp, "localhost").Uri;
 
     /// <summary>Why it is impossible to connect; null for all endpoints from <see cref="Parse"/>.</summary>
     public string? Problem { get; private init; }
@@ -38,15 +43,21 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
         switch (scheme)
         {
             case "unix" or "unixs":
-                throw new ArgumentException($"endpoint \"{Redacted(text, isValid: false)}\" is not the path of a socket");
+                throw new ArgumentException(
+                    $"endpoint \"{Redacted(text, isValid: false)}\" is not the path of a socket"
+                );
             case "http" or "https":
                 // Like etcd's client, use only the host and port of a URL. Without a scheme, other parts are an error.
                 var isMore = schemeEnd < 0 && rest.AsSpan().ContainsAny(PartsOfUrls);
                 return !isMore && TryReadHost(rest, out var host, out var port)
                     ? new EndpointName(Redacted(text, isValid: true), host, port, scheme == "https", SocketPath: null)
-                    : throw new ArgumentException($"endpoint \"{Redacted(text, isValid: false)}\" is not a host with a port");
+                    : throw new ArgumentException(
+                        $"endpoint \"{Redacted(text, isValid: false)}\" is not a host with a port"
+                    );
             default:
-                throw new ArgumentException($"endpoint {Redacted(text, isValid: false)}: unsupported scheme {scheme}; use http, https, unix or unixs");
+                throw new ArgumentException(
+                    $"endpoint {Redacted(text, isValid: false)}: unsupported scheme {scheme}; use http, https, unix or unixs"
+                );
         }
     }
 
@@ -59,12 +70,21 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
         if (!MemberUrl.TryRead(url, out var read, out var problem))
         {
             var shown = Redacted(url, isValid: false);
-            return new EndpointName(shown, "localhost", 0, IsTls: false, SocketPath: null) { Problem = shown == url ? problem : $"invalid URL {shown}" };
+            return new EndpointName(shown, "localhost", 0, IsTls: false, SocketPath: null)
+            {
+                Problem = shown == url ? problem : $"invalid URL {shown}",
+            };
         }
 
         return read.IsSocket
             ? new EndpointName(url, "localhost", 0, read.IsTls, read.Host)
-            : new EndpointName(Redacted(url, isValid: true), Bracketed(read.Host), read.Port, read.IsTls, SocketPath: null);
+            : new EndpointName(
+                Redacted(url, isValid: true),
+                Bracketed(read.Host),
+                read.Port,
+                read.IsTls,
+                SocketPath: null
+            );
     }
 
     /// <summary>
@@ -88,13 +108,26 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
         var authority = rest.Split(['/', '?', '#'], 2)[0];
         authority = authority[(authority.LastIndexOf('@') + 1)..];
         // The zone of an IPv6 address may follow a plain percent sign, and begin with what looks like an escape.
-        authority = authority.StartsWith('[') ? authority.Replace("%25", "%", StringComparison.Ordinal) : Uri.UnescapeDataString(authority);
+        authority = authority.StartsWith('[')
+            ? authority.Replace("%25", "%", StringComparison.Ordinal)
+            : Uri.UnescapeDataString(authority);
         if (!GoUrl.TrySplit(authority, out host, out var digits))
-            GoUrl.TrySplit(string.Create(CultureInfo.InvariantCulture, $"{authority}:{DefaultPort}"), out host, out digits);
+            GoUrl.TrySplit(
+                string.Create(CultureInfo.InvariantCulture, $"{authority}:{DefaultPort}"),
+                out host,
+                out digits
+            );
         var dialled = host.Length == 0 && authority.Length > 0 ? "localhost" : HostName.ToDial(host);
         host = Bracketed(dialled ?? "");
         port = DefaultPort;
-        return dialled is not null && (digits.Length == 0 || (int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out port) && port is > 0 and <= ushort.MaxValue));
+        return dialled is not null
+            && (
+                digits.Length == 0
+                || (
+                    int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out port)
+                    && port is > 0 and <= ushort.MaxValue
+                )
+            );
     }
 
     /// <summary>A URL may be invalid because its password contains a slash, so then everything before the last `@` is hidden.</summary>

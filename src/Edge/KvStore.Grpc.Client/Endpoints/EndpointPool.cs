@@ -8,6 +8,7 @@ internal sealed class EndpointPool : IDisposable
 
     private readonly Endpoint[] _endpoints;
     private readonly TimeProvider _time;
+
     // Starts at random, so that many clients that make one call each do not all use the same server.
     private uint _turn = (uint)Random.Shared.Next();
 
@@ -61,7 +62,10 @@ internal sealed class EndpointPool : IDisposable
     public ValueTask<Endpoint> OtherAsync(Endpoint next, CancellationToken cancellationToken)
     {
         var first = Array.IndexOf(_endpoints, next);
-        var inTurn = _endpoints.Select((_, i) => _endpoints[(first + i) % _endpoints.Length]).OrderBy(endpoint => endpoint.IsPausing).ToArray();
+        var inTurn = _endpoints
+            .Select((_, i) => _endpoints[(first + i) % _endpoints.Length])
+            .OrderBy(endpoint => endpoint.IsPausing)
+            .ToArray();
         if (inTurn.FirstOrDefault(endpoint => endpoint.IsReady && !endpoint.IsSilent) is not { } other)
             return FirstConnectedAsync(inTurn, cancellationToken);
         if (!next.IsPausing)
@@ -72,19 +76,27 @@ internal sealed class EndpointPool : IDisposable
     private async ValueTask<Endpoint> FirstConnectedAsync(Endpoint[] inTurn, CancellationToken cancellationToken)
     {
         var attempts = new List<Task<Endpoint>>(inTurn.Length);
-        for (var begun = 0; ;)
+        for (var begun = 0; ; )
         {
             if (begun < inTurn.Length)
             {
                 attempts.Add(ConnectAsync(inTurn[begun++]));
                 // Observe the exception, because at most one attempt is awaited.
-                _ = attempts[^1].ContinueWith(static task => task.Exception, CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted, TaskScheduler.Default);
+                _ = attempts[^1]
+                    .ContinueWith(
+                        static task => task.Exception,
+                        CancellationToken.None,
+                        TaskContinuationOptions.OnlyOnFaulted,
+                        TaskScheduler.Default
+                    );
             }
 
             var patience = begun < inTurn.Length ? _headStart : Timeout.InfiniteTimeSpan;
             try
             {
-                var ended = await Task.WhenAny(attempts).WaitAsync(patience, _time, cancellationToken).ConfigureAwait(false);
+                var ended = await Task.WhenAny(attempts)
+                    .WaitAsync(patience, _time, cancellationToken)
+                    .ConfigureAwait(false);
                 if (ended.IsCompletedSuccessfully || (attempts.Count == 1 && begun == inTurn.Length))
                     return await ended.ConfigureAwait(false);
                 attempts.Remove(ended);

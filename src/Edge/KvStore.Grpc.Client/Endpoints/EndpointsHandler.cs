@@ -6,7 +6,10 @@ namespace KvStore.Grpc.Client;
 /// </summary>
 internal sealed class EndpointsHandler(EndpointPool pool) : HttpMessageHandler
 {
-    protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    protected override async Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         var path = request.RequestUri!.AbsolutePath;
         request.Content = new RepeatableBody(request.Content!);
@@ -17,7 +20,10 @@ internal sealed class EndpointsHandler(EndpointPool pool) : HttpMessageHandler
             var call = endpoint.Silence?.BeginCall();
             try
             {
-                var response = ReadAheadStream.WrapBodyOf(await endpoint.SendAsync(request, cancellationToken).ConfigureAwait(false), call);
+                var response = ReadAheadStream.WrapBodyOf(
+                    await endpoint.SendAsync(request, cancellationToken).ConfigureAwait(false),
+                    call
+                );
                 call = null;
                 return response;
             }

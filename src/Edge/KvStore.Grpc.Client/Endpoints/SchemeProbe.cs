@@ -10,13 +10,22 @@ namespace KvStore.Grpc.Client;
 internal static class SchemeProbe
 {
     /// <summary>The failure if the server answers to the scheme that the endpoint does not have; otherwise null.</summary>
-    public static async Task<DialException?> RunAsync(DialedStream connection, EndpointName name, CancellationToken cancellationToken)
+    public static async Task<DialException?> RunAsync(
+        DialedStream connection,
+        EndpointName name,
+        CancellationToken cancellationToken
+    )
     {
         var (clear, secure) = name.SocketPath is null ? ("http", "https") : ("unix", "unixs");
         if (name.IsTls)
         {
             await connection.MeetAsync(cancellationToken).ConfigureAwait(false);
-            return connection.BeginsWithFrame() ? new DialException(ConnectionCause.Scheme, $"the server does not use TLS; use {clear}://, or give the server a certificate") : null;
+            return connection.BeginsWithFrame()
+                ? new DialException(
+                    ConnectionCause.Scheme,
+                    $"the server does not use TLS; use {clear}://, or give the server a certificate"
+                )
+                : null;
         }
 
         return await SendsCertificateAsync(connection, name.Address.Host, cancellationToken).ConfigureAwait(false)
@@ -24,7 +33,11 @@ internal static class SchemeProbe
             : null;
     }
 
-    private static async Task<bool> SendsCertificateAsync(Stream connection, string host, CancellationToken cancellationToken)
+    private static async Task<bool> SendsCertificateAsync(
+        Stream connection,
+        string host,
+        CancellationToken cancellationToken
+    )
     {
         var isSent = false;
         using var ssl = new SslStream(connection);

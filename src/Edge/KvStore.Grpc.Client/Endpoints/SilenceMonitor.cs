@@ -12,7 +12,12 @@ namespace KvStore.Grpc.Client;
 /// It counts steps instead of measuring time, so a pause of this process is one step. The steps are in real time, like the HTTP handler's
 /// pings: a test that moves its clock must not lose its connections.
 /// </remarks>
-internal sealed class SilenceMonitor(Endpoint endpoint, IReadOnlyList<Endpoint> all, TimeSpan limit, CancellationToken disposed)
+internal sealed class SilenceMonitor(
+    Endpoint endpoint,
+    IReadOnlyList<Endpoint> all,
+    TimeSpan limit,
+    CancellationToken disposed
+)
 {
     private const int Steps = 6;
     private const int StepsToProbe = 3;
@@ -52,8 +57,7 @@ internal sealed class SilenceMonitor(Endpoint endpoint, IReadOnlyList<Endpoint> 
                 while (Volatile.Read(ref _calls) > 0)
                     await FollowAsync(_quiet = new Quiet(endpoint.Connection)).ConfigureAwait(false);
                 Interlocked.Exchange(ref _isRunning, 0);
-            }
-            while (Volatile.Read(ref _calls) > 0 && Interlocked.Exchange(ref _isRunning, 1) == 0);
+            } while (Volatile.Read(ref _calls) > 0 && Interlocked.Exchange(ref _isRunning, 1) == 0);
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
         {
@@ -82,11 +86,16 @@ internal sealed class SilenceMonitor(Endpoint endpoint, IReadOnlyList<Endpoint> 
     private async Task<bool> IsDeadAsync(Quiet quiet, SilenceProbe first)
     {
         using var twin = endpoint.Twin();
-        var probes = all.Where(other => other != endpoint).Prepend(twin).Select(static each => new SilenceProbe(each)).ToList();
+        var probes = all.Where(other => other != endpoint)
+            .Prepend(twin)
+            .Select(static each => new SilenceProbe(each))
+            .ToList();
         try
         {
             // The first probe is not sent while all streams of its connection are in use. A server that accepts a connection is alive, but slow.
-            bool IsProven() => (first.IsSent && probes[0].IsAnswered) || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));
+            bool IsProven() =>
+                (first.IsSent && probes[0].IsAnswered)
+                || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));
 
             // Twice, because a server that has just woken up answers on both connections, in any order.
             for (var wasProven = false; await LastsAsync(quiet, 1).ConfigureAwait(false); wasProven = IsProven())

@@ -31,7 +31,10 @@ internal sealed class SilenceProbe : IDisposable
 
     private async Task SendAsync(Endpoint endpoint, CancellationToken ending)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(endpoint.Name.Address, "/grpc.health.v1.Health/Check"))
+        using var request = new HttpRequestMessage(
+            HttpMethod.Post,
+            new Uri(endpoint.Name.Address, "/grpc.health.v1.Health/Check")
+        )
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
@@ -45,7 +48,14 @@ internal sealed class SilenceProbe : IDisposable
             _isAnswered = true;
             await response.Content.CopyToAsync(Stream.Null, ending).ConfigureAwait(false);
         }
-        catch (Exception failed) when (failed is HttpRequestException or IOException or GrpcException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception failed)
+            when (failed
+                    is HttpRequestException
+                        or IOException
+                        or GrpcException
+                        or OperationCanceledException
+                        or ObjectDisposedException
+            )
         {
             // An answer that is not gRPC is an answer, too.
             _isAnswered |= failed is GrpcException;

@@ -17,8 +17,10 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
     /// <summary>All endpoints with the same options share their files. So a new endpoint has certificates even while the files hang.</summary>
     private static readonly ConditionalWeakTable<TlsClientOptions, TlsMaterialSource> Sources = [];
 
-    private readonly TlsMaterialSource _source = Sources.GetValue(
-        options, static tls => new TlsMaterialSource(new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.CaFile, tls.CrlFile), tls.OnUnreadable));
+    private readonly TlsMaterialSource _source = Sources.GetValue(options, static tls => new TlsMaterialSource(
+        new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.CaFile, tls.CrlFile),
+        tls.OnUnreadable
+    ));
 
     /// <summary>The certificates in use. Throws <see cref="DialException"/> if they could never be read.</summary>
     public async ValueTask<TlsMaterial> ReadFilesAsync(CancellationToken cancellationToken)
@@ -27,14 +29,33 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         {
             return await _source.CurrentAsync(cancellationToken).ConfigureAwait(false);
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
+        catch (Exception failure)
+            when (failure
+                    is IOException
+                        or UnauthorizedAccessException
+                        or CryptographicException
+                        or InvalidDataException
+                        or ArgumentException
+            )
         {
-            var files = string.Join(", ", new[] { options.CaFile, options.CertificateFile, options.KeyFile }.OfType<string>());
-            throw new DialException(ConnectionCause.CertificateFiles, $"tls: cannot load {files}: {failure.Message}", failure);
+            var files = string.Join(
+                ", ",
+                new[] { options.CaFile, options.CertificateFile, options.KeyFile }.OfType<string>()
+            );
+            throw new DialException(
+                ConnectionCause.CertificateFiles,
+                $"tls: cannot load {files}: {failure.Message}",
+                failure
+            );
         }
     }
 
-    public async ValueTask<Stream> RunAsync(Stream clear, TlsMaterial material, Version http, CancellationToken cancellationToken)
+    public async ValueTask<Stream> RunAsync(
+        Stream clear,
+        TlsMaterial material,
+        Version http,
+        CancellationToken cancellationToken
+    )
     {
         if (!options.InsecureSkipVerify)
             material = await TlsMaterialSource.WithTrustAsync(material, cancellationToken).ConfigureAwait(false);
@@ -43,7 +64,9 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         var ssl = new DialedTlsStream(clear);
         try
         {
-            var parameters = Parameters(material, http, (certificate, chain) => (refusal = Refusal(material, certificate, chain)) is null);
+            var parameters = Parameters(material, http, (certificate, chain) =>
+                (refusal = Refusal(material, certificate, chain)) is null
+            );
             if (material.OwnContext is null)
             {
                 // .NET calls this before the handshake, and again with the server's certificate if the server asks for ours.
@@ -64,7 +87,9 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         {
             await ssl.DisposeAsync().ConfigureAwait(false);
             // After our refusal, .NET's own message says only that a callback refused the certificate.
-            throw refusal is null ? Explained(failure, lacksCertificate, isFinished) : new DialException(ConnectionCause.ServerCertificate, "tls: " + refusal);
+            throw refusal is null
+                ? Explained(failure, lacksCertificate, isFinished)
+                : new DialException(ConnectionCause.ServerCertificate, "tls: " + refusal);
         }
         catch
         {
@@ -76,26 +101,46 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
     private static DialException Explained(Exception failure, bool lacksCertificate, bool isFinished)
     {
         if (lacksCertificate)
-            return new DialException(ConnectionCause.ClientCertificate, "tls: the server requires a client certificate", failure);
+            return new DialException(
+                ConnectionCause.ClientCertificate,
+                "tls: the server requires a client certificate",
+                failure
+            );
         if (OpenSslErrors.CertificateAlert(failure) is { } alert)
-            return new DialException(ConnectionCause.ClientCertificate, $"tls: the server refused the client certificate: {alert}", failure);
+            return new DialException(
+                ConnectionCause.ClientCertificate,
+                $"tls: the server refused the client certificate: {alert}",
+                failure
+            );
         var text = isFinished
             ? "the server closed the connection after the handshake; it may have refused the client certificate"
             : $"handshake failed: {TransportErrors.Reason(failure)}";
-        return new DialException(ConnectionCause.Handshake, "tls: " + text, failure) { IsFromTlsServer = isFinished || OpenSslErrors.IsAlert(failure) };
+        return new DialException(ConnectionCause.Handshake, "tls: " + text, failure)
+        {
+            IsFromTlsServer = isFinished || OpenSslErrors.IsAlert(failure),
+        };
     }
 
-    private SslClientAuthenticationOptions Parameters(TlsMaterial material, Version http, Func<X509Certificate?, X509Chain?, bool> isAccepted) => new()
-    {
-        TargetHost = options.ServerName ?? name.Address.Host,
-        EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
-        ApplicationProtocols = [http == HttpVersion.Version11 ? SslApplicationProtocol.Http11 : SslApplicationProtocol.Http2],
-        CertificateChainPolicy = HandshakePolicy.Create(),
-        // A resumed session would use the old certificates, which are wrong after a rotation or revocation.
-        AllowTlsResume = false,
-        ClientCertificateContext = material.OwnContext,
-        RemoteCertificateValidationCallback = (_, certificate, chain, _) => options.InsecureSkipVerify || isAccepted(certificate, chain),
-    };
+    private SslClientAuthenticationOptions Parameters(
+        TlsMaterial material,
+        Version http,
+        Func<X509Certificate?, X509Chain?, bool> isAccepted
+    ) =>
+        new()
+        {
+            TargetHost = options.ServerName ?? name.Address.Host,
+            EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
+            ApplicationProtocols =
+            [
+                http == HttpVersion.Version11 ? SslApplicationProtocol.Http11 : SslApplicationProtocol.Http2,
+            ],
+            CertificateChainPolicy = HandshakePolicy.Create(),
+            // A resumed session would use the old certificates, which are wrong after a rotation or revocation.
+            AllowTlsResume = false,
+            ClientCertificateContext = material.OwnContext,
+            RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
+                options.InsecureSkipVerify || isAccepted(certificate, chain),
+        };
 
     private string? Refusal(TlsMaterial material, X509Certificate? certificate, X509Chain? chain)
     {

@@ -16,7 +16,10 @@ internal sealed class UnaryHandler(Endpoint endpoint, bool isShort) : HttpMessag
     [ThreadStatic]
     private static MemoryStream? _buffer;
 
-    protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    protected override Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         request.Content = isShort ? Copied(request.Content!) : new RepeatableBody(request.Content!);
         return endpoint.SendAsync(request, cancellationToken);

@@ -23,15 +23,24 @@ internal static class AnswerTurns
     /// <summary>The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.</summary>
     public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
     {
-        var bytesMax = answer is PiecewiseAnswer pieces ? pieces.TurnBytesMax : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / TurnsMin);
-        return took > QuickTurn || bytes > bytesMax ? Bytes : 2 * bytes <= bytesMax ? 2 * bytes : bytes;
+        var bytesMax = answer is PiecewiseAnswer pieces
+            ? pieces.TurnBytesMax
+            : Math.Min(BytesMax, (answer?.Body.Length ?? 0) / TurnsMin);
+        return took > QuickTurn || bytes > bytesMax ? Bytes
+            : 2 * bytes <= bytesMax ? 2 * bytes
+            : bytes;
     }
 
     /// <param name="reader">The connection's writer.</param>
     /// <param name="body">The whole body.</param>
     /// <param name="held">The counted memory of a large answer; null for a small one.</param>
     /// <param name="cancellationToken">Cancelled when the request ends.</param>
-    public static async ValueTask<FlushResult> WriteAsync(PipeWriter reader, ReadOnlyMemory<byte> body, HeldAnswer? held, CancellationToken cancellationToken)
+    public static async ValueTask<FlushResult> WriteAsync(
+        PipeWriter reader,
+        ReadOnlyMemory<byte> body,
+        HeldAnswer? held,
+        CancellationToken cancellationToken
+    )
     {
         FlushResult flushed;
         do
@@ -41,8 +50,7 @@ internal static class AnswerTurns
             held?.OnOffered();
             flushed = await reader.WriteAsync(turn, cancellationToken).ConfigureAwait(false);
             held?.OnTaken();
-        }
-        while (!body.IsEmpty && !flushed.IsCompleted);
+        } while (!body.IsEmpty && !flushed.IsCompleted);
         return flushed;
     }
 }

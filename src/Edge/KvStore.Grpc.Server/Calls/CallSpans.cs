@@ -49,32 +49,40 @@ public static class CallSpans
     }
 
     /// <summary>Turns an IPv4 address inside an IPv6 address into the IPv4 address.</summary>
-    private static string TextOf(IPAddress address) => (address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address).ToString();
+    private static string TextOf(IPAddress address) =>
+        (address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address).ToString();
 
     /// <summary>The code's name as in the gRPC specification.</summary>
-    private static string NameOf(StatusCode code) => code switch
-    {
-        StatusCode.OK => "OK",
-        StatusCode.Canceled => "CANCELLED",
-        StatusCode.Unknown => "UNKNOWN",
-        StatusCode.InvalidArgument => "INVALID_ARGUMENT",
-        StatusCode.DeadlineExceeded => "DEADLINE_EXCEEDED",
-        StatusCode.NotFound => "NOT_FOUND",
-        StatusCode.AlreadyExists => "ALREADY_EXISTS",
-        StatusCode.PermissionDenied => "PERMISSION_DENIED",
-        StatusCode.ResourceExhausted => "RESOURCE_EXHAUSTED",
-        StatusCode.FailedPrecondition => "FAILED_PRECONDITION",
-        StatusCode.Aborted => "ABORTED",
-        StatusCode.OutOfRange => "OUT_OF_RANGE",
-        StatusCode.Unimplemented => "UNIMPLEMENTED",
-        StatusCode.Internal => "INTERNAL",
-        StatusCode.Unavailable => "UNAVAILABLE",
-        StatusCode.DataLoss => "DATA_LOSS",
-        StatusCode.Unauthenticated => "UNAUTHENTICATED",
-        _ => $"CODE({(int)code})",
-    };
+    private static string NameOf(StatusCode code) =>
+        code switch
+        {
+            StatusCode.OK => "OK",
+            StatusCode.Canceled => "CANCELLED",
+            StatusCode.Unknown => "UNKNOWN",
+            StatusCode.InvalidArgument => "INVALID_ARGUMENT",
+            StatusCode.DeadlineExceeded => "DEADLINE_EXCEEDED",
+            StatusCode.NotFound => "NOT_FOUND",
+            StatusCode.AlreadyExists => "ALREADY_EXISTS",
+            StatusCode.PermissionDenied => "PERMISSION_DENIED",
+            StatusCode.ResourceExhausted => "RESOURCE_EXHAUSTED",
+            StatusCode.FailedPrecondition => "FAILED_PRECONDITION",
+            StatusCode.Aborted => "ABORTED",
+            StatusCode.OutOfRange => "OUT_OF_RANGE",
+            StatusCode.Unimplemented => "UNIMPLEMENTED",
+            StatusCode.Internal => "INTERNAL",
+            StatusCode.Unavailable => "UNAVAILABLE",
+            StatusCode.DataLoss => "DATA_LOSS",
+            StatusCode.Unauthenticated => "UNAUTHENTICATED",
+            _ => $"CODE({(int)code})",
+        };
 
     /// <summary>By the conventions, an error that the caller caused does not mark the server's span as failed.</summary>
-    private static bool IsServersFault(StatusCode code) => code
-        is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented or StatusCode.Internal or StatusCode.Unavailable or StatusCode.DataLoss;
+    private static bool IsServersFault(StatusCode code) =>
+        code
+            is StatusCode.Unknown
+                or StatusCode.DeadlineExceeded
+                or StatusCode.Unimplemented
+                or StatusCode.Internal
+                or StatusCode.Unavailable
+                or StatusCode.DataLoss;
 }

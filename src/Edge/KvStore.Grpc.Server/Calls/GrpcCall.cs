@@ -50,7 +50,10 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     public static GrpcStatus OutcomeUnknown { get; } =
-        new(StatusCode.Unavailable, "kvstore: the request may have been applied, but its response was lost or is too large");
+        new(
+            StatusCode.Unavailable,
+            "kvstore: the request may have been applied, but its response was lost or is too large"
+        );
 
     public RpcMethod Method => Entry.Method;
 
@@ -99,16 +102,19 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     public long CommandAnswerBytesFree => _middleware.Options.Answers.CommandBytesFree / MemoryOf(1);
 
     /// <summary>Cancelled when the caller disconnects, at the deadline and, for streams, when the server stops.</summary>
-    public CancellationToken CancellationToken => (_clock ??= new CallClock(_middleware.Options, RemainingTime, StopsWithServer, Aborted)).Token;
+    public CancellationToken CancellationToken =>
+        (_clock ??= new CallClock(_middleware.Options, RemainingTime, StopsWithServer, Aborted)).Token;
 
-    public EndPoint? RemoteEndPoint => _http.Features.Get<IHttpConnectionFeature>() is { RemoteIpAddress: { } address } connection
-        ? new IPEndPoint(address, connection.RemotePort)
-        : null;
+    public EndPoint? RemoteEndPoint =>
+        _http.Features.Get<IHttpConnectionFeature>() is { RemoteIpAddress: { } address } connection
+            ? new IPEndPoint(address, connection.RemotePort)
+            : null;
 
     /// <summary>The address of this server that the caller used.</summary>
-    public IPEndPoint? LocalEndPoint => _http.Features.Get<IHttpConnectionFeature>() is { LocalIpAddress: { } address } connection
-        ? new IPEndPoint(address, connection.LocalPort)
-        : null;
+    public IPEndPoint? LocalEndPoint =>
+        _http.Features.Get<IHttpConnectionFeature>() is { LocalIpAddress: { } address } connection
+            ? new IPEndPoint(address, connection.LocalPort)
+            : null;
 
     /// <summary>The caller's verified certificate, or null. The connection owns it.</summary>
     public X509Certificate2? PeerCertificate => _http.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
@@ -131,7 +137,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     internal ConnectionMemory? Memory { get; }
 
     /// <summary>For a stream in memory, the connection of the client that caused it; otherwise null.</summary>
-    internal ConnectionMemory? CollectingConnection => Memory is null && Method.Shape != RpcShape.Unary ? ConnectionMemory.Of(Origin) : null;
+    internal ConnectionMemory? CollectingConnection =>
+        Memory is null && Method.Shape != RpcShape.Unary ? ConnectionMemory.Of(Origin) : null;
 
     internal GrpcMiddleware Middleware => _middleware;
 
@@ -141,7 +148,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// The first value of a header, with one character per byte (see <see cref="MetadataText"/>); null if missing. The name must be in
     /// lower case.
     /// </summary>
-    public string? Header(string name) => Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
+    public string? Header(string name) =>
+        Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
 
     /// <summary>Null if there is no listener for <see cref="CallSpans"/>.</summary>
     internal System.Diagnostics.Activity? Span { get; set; }
@@ -152,7 +160,12 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         if (exception is GrpcException grpc)
             return grpc.Status;
 
-        var endedFromOutside = exception is OperationCanceledException or ConnectionAbortedException or ConnectionResetException or IOException;
+        var endedFromOutside =
+            exception
+            is OperationCanceledException
+                or ConnectionAbortedException
+                or ConnectionResetException
+                or IOException;
         if (endedFromOutside && RemainingTime == TimeSpan.Zero)
             return new GrpcStatus(StatusCode.DeadlineExceeded, GrpcTexts.DeadlineExceeded);
         if (endedFromOutside && StopsWithServer && _middleware.Options.Stopping.IsCancellationRequested)
@@ -186,7 +199,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>Waits until there is memory for an answer of this size. False if that takes longer than <paramref name="limit"/>.</summary>
     public async ValueTask<bool> UntilAnswerFitsAsync(long bytes, TimeSpan limit)
     {
-        Answer ??= await _middleware.Options.Answers.TakeInTurnAsync(MemoryOf(bytes), Holder.Of(Origin), limit, CancellationToken).ConfigureAwait(false);
+        Answer ??= await _middleware
+            .Options.Answers.TakeInTurnAsync(MemoryOf(bytes), Holder.Of(Origin), limit, CancellationToken)
+            .ConfigureAwait(false);
         return Answer is not null;
     }
 
@@ -210,7 +225,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// the budget. False if the budget stays used up for <paramref name="limit"/>.
     /// </summary>
     public ValueTask<bool> UntilCommandFitsAsync(TimeSpan limit) =>
-        _middleware.Options.Answers.IsUsedUp ? UntilAnswerFitsAsync(AnswerTurns.Bytes, limit) : ValueTask.FromResult(true);
+        _middleware.Options.Answers.IsUsedUp
+            ? UntilAnswerFitsAsync(AnswerTurns.Bytes, limit)
+            : ValueTask.FromResult(true);
 
     /// <summary>Counts the answer to a command as soon as it exists, if it is large. Any thread, while the handler waits.</summary>
     public void HoldCommandAnswer(long bytes)
@@ -239,7 +256,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>The call of the package's context.</summary>
-    public static GrpcCall Of(ServerCallContext context) => (GrpcCall)context.GetHttpContext().Features.Find<IHttpRequestLifetimeFeature>()!;
+    public static GrpcCall Of(ServerCallContext context) =>
+        (GrpcCall)context.GetHttpContext().Features.Find<IHttpRequestLifetimeFeature>()!;
 
     CancellationToken IHttpRequestLifetimeFeature.RequestAborted
     {
@@ -260,7 +278,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>Await this before each message that needs an HTTP/2 frame of its own, also before the first one.</summary>
-    public ValueTask BeginFrameAsync(CancellationToken cancellationToken) => _response!.BeginFrameAsync(cancellationToken);
+    public ValueTask BeginFrameAsync(CancellationToken cancellationToken) =>
+        _response!.BeginFrameAsync(cancellationToken);
 
     /// <summary>
     /// Sends messages that were written with <see cref="WriteFlags.BufferHint"/>. Waits if the client reads more slowly than the server
@@ -319,19 +338,26 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     internal ValueTask EndAnswerAsync() => _response!.EndAsync();
 
     /// <summary>The status with which the method has ended.</summary>
-    internal GrpcStatus MethodStatus => StatusOf(_http.Features.Find<IServerCallContextFeature>()!.ServerCallContext.Status);
+    internal GrpcStatus MethodStatus =>
+        StatusOf(_http.Features.Find<IServerCallContextFeature>()!.ServerCallContext.Status);
 
     internal void ReleaseRequest() => _request?.Release();
 
     /// <summary>For an exception of a service, the package keeps both the exception and its own status.</summary>
-    private GrpcStatus StatusOf(Status status) => status.DebugException switch
-    {
-        null => new GrpcStatus((StatusCode)(int)status.StatusCode, status.Detail ?? ""),
-        InvalidProtocolBufferException when !MayHaveEffect => new GrpcStatus(StatusCode.Internal, GrpcTexts.UnparsableRequest),
-        // The package throws this when a handler writes after the end of the call.
-        InvalidOperationException when _clock is { Token.IsCancellationRequested: true } => StatusOf(new OperationCanceledException(_clock.Token)),
-        var exception => StatusOf(exception),
-    };
+    private GrpcStatus StatusOf(Status status) =>
+        status.DebugException switch
+        {
+            null => new GrpcStatus((StatusCode)(int)status.StatusCode, status.Detail ?? ""),
+            InvalidProtocolBufferException when !MayHaveEffect => new GrpcStatus(
+                StatusCode.Internal,
+                GrpcTexts.UnparsableRequest
+            ),
+            // The package throws this when a handler writes after the end of the call.
+            InvalidOperationException when _clock is { Token.IsCancellationRequested: true } => StatusOf(
+                new OperationCanceledException(_clock.Token)
+            ),
+            var exception => StatusOf(exception),
+        };
 
     internal void Release()
     {
@@ -364,7 +390,12 @@ internal sealed class CallClock : IDisposable
     private readonly ITimer? _deadline;
     private bool _isTimeOver;
 
-    public CallClock(GrpcMiddlewareOptions options, TimeSpan? remaining, bool stopsWithServer, CancellationToken aborted)
+    public CallClock(
+        GrpcMiddlewareOptions options,
+        TimeSpan? remaining,
+        bool stopsWithServer,
+        CancellationToken aborted
+    )
     {
         var stopping = stopsWithServer ? options.Stopping : default;
         if (remaining is null && !stopping.CanBeCanceled)
@@ -380,7 +411,12 @@ internal sealed class CallClock : IDisposable
         if (stopping.CanBeCanceled)
             _stopping = stopping.UnsafeRegister(Cancel, _joined);
         if (remaining is { } left)
-            _deadline = options.Time.CreateTimer(static clock => ((CallClock)clock!).EndTime(), this, left, System.Threading.Timeout.InfiniteTimeSpan);
+            _deadline = options.Time.CreateTimer(
+                static clock => ((CallClock)clock!).EndTime(),
+                this,
+                left,
+                System.Threading.Timeout.InfiniteTimeSpan
+            );
     }
 
     /// <summary>

@@ -26,7 +26,8 @@ internal sealed class HeldAnswer(Holder holder, TimeProvider time)
     public bool IsGivenUp { get; private set; }
 
     /// <summary>How long the client has not taken what it was last offered.</summary>
-    public TimeSpan Stall => Volatile.Read(ref _waitsSince) is var since && since != NotWaiting ? time.GetElapsedTime(since) : TimeSpan.Zero;
+    public TimeSpan Stall =>
+        Volatile.Read(ref _waitsSince) is var since && since != NotWaiting ? time.GetElapsedTime(since) : TimeSpan.Zero;
 
     /// <summary>How long the answer has waited for its client in all, less the time that was allowed for it.</summary>
     public TimeSpan Lag => TimeSpan.FromTicks(Volatile.Read(ref _lagTicks)) + Stall;

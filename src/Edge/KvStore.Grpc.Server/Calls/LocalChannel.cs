@@ -18,15 +18,22 @@ public sealed class LocalChannel : IAsyncDisposable
     /// Shared by all calls, because creating a channel of the package costs more than a call. The address is not used; the handler takes
     /// all requests.
     /// </summary>
-    private static readonly CallInvoker _invoker =
-        GrpcChannel.ForAddress("http://local", new GrpcChannelOptions { HttpHandler = new Switch(), MaxReceiveMessageSize = null }).CreateCallInvoker();
+    private static readonly CallInvoker _invoker = GrpcChannel
+        .ForAddress("http://local", new GrpcChannelOptions { HttpHandler = new Switch(), MaxReceiveMessageSize = null })
+        .CreateCallInvoker();
 
     /// <summary>The handler of the current call.</summary>
     private static readonly AsyncLocal<Handler?> _current = new();
 
     private readonly Handler _handler;
 
-    private LocalChannel(GrpcMiddleware middleware, IHeaderDictionary metadata, HttpContext origin, ITlsConnectionFeature? identity, CancellationToken cancellationToken)
+    private LocalChannel(
+        GrpcMiddleware middleware,
+        IHeaderDictionary metadata,
+        HttpContext origin,
+        ITlsConnectionFeature? identity,
+        CancellationToken cancellationToken
+    )
     {
         IHeaderDictionary headers = new HeaderDictionary();
         headers.ContentType = GrpcHeaders.ContentType;
@@ -57,7 +64,12 @@ public sealed class LocalChannel : IAsyncDisposable
     /// <param name="metadata">Headers with names in lower case. Headers of the transport are not sent.</param>
     /// <param name="timeout">The caller's timeout in the form of `grpc-timeout`; null for no limit.</param>
     /// <param name="origin">The request that causes the call. The call ends with it.</param>
-    public static LocalChannel Open(GrpcMiddleware middleware, IHeaderDictionary metadata, string? timeout, HttpContext origin)
+    public static LocalChannel Open(
+        GrpcMiddleware middleware,
+        IHeaderDictionary metadata,
+        string? timeout,
+        HttpContext origin
+    )
     {
         var channel = new LocalChannel(middleware, metadata, origin, identity: null, origin.RequestAborted);
         channel._handler.Headers.GrpcTimeout = timeout;
@@ -67,7 +79,13 @@ public sealed class LocalChannel : IAsyncDisposable
     /// <summary>Opens a channel for a call on behalf of the caller of <paramref name="outer"/>, with its metadata and certificate.</summary>
     public static LocalChannel Open(GrpcCall outer, CancellationToken cancellationToken)
     {
-        var channel = new LocalChannel(outer.Middleware, outer.Http.Request.Headers, outer.Http, outer.Http.Features.Get<ITlsConnectionFeature>(), cancellationToken);
+        var channel = new LocalChannel(
+            outer.Middleware,
+            outer.Http.Request.Headers,
+            outer.Http,
+            outer.Http.Features.Get<ITlsConnectionFeature>(),
+            cancellationToken
+        );
         channel._handler.IsNested = true;
         return channel;
     }
@@ -76,20 +94,31 @@ public sealed class LocalChannel : IAsyncDisposable
     public bool MayHaveEffect => _handler.Call is { MayHaveEffect: true };
 
     /// <summary>Writes the converted answer to the client. It still counts as the answer of the call.</summary>
-    public async ValueTask PassOnAsync(PipeWriter reader, ReadOnlyMemory<byte> body, CancellationToken cancellationToken) =>
-        await AnswerTurns.WriteAsync(reader, body, _handler.Exchange.Answer, cancellationToken).ConfigureAwait(false);
+    public async ValueTask PassOnAsync(
+        PipeWriter reader,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken
+    ) => await AnswerTurns.WriteAsync(reader, body, _handler.Exchange.Answer, cancellationToken).ConfigureAwait(false);
 
     public ValueTask DisposeAsync() => _handler.EndAsync();
 
     /// <summary>Passes each call to its own handler.</summary>
     private sealed class Switch : HttpMessageHandler
     {
-        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken) =>
-            _current.Value!.SendAsync(request, cancellationToken);
+        protected override Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        ) => _current.Value!.SendAsync(request, cancellationToken);
     }
 
     /// <summary>Does for a local call what SocketsHttpHandler does for a connection.</summary>
-    private sealed class Handler(GrpcMiddleware middleware, IHeaderDictionary headers, LocalExchange exchange, HttpContext origin, ITlsConnectionFeature? identity)
+    private sealed class Handler(
+        GrpcMiddleware middleware,
+        IHeaderDictionary headers,
+        LocalExchange exchange,
+        HttpContext origin,
+        ITlsConnectionFeature? identity
+    )
     {
         private Task _running = Task.CompletedTask;
         private HttpContext? _context;
@@ -111,9 +140,17 @@ public sealed class LocalChannel : IAsyncDisposable
             exchange.Release();
         }
 
-        public async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        public async Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
-            var response = new HttpResponseMessage { Version = HttpVersion.Version20, RequestMessage = request, Content = new StreamContent(exchange.ResponseBody.AsStream()) };
+            var response = new HttpResponseMessage
+            {
+                Version = HttpVersion.Version20,
+                RequestMessage = request,
+                Content = new StreamContent(exchange.ResponseBody.AsStream()),
+            };
             _ = exchange.TakeRequestAsync(request.Content!);
             // The handler must not run before `_running` is set: the code that it calls may dispose the channel.
             var isSet = new TaskCompletionSource();
@@ -135,7 +172,14 @@ public sealed class LocalChannel : IAsyncDisposable
             await start.ConfigureAwait(false);
             try
             {
-                await middleware.InvokeAsync(context, static _ => throw new InvalidOperationException("a local call needs a method of the service table"), IsNested).ConfigureAwait(false);
+                await middleware
+                    .InvokeAsync(
+                        context,
+                        static _ =>
+                            throw new InvalidOperationException("a local call needs a method of the service table"),
+                        IsNested
+                    )
+                    .ConfigureAwait(false);
                 foreach (var (name, values) in exchange.Trailers)
                     response.TrailingHeaders.TryAddWithoutValidation(name, values.AsEnumerable());
             }
@@ -148,7 +192,16 @@ public sealed class LocalChannel : IAsyncDisposable
         private DefaultHttpContext Context(string path)
         {
             var features = new FeatureCollection();
-            features.Set<IHttpRequestFeature>(new HttpRequestFeature { Protocol = HttpProtocol.Http2, Method = HttpMethods.Post, Scheme = "http", Path = path, Headers = headers });
+            features.Set<IHttpRequestFeature>(
+                new HttpRequestFeature
+                {
+                    Protocol = HttpProtocol.Http2,
+                    Method = HttpMethods.Post,
+                    Scheme = "http",
+                    Path = path,
+                    Headers = headers,
+                }
+            );
             features.Set<IRequestBodyPipeFeature>(exchange);
             features.Set<IHttpResponseFeature>(exchange);
             features.Set<IHttpResponseBodyFeature>(exchange);

@@ -8,8 +8,12 @@ namespace KvStore.Grpc.Server;
 /// The in-memory HTTP/2 stream of a <see cref="LocalChannel"/>: two pipes for the bodies, and the request features that the middleware
 /// needs. The pipes are as small as a connection's window, so a slow side also slows down the other.
 /// </summary>
-internal sealed class LocalExchange :
-    HttpResponseFeature, IRequestBodyPipeFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature, IHttpRequestLifetimeFeature
+internal sealed class LocalExchange
+    : HttpResponseFeature,
+        IRequestBodyPipeFeature,
+        IHttpResponseBodyFeature,
+        IHttpResponseTrailersFeature,
+        IHttpRequestLifetimeFeature
 {
     /// <summary>
     /// Memory for a large answer as a multiple of its size. The caller collects it from the pipe and converts it into text, in a buffer
@@ -62,9 +66,7 @@ internal sealed class LocalExchange :
 
     public Task CompleteAsync() => Task.CompletedTask;
 
-    public void DisableBuffering()
-    {
-    }
+    public void DisableBuffering() { }
 
     public Task SendFileAsync(string path, long offset, long? count, CancellationToken cancellationToken = default) =>
         throw new NotSupportedException("a local call cannot send files");

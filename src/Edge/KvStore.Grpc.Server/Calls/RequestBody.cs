@@ -38,7 +38,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         get
         {
             var head = new SequenceReader<byte>(_holdsBuffer ? _rest : default);
-            return head.TryRead(out var flag) && flag == 0 && head.TryReadBigEndian(out int length)
+            return head.TryRead(out var flag)
+                && flag == 0
+                && head.TryReadBigEndian(out int length)
                 && (uint)length <= Math.Min(head.Remaining, call.Middleware.Options.ReceiveBytesMax);
         }
     }
@@ -52,22 +54,17 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return _holdsBuffer && TryTake(out var message) ? new(Whole(message)) : ReadMoreAsync(cancellationToken);
     }
 
-    public override bool TryRead(out ReadResult result) => throw new NotSupportedException("only asynchronous reads are supported");
+    public override bool TryRead(out ReadResult result) =>
+        throw new NotSupportedException("only asynchronous reads are supported");
 
     /// <summary>Does nothing: the whole message is consumed, and the pipe gets its memory back when the next one is read.</summary>
-    public override void AdvanceTo(SequencePosition consumed)
-    {
-    }
+    public override void AdvanceTo(SequencePosition consumed) { }
 
-    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
-    {
-    }
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) { }
 
     public override void CancelPendingRead() => _body.CancelPendingRead();
 
-    public override void Complete(Exception? exception = null)
-    {
-    }
+    public override void Complete(Exception? exception = null) { }
 
     /// <summary>Returns the memory to the pipe, so that the client's flow-control window opens again.</summary>
     public void Release()
@@ -93,7 +90,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
             if (_waitingBytes > 0)
             {
                 // The buffer is not given back meanwhile, so the client can send no more than its window.
-                _held = await call.Middleware.Options.Requests!.TakeAsync(call.Http, _waitingBytes, call.CancellationToken).ConfigureAwait(false);
+                _held = await call
+                    .Middleware.Options.Requests!.TakeAsync(call.Http, _waitingBytes, call.CancellationToken)
+                    .ConfigureAwait(false);
                 (_heldBytes, _waitingBytes) = (_waitingBytes, 0);
             }
             else
@@ -101,7 +100,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
                 if (_holdsBuffer)
                     GiveBack();
                 if (!_body.TryRead(out var result))
-                    result = await _body.ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken).ConfigureAwait(false);
+                    result = await _body
+                        .ReadAsync(cancellationToken.CanBeCanceled ? cancellationToken : call.CancellationToken)
+                        .ConfigureAwait(false);
                 Hold(result);
             }
 
@@ -116,7 +117,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     private void Hold(in ReadResult read) =>
         (_rest, _holdsBuffer, _ended) = (read.Buffer, !read.IsCompleted || !read.Buffer.IsEmpty, read.IsCompleted);
 
-    private ReadResult Whole(in ReadOnlySequence<byte> message) => new(message, isCanceled: false, isCompleted: _isSingle);
+    private ReadResult Whole(in ReadOnlySequence<byte> message) =>
+        new(message, isCanceled: false, isCompleted: _isSingle);
 
     private void OpenWindow()
     {
@@ -170,7 +172,12 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     /// <summary>False if the message must wait for memory. A call in memory was counted where its request arrived.</summary>
     private bool TryHold(uint bytes)
     {
-        if (bytes <= RequestBudget.SmallBytes || _held is not null || call.Memory is null || call.Middleware.Options.Requests is not { } budget)
+        if (
+            bytes <= RequestBudget.SmallBytes
+            || _held is not null
+            || call.Memory is null
+            || call.Middleware.Options.Requests is not { } budget
+        )
             return true;
         _held = budget.TryTake(call.Http, bytes);
         (_heldBytes, _waitingBytes) = _held is null ? (0u, bytes) : (bytes, 0u);
@@ -191,7 +198,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
             throw new GrpcException(StatusCode.Unknown, _rest.Length < HeadBytes ? "EOF" : GrpcTexts.TruncatedMessage);
         if (_holdsBuffer && !_rest.IsEmpty)
             throw new GrpcException(StatusCode.Internal, GrpcTexts.TruncatedMessage);
-        return _isSingle ? throw new GrpcException(StatusCode.Internal, GrpcTexts.NoRequestMessage) : new ReadResult(default, isCanceled: false, isCompleted: true);
+        return _isSingle
+            ? throw new GrpcException(StatusCode.Internal, GrpcTexts.NoRequestMessage)
+            : new ReadResult(default, isCanceled: false, isCompleted: true);
     }
 
     private ReadOnlySequence<byte> InOnePiece(in ReadOnlySequence<byte> message)

@@ -10,7 +10,9 @@ namespace KvStore.Grpc.Server;
 /// other streams of the connection (a watch) can send in between (W9). The headers are sent with the first flush. If there is no message,
 /// they contain the status.
 /// </summary>
-internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature connection) : PipeWriter, IHttpResponseBodyFeature
+internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature connection)
+    : PipeWriter,
+        IHttpResponseBodyFeature
 {
     /// <summary>The web server buffers up to this much of an answer, so that small messages of a watch are sent together.</summary>
     private const int DirectBytesMax = 2 * AnswerTurns.Bytes;
@@ -62,7 +64,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         return _lent[_filled..];
     }
 
-    public override Span<byte> GetSpan(int sizeHint = 0) => Room >= Math.Max(sizeHint, 1) ? _lent.Span[_filled..] : GetMemory(sizeHint).Span;
+    public override Span<byte> GetSpan(int sizeHint = 0) =>
+        Room >= Math.Max(sizeHint, 1) ? _lent.Span[_filled..] : GetMemory(sizeHint).Span;
 
     public override void Advance(int bytes)
     {
@@ -113,7 +116,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             _messages += Math.Max(_counted, 1);
         _counted = 0;
         _flushed = _bytes;
-        return !IsLarge ? FlushTurnAsync() : call.CollectingConnection is { } origin ? WriteCollectedAsync(origin) : WriteTurnsAsync();
+        return !IsLarge ? FlushTurnAsync()
+            : call.CollectingConnection is { } origin ? WriteCollectedAsync(origin)
+            : WriteTurnsAsync();
     }
 
     /// <summary>
@@ -149,9 +154,7 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
 
     public override void CancelPendingFlush() => _connection.Writer.CancelPendingFlush();
 
-    public override void Complete(Exception? exception = null)
-    {
-    }
+    public override void Complete(Exception? exception = null) { }
 
     /// <summary>Does nothing yet, because a started answer may still have no message.</summary>
     public Task StartAsync(CancellationToken cancellationToken = default) => Task.CompletedTask;
@@ -217,7 +220,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     /// <summary>The caller of a stream in memory collects each message and converts it, so each such stream has copies of its own.</summary>
     private async ValueTask<FlushResult> WriteCollectedAsync(ConnectionMemory origin)
     {
-        var bytes = LocalExchange.CopiesOfAnswer * ((_later?.WrittenCount ?? 0L) + (_last?.Body.Length ?? 0) + (_last?.RestBytes ?? 0));
+        var bytes =
+            LocalExchange.CopiesOfAnswer
+            * ((_later?.WrittenCount ?? 0L) + (_last?.Body.Length ?? 0) + (_last?.RestBytes ?? 0));
         if (!origin.TryAdd(bytes))
         {
             origin.Abort();
@@ -244,7 +249,10 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             unflushed = await WritePieceAsync(_last.Body, unflushed).ConfigureAwait(false);
         for (var i = 0; i < _last?.Rest.Length; i++)
             unflushed = await WritePieceAsync(_last.Rest.Span[i], unflushed).ConfigureAwait(false);
-        while (_last is PiecewiseAnswer piecewise && await piecewise.NextAsync().ConfigureAwait(false) is { IsEmpty: false } piece)
+        while (
+            _last is PiecewiseAnswer piecewise
+            && await piecewise.NextAsync().ConfigureAwait(false) is { IsEmpty: false } piece
+        )
             unflushed = await WritePieceAsync(piece, unflushed).ConfigureAwait(false);
         _later?.Release();
         _last?.OnSent();
@@ -291,6 +299,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         call.Answer?.OnOffered();
         var flushed = await _connection.Writer.FlushAsync(Ending).ConfigureAwait(false);
         call.Answer?.OnTaken();
-        return flushed.IsCompleted || flushed.IsCanceled ? throw new OperationCanceledException("the client no longer reads the answer") : flushed;
+        return flushed.IsCompleted || flushed.IsCanceled
+            ? throw new OperationCanceledException("the client no longer reads the answer")
+            : flushed;
     }
 }

@@ -20,7 +20,9 @@ internal sealed class CallBacklog(int max, TimeProvider time)
     /// <summary>While the memory of all connections is used up, hardly any calls may wait.</summary>
     public ConnectionMemory? Memory { get; init; }
 
-    public bool IsFull => _opened - Volatile.Read(ref _begun) is var waiting && (waiting >= max || (waiting > 4 && Memory is { IsAllUsedUp: true }));
+    public bool IsFull =>
+        _opened - Volatile.Read(ref _begun) is var waiting
+        && (waiting >= max || (waiting > 4 && Memory is { IsAllUsedUp: true }));
 
     public void OnOpened()
     {

@@ -30,7 +30,10 @@ internal sealed class ClientGuard : IDuplexPipe
         connection.Transport = transport;
         if (options.ClientPingTimeMin is not { } timeMin)
             return;
-        var backlog = new CallBacklog(options.CallsWaitingMax, options.Time) { Memory = connection.Features.Get<ConnectionMemory>() };
+        var backlog = new CallBacklog(options.CallsWaitingMax, options.Time)
+        {
+            Memory = connection.Features.Get<ConnectionMemory>(),
+        };
         connection.Features.Set(backlog);
         var answers = new FramedAnswers();
         connection.Features.Set(answers);
@@ -46,7 +49,8 @@ internal sealed class ClientGuard : IDuplexPipe
 /// Kestrel then sends a GOAWAY frame, which <see cref="GuardedOutput"/> replaces by one with the reason. One reader at a time, as for any
 /// pipe.
 /// </summary>
-internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBacklog backlog, FrameExit exit) : PipeReader
+internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBacklog backlog, FrameExit exit)
+    : PipeReader
 {
     private const int PrefaceBytes = 24;
 
@@ -93,7 +97,8 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
 
     // Called for each read of a busy connection, so the state machine is pooled.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<ReadResult> CheckAsync(ValueTask<ReadResult> read) => Check(await read.ConfigureAwait(false));
+    private async ValueTask<ReadResult> CheckAsync(ValueTask<ReadResult> read) =>
+        Check(await read.ConfigureAwait(false));
 
     private ReadResult Check(in ReadResult read)
     {
@@ -109,7 +114,13 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
                     backlog.OnOpened();
                 if (frame.EndsStream || frame.Type == FrameHead.Reset)
                     backlog.OnEnded();
-                if (frame is { Type: FrameHead.Headers or FrameHead.Continuation, PayloadBytes: > ConnectionMemory.UsualHeaderBytes })
+                if (
+                    frame is
+                    {
+                        Type: FrameHead.Headers or FrameHead.Continuation,
+                        PayloadBytes: > ConnectionMemory.UsualHeaderBytes
+                    }
+                )
                     backlog.Memory?.OnHeaders(frame.PayloadBytes);
                 if (!pings.OnRead(frame))
                 {
@@ -150,7 +161,8 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
 /// ENHANCE_YOUR_CALM and "too_many_pings", upon which gRPC clients ping less often. Nothing is sent after it. The web server always writes
 /// a frame then, because its input has ended. One writer at a time, as for any pipe.
 /// </summary>
-internal sealed class GuardedOutput(PipeWriter output, ClientPings pings, FramedAnswers answers, FrameExit exit) : PipeWriter
+internal sealed class GuardedOutput(PipeWriter output, ClientPings pings, FramedAnswers answers, FrameExit exit)
+    : PipeWriter
 {
     private const int EnhanceYourCalm = 0xb;
 

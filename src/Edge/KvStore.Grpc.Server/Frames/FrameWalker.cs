@@ -36,7 +36,12 @@ internal struct FrameWalker(int prefaceBytes)
         }
 
         ReadOnlySpan<byte> whole = _head;
-        head = new FrameHead((whole[0] << 16) | (whole[1] << 8) | whole[2], whole[3], whole[4], BinaryPrimitives.ReadInt32BigEndian(whole[5..]) & int.MaxValue);
+        head = new FrameHead(
+            (whole[0] << 16) | (whole[1] << 8) | whole[2],
+            whole[3],
+            whole[4],
+            BinaryPrimitives.ReadInt32BigEndian(whole[5..]) & int.MaxValue
+        );
         (_toSkip, _headBytes) = (head.PayloadBytes, 0);
         return true;
     }

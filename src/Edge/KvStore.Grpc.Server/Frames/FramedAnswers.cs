@@ -19,18 +19,29 @@ internal sealed class FramedAnswers
     /// </summary>
     public static FramedAnswer? Follow(HttpContext http)
     {
-        if (http.Features.Get<FramedAnswers>() is not { } answers || http.Features.Get<IHttp2StreamIdFeature>() is not { StreamId: var stream })
+        if (
+            http.Features.Get<FramedAnswers>() is not { } answers
+            || http.Features.Get<IHttp2StreamIdFeature>() is not { StreamId: var stream }
+        )
             return null;
-        var followed = Volatile.Read(ref answers._followed) ?? Interlocked.CompareExchange(ref answers._followed, new(), null) ?? answers._followed;
+        var followed = Volatile.Read(ref answers._followed)
+            ?? Interlocked.CompareExchange(ref answers._followed, new(), null)
+            ?? answers._followed;
         return followed.GetOrAdd(stream, static _ => new FramedAnswer());
     }
 
     public static void Leave(HttpContext http) =>
-        http.Features.Get<FramedAnswers>()?._followed?.TryRemove(http.Features.Get<IHttp2StreamIdFeature>()!.StreamId, out _);
+        http
+            .Features.Get<FramedAnswers>()
+            ?._followed?.TryRemove(http.Features.Get<IHttp2StreamIdFeature>()!.StreamId, out _);
 
     public void OnWritten(in FrameHead frame)
     {
-        if (frame.Type == FrameHead.Data && Volatile.Read(ref _followed) is { } followed && followed.TryGetValue(frame.Stream, out var answer))
+        if (
+            frame.Type == FrameHead.Data
+            && Volatile.Read(ref _followed) is { } followed
+            && followed.TryGetValue(frame.Stream, out var answer)
+        )
             answer.Add(frame.PayloadBytes);
     }
 }

@@ -10,10 +10,13 @@ namespace KvStore.Grpc.Server;
 /// applies later, when too many connections already hold descriptors. etcd lets further clients wait; closing is better, because they can
 /// try the next member at once.
 /// </summary>
-public sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionLimit limit) : IConnectionListenerFactory
+public sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionLimit limit)
+    : IConnectionListenerFactory
 {
-    public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) =>
-        new Listener(await transport.BindAsync(endpoint, cancellationToken).ConfigureAwait(false), limit);
+    public async ValueTask<IConnectionListener> BindAsync(
+        EndPoint endpoint,
+        CancellationToken cancellationToken = default
+    ) => new Listener(await transport.BindAsync(endpoint, cancellationToken).ConfigureAwait(false), limit);
 
     private sealed class Listener(IConnectionListener inner, ConnectionLimit limit) : IConnectionListener
     {
@@ -24,7 +27,11 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
             while (await inner.AcceptAsync(cancellationToken).ConfigureAwait(false) is { } connection)
             {
                 if (limit.TryEnter())
-                    return new Counted(connection, limit) { LocalEndPoint = Plain(connection.LocalEndPoint), RemoteEndPoint = Plain(connection.RemoteEndPoint) };
+                    return new Counted(connection, limit)
+                    {
+                        LocalEndPoint = Plain(connection.LocalEndPoint),
+                        RemoteEndPoint = Plain(connection.RemoteEndPoint),
+                    };
                 connection.Abort(new ConnectionAbortedException("too many connections"));
                 await connection.DisposeAsync().ConfigureAwait(false);
             }
@@ -32,13 +39,16 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
             return null;
         }
 
-        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => inner.UnbindAsync(cancellationToken);
+        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) =>
+            inner.UnbindAsync(cancellationToken);
 
         public ValueTask DisposeAsync() => inner.DisposeAsync();
 
         /// <summary>A socket of both families gives an IPv4 address in the form of IPv6. Logs should show it as its owner knows it.</summary>
         private static EndPoint? Plain(EndPoint? address) =>
-            address is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port) : address;
+            address is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
+                ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
+                : address;
     }
 
     /// <summary>Wraps a connection to notice its end.</summary>
@@ -154,7 +164,7 @@ public sealed class ConnectionLimit
 
     private void RaisePeak(int open)
     {
-        for (var peak = Volatile.Read(ref _peak); peak < open;)
+        for (var peak = Volatile.Read(ref _peak); peak < open; )
         {
             var seen = Interlocked.CompareExchange(ref _peak, open, peak);
             if (seen == peak)

@@ -8,7 +8,11 @@ namespace KvStore.Grpc.Server;
 internal sealed class ClientCertificateRules(TlsServerOptions tls)
 {
     /// <summary>Null if the certificate is accepted, else the reason.</summary>
-    public async ValueTask<string?> RefusalAsync(X509Certificate2? certificate, EndPoint? remote, CancellationToken cancellationToken)
+    public async ValueTask<string?> RefusalAsync(
+        X509Certificate2? certificate,
+        EndPoint? remote,
+        CancellationToken cancellationToken
+    )
     {
         if (tls.ClientCaFile is null)
             return null;
@@ -17,12 +21,17 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
         if (CertificateNames.Refusal(certificate, tls.AllowedCommonNames, tls.AllowedHostNames) is { } notAllowed)
             return notAllowed;
         return tls.VerifyRemoteAddress && remote is IPEndPoint address
-            ? await AddressRefusalAsync(certificate, AlternativeNames.Plain(address.Address), cancellationToken).ConfigureAwait(false)
+            ? await AddressRefusalAsync(certificate, AlternativeNames.Plain(address.Address), cancellationToken)
+                .ConfigureAwait(false)
             : null;
     }
 
     // Compares the addresses in the certificate. For host names, looks up the names of the client's address and then their addresses, as in etcd.
-    private async ValueTask<string?> AddressRefusalAsync(X509Certificate2 certificate, IPAddress remote, CancellationToken cancellationToken)
+    private async ValueTask<string?> AddressRefusalAsync(
+        X509Certificate2 certificate,
+        IPAddress remote,
+        CancellationToken cancellationToken
+    )
     {
         var names = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault();
         if (names is null)
@@ -42,7 +51,11 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
 
         foreach (var host in hosts.Where(host => !host.StartsWith("*.", StringComparison.Ordinal)))
         {
-            if ((await ForwardAsync(host, cancellationToken).ConfigureAwait(false)).Any(address => AlternativeNames.Plain(address).Equals(remote)))
+            if (
+                (await ForwardAsync(host, cancellationToken).ConfigureAwait(false)).Any(address =>
+                    AlternativeNames.Plain(address).Equals(remote)
+                )
+            )
                 return null;
         }
 
@@ -50,9 +63,10 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
     }
 
     /// <summary>As in etcd, a wildcard matches any number of labels here, but nowhere else.</summary>
-    private static bool IsFor(string host, string name) => host.StartsWith("*.", StringComparison.Ordinal)
-        ? name.EndsWith(host[1..], StringComparison.OrdinalIgnoreCase)
-        : name.Equals(host, StringComparison.OrdinalIgnoreCase);
+    private static bool IsFor(string host, string name) =>
+        host.StartsWith("*.", StringComparison.Ordinal)
+            ? name.EndsWith(host[1..], StringComparison.OrdinalIgnoreCase)
+            : name.Equals(host, StringComparison.OrdinalIgnoreCase);
 
     private static async Task<IPAddress[]> ForwardAsync(string host, CancellationToken cancellationToken)
     {

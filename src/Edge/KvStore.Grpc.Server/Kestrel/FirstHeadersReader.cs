@@ -141,14 +141,22 @@ internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
     {
         var payload = buffer.Slice(_seen + FrameHeadBytes, length).ToArray();
         var start = (head[4] & PriorityFlag) == 0 ? 0 : PriorityBytes;
-        if ((head[4] & PaddedFlag) != 0 || start > length || AuthorityRepair.Mend(payload.AsSpan(start)) is not { } block)
+        if (
+            (head[4] & PaddedFlag) != 0
+            || start > length
+            || AuthorityRepair.Mend(payload.AsSpan(start)) is not { } block
+        )
             return null;
         var size = start + block.Length;
         byte[] whole =
         [
             .. buffer.Slice(0, _seen).ToArray(),
-            (byte)(size >> 16), (byte)(size >> 8), (byte)size, .. head[3..],
-            .. payload.AsSpan(0, start), .. block,
+            (byte)(size >> 16),
+            (byte)(size >> 8),
+            (byte)size,
+            .. head[3..],
+            .. payload.AsSpan(0, start),
+            .. block,
         ];
         input.AdvanceTo(buffer.GetPosition(_seen + FrameHeadBytes + length));
         (_mended, _seen, _hasMended) = (new ReadOnlySequence<byte>(whole), 0, true);

@@ -19,7 +19,10 @@ internal sealed class GatheredRecords(PipeWriter output) : PipeWriter
     /// <summary>False during the handshake, whose alerts are not flushed.</summary>
     public bool Gathers { get; set; }
 
-    public override ValueTask<FlushResult> WriteAsync(ReadOnlyMemory<byte> source, CancellationToken cancellationToken = default)
+    public override ValueTask<FlushResult> WriteAsync(
+        ReadOnlyMemory<byte> source,
+        CancellationToken cancellationToken = default
+    )
     {
         if (!Gathers)
             return output.WriteAsync(source, cancellationToken);
@@ -43,7 +46,8 @@ internal sealed class GatheredRecords(PipeWriter output) : PipeWriter
         return output.FlushAsync(cancellationToken);
     }
 
-    public override Memory<byte> GetMemory(int sizeHint = 0) => throw new NotSupportedException("records are written with WriteAsync");
+    public override Memory<byte> GetMemory(int sizeHint = 0) =>
+        throw new NotSupportedException("records are written with WriteAsync");
 
     public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 

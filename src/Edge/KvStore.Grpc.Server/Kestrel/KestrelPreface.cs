@@ -26,7 +26,10 @@ internal static class KestrelPreface
 
     public static async Task RunAsync(ConnectionContext connection, GrpcKestrelOptions options, ConnectionDelegate next)
     {
-        connection.Transport = new Duplex(new LostConnectionReader(connection.Transport.Input), connection.Transport.Output);
+        connection.Transport = new Duplex(
+            new LostConnectionReader(connection.Transport.Input),
+            connection.Transport.Output
+        );
         if (await BeginsWithAsync(connection.Transport.Input, Http2, options).ConfigureAwait(false) is not { } isHttp2)
         {
             // Close a connection that sends nothing, or it would stay open for ever (CVE-2026-73500).
@@ -45,7 +48,11 @@ internal static class KestrelPreface
             var negotiated = new Negotiated();
             connection.Features.Set<ITlsConnectionFeature>(negotiated);
             connection.Features.Set<ITlsApplicationProtocolFeature>(negotiated);
-            ClientGuard.Use(connection, new Duplex(new FirstHeadersReader(connection.Transport.Input), connection.Transport.Output), options);
+            ClientGuard.Use(
+                connection,
+                new Duplex(new FirstHeadersReader(connection.Transport.Input), connection.Transport.Output),
+                options
+            );
         }
 
         await next(connection).ConfigureAwait(false);
@@ -118,6 +125,7 @@ internal static class KestrelPreface
             set => throw new NotSupportedException("a connection without TLS has no certificate");
         }
 
-        public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) => Task.FromResult<X509Certificate2?>(null);
+        public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
+            Task.FromResult<X509Certificate2?>(null);
     }
 }

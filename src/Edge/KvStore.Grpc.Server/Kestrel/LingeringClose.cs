@@ -16,19 +16,30 @@ public static class LingeringClose
     public static void UseLingeringClose(this ListenOptions listen, GrpcKestrelOptions options)
     {
         if (options.CloseTime > TimeSpan.Zero)
-            listen.Use(next => connection => IsHttp2(connection) ? RunAsync(connection, options, next) : next(connection));
+            listen.Use(next =>
+                connection => IsHttp2(connection) ? RunAsync(connection, options, next) : next(connection)
+            );
     }
 
     private static bool IsHttp2(ConnectionContext connection) =>
-        connection.Features.Get<ITlsApplicationProtocolFeature>() is { } negotiated && negotiated.ApplicationProtocol.Span.SequenceEqual("h2"u8);
+        connection.Features.Get<ITlsApplicationProtocolFeature>() is { } negotiated
+        && negotiated.ApplicationProtocol.Span.SequenceEqual("h2"u8);
 
-    private static async Task RunAsync(ConnectionContext connection, GrpcKestrelOptions options, ConnectionDelegate next)
+    private static async Task RunAsync(
+        ConnectionContext connection,
+        GrpcKestrelOptions options,
+        ConnectionDelegate next
+    )
     {
         var transport = connection.Transport;
         connection.Transport = new KeptOpen(transport);
         await next(connection).ConfigureAwait(false);
-        if (connection.Features.Get<IConnectionLifetimeNotificationFeature>() is { ConnectionClosedRequested.IsCancellationRequested: true })
-            await Task.Delay(options.CloseTime, options.Time, connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        if (
+            connection.Features.Get<IConnectionLifetimeNotificationFeature>() is
+            { ConnectionClosedRequested.IsCancellationRequested: true }
+        )
+            await Task.Delay(options.CloseTime, options.Time, connection.ConnectionClosed)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         await transport.Input.CompleteAsync().ConfigureAwait(false);
     }
 
@@ -40,11 +51,13 @@ public static class LingeringClose
 
         public override bool TryRead(out ReadResult result) => transport.Input.TryRead(out result);
 
-        public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) => transport.Input.ReadAsync(cancellationToken);
+        public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default) =>
+            transport.Input.ReadAsync(cancellationToken);
 
         public override void AdvanceTo(SequencePosition consumed) => transport.Input.AdvanceTo(consumed);
 
-        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => transport.Input.AdvanceTo(consumed, examined);
+        public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
+            transport.Input.AdvanceTo(consumed, examined);
 
         public override void CancelPendingRead() => transport.Input.CancelPendingRead();
 

@@ -40,7 +40,8 @@ internal sealed class LostConnectionReader(PipeReader input) : PipeReader
 
     public override void AdvanceTo(SequencePosition consumed) => input.AdvanceTo(consumed);
 
-    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) => input.AdvanceTo(consumed, examined);
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) =>
+        input.AdvanceTo(consumed, examined);
 
     public override void CancelPendingRead() => input.CancelPendingRead();
 

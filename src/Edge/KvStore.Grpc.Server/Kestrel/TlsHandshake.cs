@@ -22,7 +22,11 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     /// <summary>How long an alert may wait to be sent. It only waits if the other side does not read.</summary>
     private static readonly TimeSpan AlertWaitMax = TimeSpan.FromSeconds(5);
 
-    private readonly TlsMaterialSource _source = new(new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.ClientCaFile, tls.CrlFile), tls.OnUnreadable, tls.OnReplaced);
+    private readonly TlsMaterialSource _source = new(
+        new TlsFiles(tls.CertificateFile, tls.KeyFile, tls.ClientCaFile, tls.CrlFile),
+        tls.OnUnreadable,
+        tls.OnReplaced
+    );
     private readonly ClientCertificateRules _rules = new(tls);
 
     /// <summary>Reads the files now, so that these certificates stay in use if the files are damaged before the first handshake.</summary>
@@ -33,7 +37,10 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         var clear = connection.Transport;
         var attempt = new Attempt();
         var records = new GatheredRecords(clear.Output);
-        await using var ssl = new SslStream(new TransportStream(new Duplex(clear.Input, records)), leaveInnerStreamOpen: false);
+        await using var ssl = new SslStream(
+            new TransportStream(new Duplex(clear.Input, records)),
+            leaveInnerStreamOpen: false
+        );
         if (await AuthenticateAsync(ssl, attempt, connection).ConfigureAwait(false) is { } reason)
         {
             tls.OnRejected?.Invoke(connection.RemoteEndPoint, reason);
@@ -46,7 +53,15 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         var session = new TlsSession(ssl);
         connection.Features.Set<ITlsConnectionFeature>(session);
         connection.Features.Set<ITlsApplicationProtocolFeature>(session);
-        var input = PipeReader.Create(ssl, new StreamPipeReaderOptions(bufferSize: 16 * 1024, minimumReadSize: 4 * 1024, leaveOpen: true, useZeroByteReads: true));
+        var input = PipeReader.Create(
+            ssl,
+            new StreamPipeReaderOptions(
+                bufferSize: 16 * 1024,
+                minimumReadSize: 4 * 1024,
+                leaveOpen: true,
+                useZeroByteReads: true
+            )
+        );
         // Each buffer becomes at least one record, so buffers are as large as a record may be. They are held only until the next flush.
         var output = PipeWriter.Create(ssl, new StreamPipeWriterOptions(minimumBufferSize: 16 * 1024, leaveOpen: true));
         records.Gathers = true;
@@ -55,7 +70,11 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             var inside = new Duplex(input, output);
             connection.Transport = inside;
             if (ssl.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2)
-                ClientGuard.Use(connection, HasZone(connection) ? new Duplex(new FirstHeadersReader(input), output) : inside, options);
+                ClientGuard.Use(
+                    connection,
+                    HasZone(connection) ? new Duplex(new FirstHeadersReader(input), output) : inside,
+                    options
+                );
             await next(connection).ConfigureAwait(false);
         }
         finally
@@ -67,7 +86,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     }
 
     /// <summary>With TLS, only the clients of such an address send an authority that needs a correction.</summary>
-    private static bool HasZone(ConnectionContext connection) => connection.LocalEndPoint is System.Net.IPEndPoint { Address.IsIPv6LinkLocal: true };
+    private static bool HasZone(ConnectionContext connection) =>
+        connection.LocalEndPoint is System.Net.IPEndPoint { Address.IsIPv6LinkLocal: true };
 
     /// <summary>Null if the other side is accepted, else the reason.</summary>
     private async ValueTask<string?> AuthenticateAsync(SslStream ssl, Attempt attempt, ConnectionContext connection)
@@ -80,14 +100,24 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
                 return "tls: first record does not look like a TLS handshake; the client sent clear text to a TLS port and must use https://";
             var material = await _source.CurrentAsync(limit.Token).ConfigureAwait(false);
             await ssl.AuthenticateAsServerAsync(ServerOptions(material, attempt), limit.Token).ConfigureAwait(false);
-            return await _rules.RefusalAsync(ssl.RemoteCertificate as X509Certificate2, connection.RemoteEndPoint, limit.Token).ConfigureAwait(false);
+            return await _rules
+                .RefusalAsync(ssl.RemoteCertificate as X509Certificate2, connection.RemoteEndPoint, limit.Token)
+                .ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
             return "tls: handshake timed out";
         }
-        catch (Exception failure) when (failure is AuthenticationException or IOException or System.ComponentModel.Win32Exception or InvalidOperationException
-            or System.Security.Cryptography.CryptographicException or InvalidDataException or UnauthorizedAccessException)
+        catch (Exception failure)
+            when (failure
+                    is AuthenticationException
+                        or IOException
+                        or System.ComponentModel.Win32Exception
+                        or InvalidOperationException
+                        or System.Security.Cryptography.CryptographicException
+                        or InvalidDataException
+                        or UnauthorizedAccessException
+            )
         {
             attempt.MayHaveAlert = failure is AuthenticationException && attempt.Refusal is null;
             return attempt.Refusal ?? Describe(failure, connection);
@@ -98,7 +128,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     private async Task SendAlertAsync(ConnectionContext connection)
     {
         await connection.Transport.Output.CompleteAsync().ConfigureAwait(false);
-        await Task.Delay(AlertWaitMax, options.Time, connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
+        await Task.Delay(AlertWaitMax, options.Time, connection.ConnectionClosed)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
     }
 
     private SslServerAuthenticationOptions ServerOptions(TlsMaterial material, Attempt attempt)
@@ -109,7 +140,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             ServerCertificateContext = material.OwnContext,
             ClientCertificateRequired = asksForCertificate,
             EnabledSslProtocols = tls.Protocols,
-            ApplicationProtocols = options.SpeaksHttp2 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11],
+            ApplicationProtocols = options.SpeaksHttp2
+                ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11]
+                : [SslApplicationProtocol.Http11],
             CertificateChainPolicy = HandshakePolicy.Create(),
             // A resumed session would skip the check of the certificate, so it would ignore a later revocation.
             AllowTlsResume = !asksForCertificate,
@@ -130,15 +163,14 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
 #pragma warning restore CA1416
     }
 
-    private static string? Refusal(X509Certificate? certificate, X509Chain? chain, TlsMaterial material) => certificate is X509Certificate2 leaf
-        ? CertificateCheck.Verify(leaf, chain, material, CertificateRole.Client)
-        : "tls: client didn't provide a certificate";
+    private static string? Refusal(X509Certificate? certificate, X509Chain? chain, TlsMaterial material) =>
+        certificate is X509Certificate2 leaf
+            ? CertificateCheck.Verify(leaf, chain, material, CertificateRole.Client)
+            : "tls: client didn't provide a certificate";
 
     /// <summary>"EOF" is Go's text if the other side has only disconnected, as port scans and health checks do.</summary>
     private static string Describe(Exception failure, ConnectionContext connection) =>
-        failure is IOException && HasEnded(connection.Transport.Input)
-            ? "EOF"
-            : failure.GetBaseException().Message;
+        failure is IOException && HasEnded(connection.Transport.Input) ? "EOF" : failure.GetBaseException().Message;
 
     private static bool HasEnded(PipeReader input)
     {
@@ -149,7 +181,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             input.AdvanceTo(rest.Buffer.Start);
             return rest.IsCompleted;
         }
-        catch (Exception lost) when (lost is IOException or System.Net.Sockets.SocketException or OperationCanceledException)
+        catch (Exception lost)
+            when (lost is IOException or System.Net.Sockets.SocketException or OperationCanceledException)
         {
             return false;
         }
@@ -161,7 +194,13 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         {
             await output.CompleteAsync().ConfigureAwait(false);
         }
-        catch (Exception gone) when (gone is IOException or ObjectDisposedException or InvalidOperationException or ConnectionAbortedException)
+        catch (Exception gone)
+            when (gone
+                    is IOException
+                        or ObjectDisposedException
+                        or InvalidOperationException
+                        or ConnectionAbortedException
+            )
         {
             // The connection ended before its last bytes were sent. Its owner was already notified.
         }
@@ -191,7 +230,12 @@ internal static class KestrelTls
         listen.Protocols = HttpProtocols.Http1AndHttp2;
         var handshake = new TlsHandshake(tls, options);
         handshake.Prepare();
-        listen.Use(next => connection => takesClearText ? ChooseAsync(connection, handshake, options, next) : handshake.RunAsync(connection, next));
+        listen.Use(next =>
+            connection =>
+                takesClearText
+                    ? ChooseAsync(connection, handshake, options, next)
+                    : handshake.RunAsync(connection, next)
+        );
     }
 
     /// <summary>Null if the connection ended or stayed silent before its first byte.</summary>
@@ -201,9 +245,17 @@ internal static class KestrelTls
     /// <summary>
     /// Uses TLS if the first byte is that of a handshake, else HTTP without TLS. That code also closes connections that send nothing.
     /// </summary>
-    private static async Task ChooseAsync(ConnectionContext connection, TlsHandshake handshake, GrpcKestrelOptions options, ConnectionDelegate next)
+    private static async Task ChooseAsync(
+        ConnectionContext connection,
+        TlsHandshake handshake,
+        GrpcKestrelOptions options,
+        ConnectionDelegate next
+    )
     {
-        if (await KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, options).ConfigureAwait(false) is true)
+        if (
+            await KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, options).ConfigureAwait(false)
+            is true
+        )
             await handshake.RunAsync(connection, next).ConfigureAwait(false);
         else
             await KestrelPreface.RunAsync(connection, options, next).ConfigureAwait(false);
@@ -217,5 +269,6 @@ internal sealed class TlsSession(SslStream ssl) : ITlsConnectionFeature, ITlsApp
 
     public X509Certificate2? ClientCertificate { get; set; } = ssl.RemoteCertificate as X509Certificate2;
 
-    public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) => Task.FromResult(ClientCertificate);
+    public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(ClientCertificate);
 }

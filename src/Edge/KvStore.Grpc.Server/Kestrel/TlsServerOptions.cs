@@ -51,11 +51,17 @@ public sealed record TlsServerOptions
     /// <summary>Called when changed files cannot be used and the old certificates stay in use.</summary>
     public Action<Exception>? OnUnreadable { get; init; }
 
-    private static async Task<IReadOnlyList<string>> OneNameAsync(IPAddress address, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyList<string>> OneNameAsync(
+        IPAddress address,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
-            return [(await Dns.GetHostEntryAsync(address.ToString(), cancellationToken).ConfigureAwait(false)).HostName];
+            return
+            [
+                (await Dns.GetHostEntryAsync(address.ToString(), cancellationToken).ConfigureAwait(false)).HostName,
+            ];
         }
         catch (SocketException)
         {

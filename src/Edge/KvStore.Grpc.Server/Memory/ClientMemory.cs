@@ -71,13 +71,21 @@ public sealed class ClientMemory
     {
         listen.Use(next => connection => RunAsync(connection, isTls ? 2 * ConnectionBytes : ConnectionBytes, next));
         addProtocols();
-        listen.Use(next => connection =>
-        {
-            // HTTP/2 moves its input into blocks of the pool. HTTP/1.1 leaves it in the transport until a request is complete.
-            if (connection.Features.Get<ITlsApplicationProtocolFeature>() is not { } chosen || !chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8))
-                connection.Transport = new CountedInput(connection.Transport, connection.Features.Get<ConnectionMemory>()!);
-            return next(connection);
-        });
+        listen.Use(next =>
+            connection =>
+            {
+                // HTTP/2 moves its input into blocks of the pool. HTTP/1.1 leaves it in the transport until a request is complete.
+                if (
+                    connection.Features.Get<ITlsApplicationProtocolFeature>() is not { } chosen
+                    || !chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8)
+                )
+                    connection.Transport = new CountedInput(
+                        connection.Transport,
+                        connection.Features.Get<ConnectionMemory>()!
+                    );
+                return next(connection);
+            }
+        );
     }
 
     /// <summary>Stops counting the streams that were not used since the last call.</summary>
@@ -104,7 +112,9 @@ public sealed class ClientMemory
     public long ClosingBytes()
     {
         lock (_lock)
-            return _connections.Where(static connection => connection.IsClosed).Sum(static connection => Math.Max(connection.Bytes, 0));
+            return _connections
+                .Where(static connection => connection.IsClosed)
+                .Sum(static connection => Math.Max(connection.Bytes, 0));
     }
 
     /// <summary>Leaves the free blocks to the garbage collector.</summary>

@@ -51,7 +51,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     private int _olderLingering;
     private int _forgottenLingering;
 
-    internal ConnectionMemory(ClientMemory all, ConnectionContext connection) => (_all, _connection) = (all, connection);
+    internal ConnectionMemory(ClientMemory all, ConnectionContext connection) =>
+        (_all, _connection) = (all, connection);
 
     public override int MaxBufferSize => 1 << 20;
 
@@ -88,7 +89,10 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {
-        var block = minBufferSize <= MemoryBlock.Bytes ? _all.TakeBlock() : new MemoryBlock(LargeArrays.Pool.Rent(minBufferSize));
+        var block =
+            minBufferSize <= MemoryBlock.Bytes
+                ? _all.TakeBlock()
+                : new MemoryBlock(LargeArrays.Pool.Rent(minBufferSize));
         block.LendTo(this);
         Add(block.CountedBytes);
         return block;

@@ -12,7 +12,14 @@ namespace KvStore.Grpc.Server;
 /// <param name="time">The clock for waiting requests.</param>
 /// <param name="onRefused">Called for each request that gets <see cref="TooManyRequests"/>.</param>
 /// <param name="onEnded">See <see cref="AnswerBudget.OnEnded"/>.</param>
-public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestrelOptions windows, TimeProvider time, Action onRefused, Action onEnded)
+public sealed class RequestBudget(
+    long bytesMax,
+    long requestBytesMax,
+    GrpcKestrelOptions windows,
+    TimeProvider time,
+    Action onRefused,
+    Action onEnded
+)
 {
     /// <summary>Smaller requests are only counted as buffers of their connections.</summary>
     public const int SmallBytes = 32 << 10;
@@ -38,7 +45,9 @@ public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestr
     {
         if (bytes > requestBytesMax)
             throw new GrpcException(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory);
-        return _turns.TryTake(Copies * bytes, new Holder(http.Abort, Connection: null)) is { } held ? new HeldRequest(_turns, held) : null;
+        return _turns.TryTake(Copies * bytes, new Holder(http.Abort, Connection: null)) is { } held
+            ? new HeldRequest(_turns, held)
+            : null;
     }
 
     /// <summary>Waits until the request fits. Its connection must have a <see cref="ConnectionMemory"/>.</summary>
@@ -51,8 +60,20 @@ public sealed class RequestBudget(long bytesMax, long requestBytesMax, GrpcKestr
         try
         {
             // If waiting requests filled the window of their connection, those that have their turn could not arrive.
-            var mayWait = connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
-            if (mayWait && await _turns.TakeInTurnAsync(Copies * bytes, new Holder(http.Abort, Connection: null), _waitMax, cancellationToken).ConfigureAwait(false) is { } held)
+            var mayWait =
+                connection.AddWaiting(unread) <= windows.ConnectionWindowBytes / 4 * 3 && !connection.HasTooMuch;
+            if (
+                mayWait
+                && await _turns
+                    .TakeInTurnAsync(
+                        Copies * bytes,
+                        new Holder(http.Abort, Connection: null),
+                        _waitMax,
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false)
+                    is { } held
+            )
                 return new HeldRequest(_turns, held);
             connection.OnRefused();
             onRefused();

@@ -16,7 +16,9 @@ public sealed class StreamPlaces(int count, int bytesPerSecondMin, TimeProvider 
     {
         // Streams of one connection compete like any others.
         var holder = Holder.Of(call.Origin) with { Connection = call.Origin.TraceIdentifier };
-        var held = await _places.TakeInTurnAsync(1, holder, Timeout.InfiniteTimeSpan, call.CancellationToken).ConfigureAwait(false);
+        var held = await _places
+            .TakeInTurnAsync(1, holder, Timeout.InfiniteTimeSpan, call.CancellationToken)
+            .ConfigureAwait(false);
         return new StreamPlace(_places, held!, bytesPerSecondMin);
     }
 }
@@ -28,7 +30,8 @@ public sealed class StreamPlace : IDisposable
     private readonly HeldAnswer _held;
     private readonly int _bytesPerSecondMin;
 
-    internal StreamPlace(AnswerBudget places, HeldAnswer held, int bytesPerSecondMin) => (_places, _held, _bytesPerSecondMin) = (places, held, bytesPerSecondMin);
+    internal StreamPlace(AnswerBudget places, HeldAnswer held, int bytesPerSecondMin) =>
+        (_places, _held, _bytesPerSecondMin) = (places, held, bytesPerSecondMin);
 
     /// <summary>Waits for a write of so many bytes, and notes how long the client took.</summary>
     public async ValueTask WaitForAsync(Task writing, int bytes)

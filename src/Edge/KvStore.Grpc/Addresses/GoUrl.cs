@@ -18,7 +18,9 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
     public static string? Parse(string text, out GoUrl url)
     {
         var withoutFragment = text.Split('#', 2)[0];
-        return Read(withoutFragment, out url) is { } problem ? $"parse {GoQuote.QuoteText(withoutFragment)}: {problem}" : null;
+        return Read(withoutFragment, out url) is { } problem
+            ? $"parse {GoQuote.QuoteText(withoutFragment)}: {problem}"
+            : null;
     }
 
     /// <summary>Go's net.SplitHostPort: accepts "host:port" and "[host]:port".</summary>
@@ -52,7 +54,14 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
 
         var at = authority.LastIndexOf('@');
         var host = authority[(at + 1)..];
-        if ((ProblemOfHost(host) ?? ProblemOfUser(authority[..Math.Max(at, 0)]) ?? ProblemOfEscapes(path, isHost: false)) is { } problem)
+        if (
+            (
+                ProblemOfHost(host)
+                ?? ProblemOfUser(authority[..Math.Max(at, 0)])
+                ?? ProblemOfEscapes(path, isHost: false)
+            ) is
+            { } problem
+        )
             return problem;
         url = new GoUrl(scheme, Uri.UnescapeDataString(host), path);
         return null;
@@ -61,13 +70,18 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
     private static string SchemeOf(string text)
     {
         var scheme = text.Contains(':', StringComparison.Ordinal) ? text.Split(':', 2)[0] : "";
-        return scheme.Length > 0 && char.IsAsciiLetter(scheme[0]) && scheme.All(static c => char.IsAsciiLetterOrDigit(c) || c is '+' or '-' or '.')
+        return
+            scheme.Length > 0
+            && char.IsAsciiLetter(scheme[0])
+            && scheme.All(static c => char.IsAsciiLetterOrDigit(c) || c is '+' or '-' or '.')
             ? scheme.ToLowerInvariant()
             : "";
     }
 
     private static string? ProblemOfUser(string user) =>
-        user.All(static c => char.IsAsciiLetterOrDigit(c) || UserMarks.Contains(c, StringComparison.Ordinal)) ? null : "net/url: invalid userinfo";
+        user.All(static c => char.IsAsciiLetterOrDigit(c) || UserMarks.Contains(c, StringComparison.Ordinal))
+            ? null
+            : "net/url: invalid userinfo";
 
     private static string? ProblemOfHost(string host)
     {
@@ -80,14 +94,17 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
         var port = end < 0 ? "" : host[end..];
         if (port.Length > 0 && (port[0] != ':' || port.AsSpan(1).ContainsAnyExceptInRange('0', '9')))
             return $"invalid port {GoQuote.QuoteText(port)} after host";
-        return ProblemOfEscapes(host, isHost: true) ?? (isLiteral ? ProblemOfLiteral(Uri.UnescapeDataString(host[1..(end - 1)])) : null);
+        return ProblemOfEscapes(host, isHost: true)
+            ?? (isLiteral ? ProblemOfLiteral(Uri.UnescapeDataString(host[1..(end - 1)])) : null);
     }
 
     private static string? ProblemOfLiteral(string address)
     {
         if (HostName.IsIpv6(address))
             return null;
-        return IPAddress.TryParse(address, out _) ? "invalid IP-literal" : $"invalid host: ParseAddr({GoQuote.QuoteText(address)}): unable to parse IP";
+        return IPAddress.TryParse(address, out _)
+            ? "invalid IP-literal"
+            : $"invalid host: ParseAddr({GoQuote.QuoteText(address)}): unable to parse IP";
     }
 
     /// <summary>In a host, only characters beyond ASCII may be escaped, and the percent sign before an IPv6 zone.</summary>
@@ -98,12 +115,24 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
             if (text[i] == '%')
             {
                 var escape = text.AsSpan(i, Math.Min(3, text.Length - i));
-                var isValid = byte.TryParse(escape[1..], NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var value) && escape.Length == 3;
+                var isValid =
+                    byte.TryParse(
+                        escape[1..],
+                        NumberStyles.AllowHexSpecifier,
+                        CultureInfo.InvariantCulture,
+                        out var value
+                    )
+                    && escape.Length == 3;
                 if (!isValid || (isHost && value is < 0x80 and not (byte)'%'))
                     return $"invalid URL escape {GoQuote.QuoteText(escape.ToString())}";
                 i += 2;
             }
-            else if (isHost && char.IsAscii(text[i]) && !char.IsAsciiLetterOrDigit(text[i]) && !HostMarks.Contains(text[i], StringComparison.Ordinal))
+            else if (
+                isHost
+                && char.IsAscii(text[i])
+                && !char.IsAsciiLetterOrDigit(text[i])
+                && !HostMarks.Contains(text[i], StringComparison.Ordinal)
+            )
             {
                 return $"invalid character {GoQuote.QuoteText(text[i..(i + 1)])} in host name";
             }

@@ -22,14 +22,23 @@ internal static class HostName
             return null;
         // A zone is the name of an interface, in which case matters.
         if (IsIpv6(host))
-            return host.Split('%', 2) is [var address, var zone] ? $"{address.ToLowerInvariant()}%{zone}" : host.ToLowerInvariant();
+            return host.Split('%', 2) is [var address, var zone]
+                ? $"{address.ToLowerInvariant()}%{zone}"
+                : host.ToLowerInvariant();
         var name = ToAscii(host)?.ToLowerInvariant();
-        return name is not null && !name.Contains(':', StringComparison.Ordinal) && (IPAddress.TryParse(name, out _) || IsDnsName(name)) ? name : null;
+        return
+            name is not null
+            && !name.Contains(':', StringComparison.Ordinal)
+            && (IPAddress.TryParse(name, out _) || IsDnsName(name))
+            ? name
+            : null;
     }
 
     // .NET also accepts an address with brackets and a port.
     public static bool IsIpv6(string host) =>
-        !host.Contains('[', StringComparison.Ordinal) && IPAddress.TryParse(host, out var address) && address.AddressFamily == AddressFamily.InterNetworkV6;
+        !host.Contains('[', StringComparison.Ordinal)
+        && IPAddress.TryParse(host, out var address)
+        && address.AddressFamily == AddressFamily.InterNetworkV6;
 
     /// <summary>
     /// Underscores and hyphens may be anywhere, because names of containers use them. A name of only digits and dots is a wrong IPv4
@@ -39,7 +48,12 @@ internal static class HostName
     {
         var relative = name.EndsWith('.') ? name[..^1] : name;
         return relative.Length <= LengthMax
-            && relative.Split('.').All(static label => label.Length is > 0 and <= LabelLengthMax && label.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'))
+            && relative
+                .Split('.')
+                .All(static label =>
+                    label.Length is > 0 and <= LabelLengthMax
+                    && label.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_')
+                )
             && !relative.All(static c => char.IsAsciiDigit(c) || c == '.')
             && Uri.TryCreate("http://" + name, UriKind.Absolute, out _);
     }

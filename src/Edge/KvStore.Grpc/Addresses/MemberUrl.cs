@@ -23,7 +23,11 @@ public sealed record MemberUrl(string Text, string Scheme, string Host, int Port
     public bool IsSocket => Scheme is "unix" or "unixs";
 
     /// <summary>Reads a URL that other members connect to.</summary>
-    public static bool TryRead(string text, [NotNullWhen(true)] out MemberUrl? url, [NotNullWhen(false)] out string? problem)
+    public static bool TryRead(
+        string text,
+        [NotNullWhen(true)] out MemberUrl? url,
+        [NotNullWhen(false)] out string? problem
+    )
     {
         problem = Read(text.Trim(), out url);
         return problem is null;
@@ -43,7 +47,8 @@ public sealed record MemberUrl(string Text, string Scheme, string Host, int Port
     }
 
     /// <summary>Removes a slash at the end, which people often type. etcd would treat it as a path.</summary>
-    public static string WithoutSlash(string text) => text.TrimEnd('/') is var trimmed && trimmed.EndsWith(':') ? text : trimmed;
+    public static string WithoutSlash(string text) =>
+        text.TrimEnd('/') is var trimmed && trimmed.EndsWith(':') ? text : trimmed;
 
     private static string? Read(string text, out MemberUrl? url)
     {
@@ -62,7 +67,10 @@ public sealed record MemberUrl(string Text, string Scheme, string Host, int Port
             return form;
         if (parts.Path.Length > 0)
             return $"URL must not contain a path: {text}";
-        if (!int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var port) || port > ushort.MaxValue)
+        if (
+            !int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var port)
+            || port > ushort.MaxValue
+        )
             return form;
         var dialled = HostName.ToDial(host);
         url = new MemberUrl(parts.Scheme + Escape(text[parts.Scheme.Length..]), parts.Scheme, dialled ?? host, port);
@@ -73,12 +81,19 @@ public sealed record MemberUrl(string Text, string Scheme, string Host, int Port
     {
         var file = (path.StartsWith("//", StringComparison.Ordinal) ? path[2..] : path).TrimEnd('/');
         var bytes = Encoding.UTF8.GetBytes(file);
-        var isPath = bytes.Length is > 0 and <= SocketPathBytesMax && !file.Any(char.IsControl) && Encoding.UTF8.GetString(bytes) == file;
+        var isPath =
+            bytes.Length is > 0 and <= SocketPathBytesMax
+            && !file.Any(char.IsControl)
+            && Encoding.UTF8.GetString(bytes) == file;
         url = isPath ? new MemberUrl($"{scheme}:{path}", scheme, file, 0) : null;
         return isPath ? null : $"URL must have the path of a socket, of at most {SocketPathBytesMax} bytes: {text}";
     }
 
-    private static string Escape(string text) => text.All(char.IsAscii)
-        ? text
-        : string.Concat(text.EnumerateRunes().Select(static rune => rune.IsAscii ? rune.ToString() : Uri.EscapeDataString(rune.ToString())));
+    private static string Escape(string text) =>
+        text.All(char.IsAscii)
+            ? text
+            : string.Concat(
+                text.EnumerateRunes()
+                    .Select(static rune => rune.IsAscii ? rune.ToString() : Uri.EscapeDataString(rune.ToString()))
+            );
 }

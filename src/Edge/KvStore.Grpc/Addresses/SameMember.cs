@@ -17,14 +17,22 @@ public static class SameMember
 
     /// <summary>False if a look-up cannot help, because the number of URLs, a scheme or a port differs.</summary>
     public static bool IsPossible(IReadOnlyList<string> left, IReadOnlyList<string> right) =>
-        left.Select(WithoutHost).Order(StringComparer.Ordinal).SequenceEqual(right.Select(WithoutHost).Order(StringComparer.Ordinal), StringComparer.Ordinal);
+        left.Select(WithoutHost)
+            .Order(StringComparer.Ordinal)
+            .SequenceEqual(right.Select(WithoutHost).Order(StringComparer.Ordinal), StringComparer.Ordinal);
 
     /// <param name="left">URLs in the form of <see cref="MemberUrl.Text"/>.</param>
     /// <param name="right">The URLs to compare with, in the same form.</param>
     /// <param name="patience">How long to repeat failed look-ups.</param>
     /// <param name="onUnresolved">Called for each failed look-up.</param>
     /// <param name="stop">Cancels the waiting.</param>
-    public static async Task<bool> IsAtAsync(IReadOnlyList<string> left, IReadOnlyList<string> right, TimeSpan patience, Action<string>? onUnresolved, CancellationToken stop)
+    public static async Task<bool> IsAtAsync(
+        IReadOnlyList<string> left,
+        IReadOnlyList<string> right,
+        TimeSpan patience,
+        Action<string>? onUnresolved,
+        CancellationToken stop
+    )
     {
         if (left.ToHashSet(StringComparer.Ordinal).SetEquals(right))
             return true;
@@ -35,7 +43,10 @@ public static class SameMember
         {
             try
             {
-                var (ofLeft, ofRight) = (await ResolveAsync(left, stop).ConfigureAwait(false), await ResolveAsync(right, stop).ConfigureAwait(false));
+                var (ofLeft, ofRight) = (
+                    await ResolveAsync(left, stop).ConfigureAwait(false),
+                    await ResolveAsync(right, stop).ConfigureAwait(false)
+                );
                 return Match(ofLeft, ofRight);
             }
             catch (SocketException unresolved)
@@ -48,9 +59,10 @@ public static class SameMember
         }
     }
 
-    private static string WithoutHost(string text) => MemberUrl.TryReadOwn(text, out var url, out _) && !url.IsSocket
-        ? string.Create(CultureInfo.InvariantCulture, $"{url.Scheme}:{url.Port}")
-        : text;
+    private static string WithoutHost(string text) =>
+        MemberUrl.TryReadOwn(text, out var url, out _) && !url.IsSocket
+            ? string.Create(CultureInfo.InvariantCulture, $"{url.Scheme}:{url.Port}")
+            : text;
 
     /// <summary>Pairs each URL with one of the other list that has a common address.</summary>
     private static bool Match(List<HashSet<string>> left, List<HashSet<string>> right)
@@ -73,8 +85,17 @@ public static class SameMember
             var places = new HashSet<string>(StringComparer.Ordinal) { text };
             if (MemberUrl.TryReadOwn(text, out var url, out _) && !url.IsSocket)
             {
-                foreach (var address in IPAddress.TryParse(url.Host, out var literal) ? [literal] : url.Host.Length == 0 ? [] : await Dns.GetHostAddressesAsync(url.Host, stop).ConfigureAwait(false))
-                    places.Add(string.Create(CultureInfo.InvariantCulture, $"{url.Scheme}://{new IPEndPoint(address, url.Port)}"));
+                foreach (
+                    var address in IPAddress.TryParse(url.Host, out var literal) ? [literal]
+                    : url.Host.Length == 0 ? []
+                    : await Dns.GetHostAddressesAsync(url.Host, stop).ConfigureAwait(false)
+                )
+                    places.Add(
+                        string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"{url.Scheme}://{new IPEndPoint(address, url.Port)}"
+                        )
+                    );
             }
 
             resolved.Add(places);

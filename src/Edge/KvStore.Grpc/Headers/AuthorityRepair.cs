@@ -26,7 +26,11 @@ public static class AuthorityRepair
                 return null;
             if (field.NameIndex == AuthorityIndex && Authority(block[field.Value], field.IsCoded) is { } text)
             {
-                var valid = WithoutZone(text.StartsWith(Scheme, StringComparison.Ordinal) && text.Length > Scheme.Length ? text[Scheme.Length..] : text);
+                var valid = WithoutZone(
+                    text.StartsWith(Scheme, StringComparison.Ordinal) && text.Length > Scheme.Length
+                        ? text[Scheme.Length..]
+                        : text
+                );
                 return valid == text ? null : Replace(block, at, field, valid);
             }
 
@@ -37,11 +41,14 @@ public static class AuthorityRepair
     }
 
     private static string WithoutZone(string authority) =>
-        authority.StartsWith('[') && authority.IndexOf('%', StringComparison.Ordinal) is > 0 and var zone && authority.IndexOf(']', zone) is > 0 and var end
+        authority.StartsWith('[')
+        && authority.IndexOf('%', StringComparison.Ordinal) is > 0 and var zone
+        && authority.IndexOf(']', zone) is > 0 and var end
             ? authority.Remove(zone, end - zone)
             : authority;
 
-    private static string? Authority(ReadOnlySpan<byte> value, bool isCoded) => isCoded ? AuthorityHuffman.Decode(value) : Encoding.Latin1.GetString(value);
+    private static string? Authority(ReadOnlySpan<byte> value, bool isCoded) =>
+        isCoded ? AuthorityHuffman.Decode(value) : Encoding.Latin1.GetString(value);
 
     private static byte[]? Replace(ReadOnlySpan<byte> block, int at, in Field field, string authority)
     {
@@ -57,7 +64,13 @@ public static class AuthorityRepair
     {
         field = default;
         var first = block[at];
-        var prefix = first switch { >= 0x80 => 7, >= 0x40 => 6, >= 0x20 => 5, _ => 4 };
+        var prefix = first switch
+        {
+            >= 0x80 => 7,
+            >= 0x40 => 6,
+            >= 0x20 => 5,
+            _ => 4,
+        };
         if (!TryReadNumber(block, ref at, prefix, out var index))
             return false;
         if (prefix is 7 or 5)

@@ -20,6 +20,14 @@ public static class GrpcHeaders
 
     /// <summary>Headers of the transport. They are not metadata: handlers do not see them and callers cannot set them.</summary>
     public static bool IsReserved(string name) =>
-        name.StartsWith(':') || name.StartsWith("grpc-", StringComparison.OrdinalIgnoreCase)
-        || name.ToUpperInvariant() is "CONTENT-TYPE" or "USER-AGENT" or "TE" or "HOST" or "CONTENT-LENGTH" or "DATE" or "SERVER";
+        name.StartsWith(':')
+        || name.StartsWith("grpc-", StringComparison.OrdinalIgnoreCase)
+        || name.ToUpperInvariant()
+            is "CONTENT-TYPE"
+                or "USER-AGENT"
+                or "TE"
+                or "HOST"
+                or "CONTENT-LENGTH"
+                or "DATE"
+                or "SERVER";
 }

@@ -56,7 +56,8 @@ public sealed class Metadata : IEnumerable<KeyValuePair<string, string>>
     internal void AddReceived(string name, string value) => _entries.Add(new(name.ToLowerInvariant(), value));
 
     private static bool IsName(string name) =>
-        name.Length > 0 && !GrpcHeaders.IsReserved(name)
+        name.Length > 0
+        && !GrpcHeaders.IsReserved(name)
         && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 
     private static bool IsPrintable(string value) => value.All(c => c is >= ' ' and <= '~');
@@ -65,7 +66,9 @@ public sealed class Metadata : IEnumerable<KeyValuePair<string, string>>
 /// <summary>Values of `-bin` headers. They are base64, written without padding and read with or without it.</summary>
 public static class BinaryMetadata
 {
-    private static readonly SearchValues<char> Alphabet = SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
+    private static readonly SearchValues<char> Alphabet = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+    );
 
     /// <summary>The position at which Go's decoder fails; -1 if the value is valid.</summary>
     public static int FaultIn(string value)
@@ -97,7 +100,10 @@ public static class BinaryMetadata
 /// </summary>
 public static class MetadataText
 {
-    private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding StrictUtf8 = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     public static bool TryDecode(string latin1, out string text)
     {

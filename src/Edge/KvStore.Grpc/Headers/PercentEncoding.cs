@@ -24,7 +24,12 @@ public static class PercentEncoding
         var count = 0;
         for (var i = 0; i < value.Length; i++)
         {
-            if (value[i] == '%' && i + 2 < value.Length && char.IsAsciiHexDigit(value[i + 1]) && char.IsAsciiHexDigit(value[i + 2]))
+            if (
+                value[i] == '%'
+                && i + 2 < value.Length
+                && char.IsAsciiHexDigit(value[i + 1])
+                && char.IsAsciiHexDigit(value[i + 2])
+            )
             {
                 bytes[count++] = (byte)((HexDigit(value[i + 1]) << 4) | HexDigit(value[i + 2]));
                 i += 2;

@@ -53,7 +53,10 @@ public static class TimeoutGrammar
         var ticks = Math.Clamp(timeout.Ticks, 0, long.MaxValue - TimeSpan.TicksPerHour);
         ReadOnlySpan<(long Ticks, char Unit)> units =
         [
-            (TimeSpan.TicksPerMicrosecond, 'u'), (TimeSpan.TicksPerMillisecond, 'm'), (TimeSpan.TicksPerSecond, 'S'), (TimeSpan.TicksPerMinute, 'M'),
+            (TimeSpan.TicksPerMicrosecond, 'u'),
+            (TimeSpan.TicksPerMillisecond, 'm'),
+            (TimeSpan.TicksPerSecond, 'S'),
+            (TimeSpan.TicksPerMinute, 'M'),
         ];
         foreach (var (unitTicks, unit) in units)
         {
@@ -62,7 +65,8 @@ public static class TimeoutGrammar
                 return count.ToString(CultureInfo.InvariantCulture) + unit;
         }
 
-        return Math.Min((ticks + TimeSpan.TicksPerHour - 1) / TimeSpan.TicksPerHour, 99_999_999).ToString(CultureInfo.InvariantCulture) + 'H';
+        return Math.Min((ticks + TimeSpan.TicksPerHour - 1) / TimeSpan.TicksPerHour, 99_999_999)
+                .ToString(CultureInfo.InvariantCulture) + 'H';
     }
 
     private static bool Refuse(string text, out string reason)

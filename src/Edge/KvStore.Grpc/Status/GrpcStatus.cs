@@ -17,9 +17,7 @@ public readonly record struct GrpcStatus(StatusCode Code, string Message)
 public class GrpcException : Exception
 {
     public GrpcException(StatusCode code, string message)
-        : this(new GrpcStatus(code, message))
-    {
-    }
+        : this(new GrpcStatus(code, message)) { }
 
     public GrpcException(GrpcStatus status, Metadata? trailers = null, Exception? inner = null)
         : base(status.Message, inner)

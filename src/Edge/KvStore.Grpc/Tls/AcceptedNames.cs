@@ -16,9 +16,14 @@ internal static class AcceptedNames
     {
         if (authorities is null || !OperatingSystem.IsLinux())
             return null;
-        var distinct = authorities.DistinctBy(static authority => Convert.ToHexString(authority.SubjectName.RawData)).ToArray();
+        var distinct = authorities
+            .DistinctBy(static authority => Convert.ToHexString(authority.SubjectName.RawData))
+            .ToArray();
         return distinct.Sum(static authority => authority.SubjectName.RawData.Length + LengthBytes) <= BytesMax
-            ? SslCertificateTrust.CreateForX509Collection(new X509Certificate2Collection(distinct), sendTrustInHandshake: true)
+            ? SslCertificateTrust.CreateForX509Collection(
+                new X509Certificate2Collection(distinct),
+                sendTrustInHandshake: true
+            )
             : null;
     }
 }

@@ -57,28 +57,41 @@ internal sealed class AlternativeNames
         if (TryReadAddress(HostName.IsIpv6(bare) ? bare.Split('%')[0] : bare, out var address))
             return _addresses.Contains(address);
         var isHostName = IsHostName(host.EndsWith('.') ? host[..^1] : host, isPattern: false);
-        return _hosts.Exists(pattern => isHostName && IsHostName(pattern, isPattern: true)
-            ? MatchLabels(pattern, host.EndsWith('.') ? host[..^1] : host)
-            : pattern is not ("" or ".") && pattern.Equals(host, StringComparison.OrdinalIgnoreCase));
+        return _hosts.Exists(pattern =>
+            isHostName && IsHostName(pattern, isPattern: true)
+                ? MatchLabels(pattern, host.EndsWith('.') ? host[..^1] : host)
+                : pattern is not ("" or ".") && pattern.Equals(host, StringComparison.OrdinalIgnoreCase)
+        );
     }
 
     /// <summary>Accepts only the usual notation. .NET also accepts "1" and "010.0.0.1", which other programs treat as host names.</summary>
     public static bool TryReadAddress(string text, [NotNullWhen(true)] out IPAddress? address)
     {
-        var isAddress = IPAddress.TryParse(text, out address) && (address.AddressFamily == AddressFamily.InterNetworkV6 ? !text.Contains('%', StringComparison.Ordinal) : address.ToString() == text);
+        var isAddress =
+            IPAddress.TryParse(text, out address)
+            && (
+                address.AddressFamily == AddressFamily.InterNetworkV6
+                    ? !text.Contains('%', StringComparison.Ordinal)
+                    : address.ToString() == text
+            );
         address = isAddress ? Plain(address!) : null;
         return isAddress;
     }
 
     /// <summary>The address as a certificate has it: without a zone, and an IPv4 address not inside one of IPv6.</summary>
-    public static IPAddress Plain(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : new IPAddress(address.GetAddressBytes());
+    public static IPAddress Plain(IPAddress address) =>
+        address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : new IPAddress(address.GetAddressBytes());
 
     private void Add(int tag, ReadOnlySpan<byte> bytes)
     {
         switch (tag)
         {
             case AddressTag:
-                _addresses.Add(bytes.Length is 4 or 16 ? Plain(new IPAddress(bytes)) : throw new AsnContentException("an address has the wrong length"));
+                _addresses.Add(
+                    bytes.Length is 4 or 16
+                        ? Plain(new IPAddress(bytes))
+                        : throw new AsnContentException("an address has the wrong length")
+                );
                 break;
             case HostTag:
                 _hosts.Add(Text(bytes));
@@ -92,9 +105,10 @@ internal sealed class AlternativeNames
         }
     }
 
-    internal static string Text(ReadOnlySpan<byte> bytes) => Ascii.IsValid(bytes)
-        ? Encoding.ASCII.GetString(bytes)
-        : throw new AsnContentException("a name has letters beyond ASCII");
+    internal static string Text(ReadOnlySpan<byte> bytes) =>
+        Ascii.IsValid(bytes)
+            ? Encoding.ASCII.GetString(bytes)
+            : throw new AsnContentException("a name has letters beyond ASCII");
 
     private static bool IsHostName(string name, bool isPattern)
     {
@@ -111,7 +125,9 @@ internal sealed class AlternativeNames
 
     // Also allows '_', which is invalid in host names but common.
     private static bool IsLabel(string label) =>
-        label.Length > 0 && label[0] != '-' && label.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_');
+        label.Length > 0
+        && label[0] != '-'
+        && label.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_');
 
     private static bool MatchLabels(string pattern, string host)
     {

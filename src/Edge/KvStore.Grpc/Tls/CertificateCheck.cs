@@ -21,17 +21,28 @@ public static class CertificateCheck
     /// <param name="material">Our CAs and revocation list.</param>
     /// <param name="role">How the certificate is used.</param>
     /// <param name="host">The host name or address that the certificate must be valid for; null for any.</param>
-    public static string? Verify(X509Certificate2 leaf, X509Chain? sent, TlsMaterial material, CertificateRole role, string? host = null)
+    public static string? Verify(
+        X509Certificate2 leaf,
+        X509Chain? sent,
+        TlsMaterial material,
+        CertificateRole role,
+        string? host = null
+    )
     {
         if (material.RevocationFailure is { } unreadable)
             return unreadable;
         try
         {
             var certificate = CertificateFacts.Read(leaf.RawDataMemory);
-            var others = sent is null ? [] : sent.ChainPolicy.ExtraStore.Select(static other => CertificateFacts.Read(other.RawDataMemory)).ToList();
+            var others = sent is null
+                ? []
+                : sent
+                    .ChainPolicy.ExtraStore.Select(static other => CertificateFacts.Read(other.RawDataMemory))
+                    .ToList();
             if ((material.Trusted ?? SystemTrust.Load()) is { } trusted)
                 return Refusal(certificate, others, trusted, material.Revoked, role, host, DateTimeOffset.UtcNow);
-            return RefusalBeforeChain(certificate, others, material.Revoked, host) ?? SystemTrust.Refusal(leaf, sent, Usage(role));
+            return RefusalBeforeChain(certificate, others, material.Revoked, host)
+                ?? SystemTrust.Refusal(leaf, sent, Usage(role));
         }
         catch (InvalidDataException malformed)
         {
@@ -40,10 +51,23 @@ public static class CertificateCheck
     }
 
     internal static string? Refusal(
-        CertificateFacts leaf, IReadOnlyList<CertificateFacts> sent, TrustedCertificates trusted, RevocationList? revoked, CertificateRole role, string? host, DateTimeOffset now) =>
-        RefusalBeforeChain(leaf, sent, revoked, host) ?? new ChainSearch(trusted, sent, revoked, Usage(role), now).Refusal(leaf);
+        CertificateFacts leaf,
+        IReadOnlyList<CertificateFacts> sent,
+        TrustedCertificates trusted,
+        RevocationList? revoked,
+        CertificateRole role,
+        string? host,
+        DateTimeOffset now
+    ) =>
+        RefusalBeforeChain(leaf, sent, revoked, host)
+        ?? new ChainSearch(trusted, sent, revoked, Usage(role), now).Refusal(leaf);
 
-    private static string? RefusalBeforeChain(CertificateFacts leaf, IReadOnlyList<CertificateFacts> sent, RevocationList? revoked, string? host)
+    private static string? RefusalBeforeChain(
+        CertificateFacts leaf,
+        IReadOnlyList<CertificateFacts> sent,
+        RevocationList? revoked,
+        string? host
+    )
     {
         if (leaf.Key.Kind == CertificateKeyKind.Other)
             return "tls: unsupported certificate key";
@@ -90,12 +114,23 @@ public static class CertificateNames
     /// etcd's AllowedCN and AllowedHostname, which apply to both ends of a connection between members. A host name must be a subject
     /// alternative name.
     /// </summary>
-    public static string? Refusal(X509Certificate2 certificate, IReadOnlyList<string> allowedCommonNames, IReadOnlyList<string> allowedHostNames)
+    public static string? Refusal(
+        X509Certificate2 certificate,
+        IReadOnlyList<string> allowedCommonNames,
+        IReadOnlyList<string> allowedHostNames
+    )
     {
         var name = CommonName(certificate);
-        if (allowedCommonNames.Count > 0 && !(name is not null && allowedCommonNames.Contains(name, StringComparer.Ordinal)))
+        if (
+            allowedCommonNames.Count > 0
+            && !(name is not null && allowedCommonNames.Contains(name, StringComparer.Ordinal))
+        )
             return $"client certificate authentication failed: common name {name ?? "(none)"} is not allowed";
-        return allowedHostNames.Count > 0 && !allowedHostNames.Any((CertificateFacts.Read(certificate.RawDataMemory).Names ?? AlternativeNames.None).Match)
+        return
+            allowedHostNames.Count > 0
+            && !allowedHostNames.Any(
+                (CertificateFacts.Read(certificate.RawDataMemory).Names ?? AlternativeNames.None).Match
+            )
             ? "client certificate authentication failed: the certificate is not valid for any allowed host name"
             : null;
     }
@@ -114,6 +149,8 @@ public static class CertificateNames
         if (isAddress && names.Addresses.Count == 0)
             return $"x509: cannot validate certificate for {host} because it doesn't contain any IP SANs";
         var valid = isAddress ? string.Join(", ", names.Addresses) : string.Join(", ", names.Hosts);
-        return valid.Length == 0 ? $"x509: certificate is not valid for any names, but wanted to match {host}" : $"x509: certificate is valid for {valid}, not {host}";
+        return valid.Length == 0
+            ? $"x509: certificate is not valid for any names, but wanted to match {host}"
+            : $"x509: certificate is valid for {valid}, not {host}";
     }
 }

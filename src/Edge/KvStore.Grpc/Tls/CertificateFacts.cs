@@ -17,9 +17,7 @@ internal sealed class CertificateFacts
     private static readonly Asn1Tag _extensionsTag = new(TagClass.ContextSpecific, 3, isConstructed: true);
     private static readonly Asn1Tag _keyIdTag = new(TagClass.ContextSpecific, 0);
 
-    private CertificateFacts()
-    {
-    }
+    private CertificateFacts() { }
 
     /// <summary>The whole encoded certificate.</summary>
     public ReadOnlyMemory<byte> Raw { get; private set; }
@@ -101,13 +99,18 @@ internal sealed class CertificateFacts
 
     /// <summary>Reads a key or signature: a bit string that consists of whole bytes.</summary>
     public static ReadOnlyMemory<byte> ReadWholeBytes(AsnReader reader) =>
-        reader.ReadBitString(out var unused) is var bytes && unused == 0 ? bytes : throw new AsnContentException("a key or signature does not end with a whole byte");
+        reader.ReadBitString(out var unused) is var bytes && unused == 0
+            ? bytes
+            : throw new AsnContentException("a key or signature does not end with a whole byte");
 
     private void ReadBody(AsnReader body)
     {
         Version = 1;
         if (body.PeekTag() == _versionTag)
-            Version = body.ReadSequence(_versionTag).TryReadInt32(out var version) && version is >= 0 and <= 2 ? version + 1 : throw new AsnContentException("invalid version");
+            Version =
+                body.ReadSequence(_versionTag).TryReadInt32(out var version) && version is >= 0 and <= 2
+                    ? version + 1
+                    : throw new AsnContentException("invalid version");
         Serial = body.ReadIntegerBytes(); // may be negative: old tools create such numbers, and etcd accepts them
         if (!body.ReadEncodedValue().Span.SequenceEqual(SignatureAlgorithm.Span))
             throw new AsnContentException("inner and outer signature algorithm identifiers don't match");
@@ -156,7 +159,8 @@ internal sealed class CertificateFacts
             case "2.5.29.15":
                 var bits = value.ReadBitString(out _);
                 // If no bit is set, the extension counts as missing.
-                MaySignCertificates = bits.AsSpan().IndexOfAnyExcept((byte)0) < 0 || (bits[0] & (0x80 >> SignCertificatesBit)) != 0;
+                MaySignCertificates =
+                    bits.AsSpan().IndexOfAnyExcept((byte)0) < 0 || (bits[0] & (0x80 >> SignCertificatesBit)) != 0;
                 return true;
             case "2.5.29.17":
                 Names = AlternativeNames.Read(content);
@@ -205,7 +209,10 @@ internal sealed class CertificateFacts
     {
         IsAuthority = constraints.HasData && constraints.PeekTag() == Asn1Tag.Boolean && constraints.ReadBoolean();
         if (constraints.HasData && constraints.PeekTag() == Asn1Tag.Integer)
-            AuthoritiesBelowMax = constraints.TryReadInt64(out var below) && below >= 0 ? below : throw new AsnContentException("invalid basic constraints");
+            AuthoritiesBelowMax =
+                constraints.TryReadInt64(out var below) && below >= 0
+                    ? below
+                    : throw new AsnContentException("invalid basic constraints");
     }
 
     private static List<string> ReadUsages(AsnReader usages)
@@ -226,7 +233,9 @@ internal sealed class CertificateFacts
     {
         if (reader.PeekTag() == Asn1Tag.UtcTime)
             return reader.ReadUtcTime();
-        return reader.PeekContentBytes().Length == "yyyyMMddhhmmssZ".Length ? reader.ReadGeneralizedTime() : throw new AsnContentException("malformed GeneralizedTime");
+        return reader.PeekContentBytes().Length == "yyyyMMddhhmmssZ".Length
+            ? reader.ReadGeneralizedTime()
+            : throw new AsnContentException("malformed GeneralizedTime");
     }
 
     private static void Skip(AsnReader reader, Asn1Tag tag)

@@ -24,7 +24,14 @@ internal sealed record CertificateKey(CertificateKeyKind Kind, ReadOnlyMemory<by
         {
             RsaOid => ReadRsa(der, algorithm, content),
             EcOid => ReadEc(der, algorithm, content.Span),
-            Ed25519Oid when !algorithm.HasData && content.Length == Ed25519Bytes => new CertificateKey(CertificateKeyKind.Ed25519, der, Ed25519Bytes * 8) { Content = content },
+            Ed25519Oid when !algorithm.HasData && content.Length == Ed25519Bytes => new CertificateKey(
+                CertificateKeyKind.Ed25519,
+                der,
+                Ed25519Bytes * 8
+            )
+            {
+                Content = content,
+            },
             Ed25519Oid => throw new AsnContentException("invalid Ed25519 key"),
             _ => new CertificateKey(CertificateKeyKind.Other, der, 0),
         };
@@ -38,7 +45,13 @@ internal sealed record CertificateKey(CertificateKeyKind Kind, ReadOnlyMemory<by
         // A huge exponent would make each signature check slow.
         if (modulus.Sign <= 0 || exponent.Sign <= 0 || exponent > long.MaxValue)
             throw new AsnContentException("invalid RSA public key");
-        return new CertificateKey(exponent <= int.MaxValue && !exponent.IsEven && !exponent.IsOne ? CertificateKeyKind.Rsa : CertificateKeyKind.Other, der, (int)modulus.GetBitLength());
+        return new CertificateKey(
+            exponent <= int.MaxValue && !exponent.IsEven && !exponent.IsOne
+                ? CertificateKeyKind.Rsa
+                : CertificateKeyKind.Other,
+            der,
+            (int)modulus.GetBitLength()
+        );
     }
 
     private static CertificateKey ReadEc(ReadOnlyMemory<byte> der, AsnReader algorithm, ReadOnlySpan<byte> point)

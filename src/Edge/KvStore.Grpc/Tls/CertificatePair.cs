@@ -20,7 +20,11 @@ public static class CertificatePair
     /// <exception cref="InvalidDataException">
     /// The certificate and the key do not match, or TLS does not work with them. The message says why.
     /// </exception>
-    public static SslStreamCertificateContext Load(string certificateFile, string keyFile, SslCertificateTrust? accepted = null)
+    public static SslStreamCertificateContext Load(
+        string certificateFile,
+        string keyFile,
+        SslCertificateTrust? accepted = null
+    )
     {
         var chain = ReadCertificates(File.ReadAllText(certificateFile));
         var own = chain[0];
@@ -31,7 +35,9 @@ public static class CertificatePair
         {
             Rsa or EllipticCurve => SslStreamCertificateContext.Create(Join(own, key), chain, offline: true, accepted),
             Ed25519Context.Algorithm => Ed25519Context.Create(own, chain, keyFile, accepted),
-            var other => throw new InvalidDataException($"tls: unsupported public key algorithm {other}: use an RSA, ECDSA or Ed25519 key"),
+            var other => throw new InvalidDataException(
+                $"tls: unsupported public key algorithm {other}: use an RSA, ECDSA or Ed25519 key"
+            ),
         };
         HandshakeRehearsal.Run(context);
         return context;
@@ -44,7 +50,11 @@ public static class CertificatePair
     internal static X509Certificate2 WithStoredKey(X509Certificate2 ephemeral)
     {
         using (ephemeral)
-            return X509CertificateLoader.LoadPkcs12(ephemeral.Export(X509ContentType.Pkcs12), password: null, X509KeyStorageFlags.UserKeySet);
+            return X509CertificateLoader.LoadPkcs12(
+                ephemeral.Export(X509ContentType.Pkcs12),
+                password: null,
+                X509KeyStorageFlags.UserKeySet
+            );
     }
 
     private static X509Certificate2Collection ReadCertificates(string pem)
@@ -61,20 +71,26 @@ public static class CertificatePair
         }
 
         var labels = Labels(pem);
-        throw new InvalidDataException(labels.Any(IsKey)
-            ? "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may have been switched"
-            : Missing(labels, "certificate"));
+        throw new InvalidDataException(
+            labels.Any(IsKey)
+                ? "tls: failed to find certificate PEM data in certificate input, but did find a private key; PEM inputs may have been switched"
+                : Missing(labels, "certificate")
+        );
     }
 
     private static void CheckKey(string pem)
     {
         var labels = Labels(pem);
         if (labels.FirstOrDefault(IsKey) is not { } label)
-            throw new InvalidDataException(labels.Contains("CERTIFICATE")
-                ? "tls: found a certificate rather than a key in the PEM for the private key"
-                : Missing(labels, "key"));
+            throw new InvalidDataException(
+                labels.Contains("CERTIFICATE")
+                    ? "tls: found a certificate rather than a key in the PEM for the private key"
+                    : Missing(labels, "key")
+            );
         if (label == "ENCRYPTED PRIVATE KEY" || pem.Contains("Proc-Type: 4,ENCRYPTED", StringComparison.Ordinal))
-            throw new InvalidDataException("tls: the private key is encrypted: decrypt it with `openssl pkey -in FILE -out NEW`");
+            throw new InvalidDataException(
+                "tls: the private key is encrypted: decrypt it with `openssl pkey -in FILE -out NEW`"
+            );
     }
 
     private static X509Certificate2 Join(X509Certificate2 own, string key)
@@ -93,15 +109,23 @@ public static class CertificatePair
 
     private static bool IsKey(string label) => label.EndsWith(KeyLabelEnd, StringComparison.Ordinal);
 
-    private static string Missing(List<string> labels, string what) => labels.Count > 0
-        ? $"tls: failed to find \"{what.ToUpperInvariant()}\" PEM block in {what} input"
-        : $"tls: failed to find any PEM data in {what} input";
+    private static string Missing(List<string> labels, string what) =>
+        labels.Count > 0
+            ? $"tls: failed to find \"{what.ToUpperInvariant()}\" PEM block in {what} input"
+            : $"tls: failed to find any PEM data in {what} input";
 
     private static List<string> Labels(string pem)
     {
         const string Begin = "-----BEGIN ";
         const string End = "-----";
-        return [.. pem.Split('\n').Select(line => line.Trim()).Where(line => line.StartsWith(Begin, StringComparison.Ordinal) && line.EndsWith(End, StringComparison.Ordinal))
-            .Select(line => line[Begin.Length..^End.Length])];
+        return
+        [
+            .. pem.Split('\n')
+                .Select(line => line.Trim())
+                .Where(line =>
+                    line.StartsWith(Begin, StringComparison.Ordinal) && line.EndsWith(End, StringComparison.Ordinal)
+                )
+                .Select(line => line[Begin.Length..^End.Length]),
+        ];
     }
 }

@@ -13,7 +13,11 @@ internal static class CertificateSignature
     /// <summary>Null if the signature is valid, else Go's error text.</summary>
     public static string? Refusal(CertificateFacts certificate, CertificateFacts signer)
     {
-        if (signer.IsAuthority == false || (signer.IsAuthority is null && signer.Version == 3) || !signer.MaySignCertificates)
+        if (
+            signer.IsAuthority == false
+            || (signer.IsAuthority is null && signer.Version == 3)
+            || !signer.MaySignCertificates
+        )
             return "x509: invalid signature: parent certificate cannot sign this kind of certificate";
         var algorithm = SignatureAlgorithm.Read(certificate.SignatureAlgorithm);
         if (algorithm.Insecure is { } insecure)
@@ -40,7 +44,13 @@ internal static class CertificateSignature
                 using (var rsa = RSA.Create())
                 {
                     rsa.ImportSubjectPublicKeyInfo(key.Encoded.Span, out _);
-                    return key.Bits >= RsaBitsMin && rsa.VerifyData(signed, signature, algorithm.Hash, algorithm.IsPss ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1);
+                    return key.Bits >= RsaBitsMin
+                        && rsa.VerifyData(
+                            signed,
+                            signature,
+                            algorithm.Hash,
+                            algorithm.IsPss ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1
+                        );
                 }
 
             case CertificateKeyKind.Ecdsa:
@@ -52,7 +62,15 @@ internal static class CertificateSignature
 
             case CertificateKeyKind.Ed25519:
                 return signature.Length == Ed25519.SignatureSize
-                    && Ed25519.Verify(signature.ToArray(), 0, key.Content.ToArray(), 0, signed.ToArray(), 0, signed.Length);
+                    && Ed25519.Verify(
+                        signature.ToArray(),
+                        0,
+                        key.Content.ToArray(),
+                        0,
+                        signed.ToArray(),
+                        0,
+                        signed.Length
+                    );
 
             default:
                 return false;

@@ -4,7 +4,13 @@ namespace KvStore.Grpc;
 /// Searches for a chain from a certificate to a trusted one (RFC 5280, section 6, with the rules of Go's crypto/x509). It tries all chains,
 /// because a renewed CA has the same name as the old one, and CAs can sign each other. One instance per certificate.
 /// </summary>
-internal sealed class ChainSearch(TrustedCertificates trusted, IEnumerable<CertificateFacts> sent, RevocationList? revoked, string usage, DateTimeOffset now)
+internal sealed class ChainSearch(
+    TrustedCertificates trusted,
+    IEnumerable<CertificateFacts> sent,
+    RevocationList? revoked,
+    string usage,
+    DateTimeOffset now
+)
 {
     /// <summary>As in Go. Without a limit, checking specially made certificates could take hours.</summary>
     private const int SignatureChecksMax = 100;
@@ -44,7 +50,8 @@ internal sealed class ChainSearch(TrustedCertificates trusted, IEnumerable<Certi
         if (CertificateSignature.Refusal(certificate, issuer) is { } refusal)
         {
             if (_hint.Length == 0)
-                _hint = $" (possibly because of \"{refusal}\" while trying to verify candidate authority certificate \"{issuer.CommonName}\")";
+                _hint =
+                    $" (possibly because of \"{refusal}\" while trying to verify candidate authority certificate \"{issuer.CommonName}\")";
             return false;
         }
 
@@ -84,10 +91,14 @@ internal sealed class ChainSearch(TrustedCertificates trusted, IEnumerable<Certi
     /// <summary>Checks the whole chain, from the certificate to a trusted one.</summary>
     private bool IsAllowed()
     {
-        var refusal = !PolicyRules.Allow(_chain) ? "x509: no valid chains built: all candidate chains have invalid policies"
-            : !_chain.TrueForAll(certificate => certificate.Usages.Count == 0 || certificate.Usages.Any(allowed => allowed == usage || allowed == AnyUsage))
+        var refusal =
+            !PolicyRules.Allow(_chain) ? "x509: no valid chains built: all candidate chains have invalid policies"
+            : !_chain.TrueForAll(certificate =>
+                certificate.Usages.Count == 0
+                || certificate.Usages.Any(allowed => allowed == usage || allowed == AnyUsage)
+            )
                 ? "x509: certificate specifies an incompatible key usage"
-                : ForbiddenName();
+            : ForbiddenName();
         _refusal = refusal;
         return refusal is null;
     }
@@ -110,8 +121,10 @@ internal sealed class ChainSearch(TrustedCertificates trusted, IEnumerable<Certi
 
     /// <summary>Detects loops of CAs that sign each other, also if they have new certificates for the same name and key.</summary>
     private static bool IsSame(CertificateFacts one, CertificateFacts other) =>
-        one.Subject.Span.SequenceEqual(other.Subject.Span) && one.Key.Encoded.Span.SequenceEqual(other.Key.Encoded.Span)
+        one.Subject.Span.SequenceEqual(other.Subject.Span)
+        && one.Key.Encoded.Span.SequenceEqual(other.Key.Encoded.Span)
         && one.EncodedNames.Span.SequenceEqual(other.EncodedNames.Span);
 
-    private static string Time(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", System.Globalization.CultureInfo.InvariantCulture);
+    private static string Time(DateTimeOffset time) =>
+        time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", System.Globalization.CultureInfo.InvariantCulture);
 }

@@ -48,23 +48,32 @@ internal static class DistinguishedName
         };
     }
 
-    private static string Utf8(ReadOnlySpan<byte> bytes) => System.Text.Unicode.Utf8.IsValid(bytes)
-        ? Encoding.UTF8.GetString(bytes)
-        : throw new AsnContentException("a value in the name is not valid UTF-8");
+    private static string Utf8(ReadOnlySpan<byte> bytes) =>
+        System.Text.Unicode.Utf8.IsValid(bytes)
+            ? Encoding.UTF8.GetString(bytes)
+            : throw new AsnContentException("a value in the name is not valid UTF-8");
 
     private static string Ascii(ReadOnlySpan<byte> bytes, Func<char, bool> isAllowed)
     {
         var text = Encoding.Latin1.GetString(bytes);
-        return text.All(isAllowed) ? text : throw new AsnContentException("a value in the name has a character that its type does not allow");
+        return text.All(isAllowed)
+            ? text
+            : throw new AsnContentException("a value in the name has a character that its type does not allow");
     }
 
     // Also allows '*' and '&', which are invalid in this type but common.
-    private static bool IsPrintable(char letter) => char.IsAsciiLetterOrDigit(letter) || " '()+,-./:=?*&".Contains(letter, StringComparison.Ordinal);
+    private static bool IsPrintable(char letter) =>
+        char.IsAsciiLetterOrDigit(letter) || " '()+,-./:=?*&".Contains(letter, StringComparison.Ordinal);
 
     private static string TwoByteLetters(ReadOnlySpan<byte> bytes)
     {
         var text = Encoding.BigEndianUnicode.GetString(bytes);
-        if (bytes.Length % 2 != 0 || text.Any(static letter => char.IsSurrogate(letter) || letter is '\uFFFE' or '\uFFFF' or (>= '\uFDD0' and <= '\uFDEF')))
+        if (
+            bytes.Length % 2 != 0
+            || text.Any(static letter =>
+                char.IsSurrogate(letter) || letter is '\uFFFE' or '\uFFFF' or (>= '\uFDD0' and <= '\uFDEF')
+            )
+        )
             throw new AsnContentException("a value in the name ends within a character");
         return text.EndsWith('\0') ? text[..^1] : text;
     }

@@ -16,20 +16,31 @@ internal static class Ed25519Context
     private const string EllipticCurve = "1.2.840.10045.2.1";
 
     /// <exception cref="InvalidDataException">This platform does not support Ed25519 keys.</exception>
-    public static SslStreamCertificateContext Create(X509Certificate2 own, X509Certificate2Collection chain, string keyFile, SslCertificateTrust? accepted)
+    public static SslStreamCertificateContext Create(
+        X509Certificate2 own,
+        X509Certificate2Collection chain,
+        string keyFile,
+        SslCertificateTrust? accepted
+    )
     {
         if (!OperatingSystem.IsLinux())
             throw new InvalidDataException("Ed25519 keys work on Linux only: use an RSA or ECDSA key");
         try
         {
             var key = Open(keyFile);
-            var context = SslStreamCertificateContext.Create(new Disguised(WithStandIn(own)), chain, offline: true, accepted);
+            var context = SslStreamCertificateContext.Create(
+                new Disguised(WithStandIn(own)),
+                chain,
+                offline: true,
+                accepted
+            );
             ref var taken = ref KeyOf(context);
             taken.Dispose();
             taken = key;
             return context;
         }
-        catch (Exception unable) when (unable is MissingFieldException or PlatformNotSupportedException or CryptographicException)
+        catch (Exception unable)
+            when (unable is MissingFieldException or PlatformNotSupportedException or CryptographicException)
         {
             throw new InvalidDataException($"cannot load the Ed25519 key: {unable.Message}", unable);
         }
@@ -37,7 +48,8 @@ internal static class Ed25519Context
 
 #if NET9_0_OR_GREATER
     [System.Runtime.Versioning.SupportedOSPlatform("linux")]
-    private static SafeEvpPKeyHandle Open(string keyFile) => SafeEvpPKeyHandle.OpenKeyFromProvider("default", "file:" + Path.GetFullPath(keyFile));
+    private static SafeEvpPKeyHandle Open(string keyFile) =>
+        SafeEvpPKeyHandle.OpenKeyFromProvider("default", "file:" + Path.GetFullPath(keyFile));
 #else
     private static SafeEvpPKeyHandle Open(string keyFile) =>
         throw new PlatformNotSupportedException($"{keyFile} needs .NET 10; on .NET 8, use an RSA or ECDSA key");

@@ -9,11 +9,12 @@ namespace KvStore.Grpc;
 public static class HandshakePolicy
 {
     /// <summary>Creates a new policy for each handshake, because .NET adds the received certificates to it.</summary>
-    public static X509ChainPolicy Create() => new()
-    {
-        DisableCertificateDownloads = true,
-        RevocationMode = X509RevocationMode.NoCheck,
-        // Trust no root. Otherwise .NET would read the system's store and copy every root for each handshake.
-        TrustMode = X509ChainTrustMode.CustomRootTrust,
-    };
+    public static X509ChainPolicy Create() =>
+        new()
+        {
+            DisableCertificateDownloads = true,
+            RevocationMode = X509RevocationMode.NoCheck,
+            // Trust no root. Otherwise .NET would read the system's store and copy every root for each handshake.
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+        };
 }

@@ -15,7 +15,11 @@ internal static class HandshakeRehearsal
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(10);
 
     // Each side continues on the caller's thread when the other one writes, because during a reload all threads of the pool may be blocked.
-    private static readonly PipeOptions _inline = new(readerScheduler: PipeScheduler.Inline, writerScheduler: PipeScheduler.Inline, useSynchronizationContext: false);
+    private static readonly PipeOptions _inline = new(
+        readerScheduler: PipeScheduler.Inline,
+        writerScheduler: PipeScheduler.Inline,
+        useSynchronizationContext: false
+    );
 
     /// <exception cref="InvalidDataException">TLS does not work with this certificate and key.</exception>
     public static void Run(SslStreamCertificateContext own)
@@ -24,13 +28,19 @@ internal static class HandshakeRehearsal
         using var limit = new CancellationTokenSource(_limit);
         using var server = new SslStream(new TransportStream(new Ends(toServer.Reader, toClient.Writer)));
         using var client = new SslStream(new TransportStream(new Ends(toClient.Reader, toServer.Writer)));
-        var accepted = server.AuthenticateAsServerAsync(new SslServerAuthenticationOptions { ServerCertificateContext = own, AllowTlsResume = false }, limit.Token);
+        var accepted = server.AuthenticateAsServerAsync(
+            new SslServerAuthenticationOptions { ServerCertificateContext = own, AllowTlsResume = false },
+            limit.Token
+        );
         var connected = client.AuthenticateAsClientAsync(
             new SslClientAuthenticationOptions
             {
-                CertificateChainPolicy = HandshakePolicy.Create(), RemoteCertificateValidationCallback = (_, shown, _, _) => own.TargetCertificate.Equals(shown), AllowTlsResume = false,
+                CertificateChainPolicy = HandshakePolicy.Create(),
+                RemoteCertificateValidationCallback = (_, shown, _, _) => own.TargetCertificate.Equals(shown),
+                AllowTlsResume = false,
             },
-            limit.Token);
+            limit.Token
+        );
         try
         {
             accepted.GetAwaiter().GetResult();
@@ -39,16 +49,27 @@ internal static class HandshakeRehearsal
         {
             // Neither side has refused anything. The machine is too busy to tell.
         }
-        catch (Exception refused) when (refused is AuthenticationException or IOException or CryptographicException or OperationCanceledException)
+        catch (Exception refused)
+            when (refused
+                    is AuthenticationException
+                        or IOException
+                        or CryptographicException
+                        or OperationCanceledException
+            )
         {
-            throw new InvalidDataException($"tls: OpenSSL refuses this certificate or its key: {Explain(refused.GetBaseException())}", refused);
+            throw new InvalidDataException(
+                $"tls: OpenSSL refuses this certificate or its key: {Explain(refused.GetBaseException())}",
+                refused
+            );
         }
     }
 
     // OpenSSL's message is only "ee key too small" or "ca md too weak".
-    private static string Explain(Exception cause) => OpenSslErrors.IsTooWeak(cause)
-        ? cause.Message.TrimEnd('.') + "; make a new certificate with a key of at least 2048 bits (RSA) and a SHA-256 signature"
-        : cause.Message;
+    private static string Explain(Exception cause) =>
+        OpenSslErrors.IsTooWeak(cause)
+            ? cause.Message.TrimEnd('.')
+                + "; make a new certificate with a key of at least 2048 bits (RSA) and a SHA-256 signature"
+            : cause.Message;
 
     private sealed record Ends(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }

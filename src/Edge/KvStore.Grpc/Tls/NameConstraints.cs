@@ -35,7 +35,9 @@ internal sealed class NameConstraints
         if (lists.HasData && lists.PeekTag() == _excludedTag)
             constraints._excluded.Read(lists.ReadSequence(_excludedTag));
         lists.ThrowIfNotEmpty();
-        return constraints._permitted.IsEmpty && constraints._excluded.IsEmpty ? throw new AsnContentException("the name constraints are empty") : constraints;
+        return constraints._permitted.IsEmpty && constraints._excluded.IsEmpty
+            ? throw new AsnContentException("the name constraints are empty")
+            : constraints;
     }
 
     /// <summary>Null if a certificate below this CA may have these names, else the reason.</summary>
@@ -44,14 +46,40 @@ internal sealed class NameConstraints
         var count = names.Hosts.Count + names.Addresses.Count + names.Mailboxes.Count + names.Uris.Count;
         if ((long)count * (_permitted.Count + _excluded.Count) > ComparisonsMax)
             return "too many names and constraints";
-        return Refusal("IP address", names.Addresses, static (address, trees) => trees.Addresses.Exists(range => range.Covers(address)), static trees => trees.Addresses.Count)
-            ?? Refusal("DNS name", names.Hosts, static (host, trees) => IsDomain(host) ? trees.CoversHost(host) : null, static trees => trees.Hosts.Count)
-            ?? Refusal("URI", names.Uris, static (uri, trees) => HostOf(uri) is { } host ? trees.UriHosts.Exists(rule => CoversDomain(rule, host)) : null, static trees => trees.UriHosts.Count)
-            ?? Refusal("email address", names.Mailboxes, static (mailbox, trees) => trees.CoversMailbox(mailbox), static trees => trees.Mailboxes.Count);
+        return Refusal(
+            "IP address",
+            names.Addresses,
+            static (address, trees) => trees.Addresses.Exists(range => range.Covers(address)),
+            static trees => trees.Addresses.Count
+        )
+            ?? Refusal(
+                "DNS name",
+                names.Hosts,
+                static (host, trees) => IsDomain(host) ? trees.CoversHost(host) : null,
+                static trees => trees.Hosts.Count
+            )
+            ?? Refusal(
+                "URI",
+                names.Uris,
+                static (uri, trees) =>
+                    HostOf(uri) is { } host ? trees.UriHosts.Exists(rule => CoversDomain(rule, host)) : null,
+                static trees => trees.UriHosts.Count
+            )
+            ?? Refusal(
+                "email address",
+                names.Mailboxes,
+                static (mailbox, trees) => trees.CoversMailbox(mailbox),
+                static trees => trees.Mailboxes.Count
+            );
     }
 
     /// <summary>Checks names of one kind. If <paramref name="covers"/> returns null, the name cannot be compared and is refused.</summary>
-    private string? Refusal<T>(string kind, IReadOnlyList<T> names, Func<T, Subtrees, bool?> covers, Func<Subtrees, int> rules)
+    private string? Refusal<T>(
+        string kind,
+        IReadOnlyList<T> names,
+        Func<T, Subtrees, bool?> covers,
+        Func<Subtrees, int> rules
+    )
     {
         foreach (var name in names)
         {
@@ -68,12 +96,20 @@ internal sealed class NameConstraints
 
     /// <summary>Whether the text consists of labels of visible characters with single dots between them. An empty text is also a domain.</summary>
     private static bool IsDomain(string domain) =>
-        domain.Length == 0 || (domain.All(static letter => letter is > ' ' and < (char)127) && !domain.Split('.').Contains(""));
+        domain.Length == 0
+        || (domain.All(static letter => letter is > ' ' and < (char)127) && !domain.Split('.').Contains(""));
 
     /// <summary>Matches the domain itself and its subdomains. A rule that begins with a dot matches only subdomains.</summary>
     private static bool CoversDomain(string rule, string domain) =>
-        rule.Length == 0 || (domain.EndsWith(rule, StringComparison.OrdinalIgnoreCase)
-            && (rule[0] == '.' ? domain.Length > rule.Length : domain.Length == rule.Length || domain[^(rule.Length + 1)] == '.'));
+        rule.Length == 0
+        || (
+            domain.EndsWith(rule, StringComparison.OrdinalIgnoreCase)
+            && (
+                rule[0] == '.'
+                    ? domain.Length > rule.Length
+                    : domain.Length == rule.Length || domain[^(rule.Length + 1)] == '.'
+            )
+        );
 
     /// <summary>The host of a URI. Null if it has none or has an address instead, because constraints for domains do not apply to these.</summary>
     private static string? HostOf(string uri)
@@ -87,7 +123,9 @@ internal sealed class NameConstraints
         authority = authority[(authority.LastIndexOf('@') + 1)..];
         var colon = authority.IndexOf(':', StringComparison.Ordinal);
         var host = colon < 0 ? authority : authority[..colon];
-        return host.Length == 0 || host[0] == '[' || AlternativeNames.TryReadAddress(host, out _) || !IsDomain(host) ? null : host;
+        return host.Length == 0 || host[0] == '[' || AlternativeNames.TryReadAddress(host, out _) || !IsDomain(host)
+            ? null
+            : host;
     }
 
     private readonly record struct AddressRange(byte[] Address, byte[] Mask)
@@ -138,7 +176,8 @@ internal sealed class NameConstraints
             }
         }
 
-        public bool CoversHost(string host) => Hosts.Exists(rule => CoversDomain(rule, host) || IsUnderWildcard(rule, host));
+        public bool CoversHost(string host) =>
+            Hosts.Exists(rule => CoversDomain(rule, host) || IsUnderWildcard(rule, host));
 
         public bool? CoversMailbox(string mailbox)
         {
@@ -147,15 +186,21 @@ internal sealed class NameConstraints
             if (at <= 0 || mailbox.AsSpan(0, at).IndexOfAny("\"\\@ ") >= 0 || !IsDomain(mailbox[(at + 1)..]))
                 return null;
             var host = mailbox[(at + 1)..];
-            return Mailboxes.Exists(rule => rule.Contains('@', StringComparison.Ordinal)
-                ? rule[..rule.LastIndexOf('@')] == mailbox[..at] && rule[(rule.LastIndexOf('@') + 1)..].Equals(host, StringComparison.OrdinalIgnoreCase)
-                : CoversDomain(rule, host) && (rule.Length == 0 || rule[0] == '.' || rule.Length == host.Length));
+            return Mailboxes.Exists(rule =>
+                rule.Contains('@', StringComparison.Ordinal)
+                    ? rule[..rule.LastIndexOf('@')] == mailbox[..at]
+                        && rule[(rule.LastIndexOf('@') + 1)..].Equals(host, StringComparison.OrdinalIgnoreCase)
+                    : CoversDomain(rule, host) && (rule.Length == 0 || rule[0] == '.' || rule.Length == host.Length)
+            );
         }
 
         // "*.example.com" also covers "secret.example.com". If that name is excluded, the wildcard is excluded, too.
         private bool IsUnderWildcard(string rule, string host) =>
-            isExcluded && host.StartsWith('*') && rule.IndexOf('.', StringComparison.Ordinal) is >= 0 and var dot
-            && host.IndexOf('.', StringComparison.Ordinal) is >= 0 and var rest && rule.AsSpan(dot).Equals(host.AsSpan(rest), StringComparison.OrdinalIgnoreCase);
+            isExcluded
+            && host.StartsWith('*')
+            && rule.IndexOf('.', StringComparison.Ordinal) is >= 0 and var dot
+            && host.IndexOf('.', StringComparison.Ordinal) is >= 0 and var rest
+            && rule.AsSpan(dot).Equals(host.AsSpan(rest), StringComparison.OrdinalIgnoreCase);
 
         private void Add(Asn1Tag tag, ReadOnlySpan<byte> bytes)
         {
@@ -167,10 +212,18 @@ internal sealed class NameConstraints
                     Hosts.Add(Domain(bytes));
                     break;
                 case UriTag:
-                    UriHosts.Add(Domain(bytes) is var host && !AlternativeNames.TryReadAddress(host, out _) ? host : throw new AsnContentException("a URI constraint contains an address"));
+                    UriHosts.Add(
+                        Domain(bytes) is var host && !AlternativeNames.TryReadAddress(host, out _)
+                            ? host
+                            : throw new AsnContentException("a URI constraint contains an address")
+                    );
                     break;
                 case MailTag:
-                    Mailboxes.Add(AlternativeNames.Text(bytes) is var mailbox && mailbox.Contains('@', StringComparison.Ordinal) ? mailbox : Domain(bytes));
+                    Mailboxes.Add(
+                        AlternativeNames.Text(bytes) is var mailbox && mailbox.Contains('@', StringComparison.Ordinal)
+                            ? mailbox
+                            : Domain(bytes)
+                    );
                     break;
                 case AddressTag:
                     Addresses.Add(Range(bytes));
@@ -181,9 +234,10 @@ internal sealed class NameConstraints
             }
         }
 
-        private static string Domain(ReadOnlySpan<byte> bytes) => AlternativeNames.Text(bytes) is var rule && IsDomain(rule.StartsWith('.') ? rule[1..] : rule)
-            ? rule
-            : throw new AsnContentException("a constraint is not a valid domain");
+        private static string Domain(ReadOnlySpan<byte> bytes) =>
+            AlternativeNames.Text(bytes) is var rule && IsDomain(rule.StartsWith('.') ? rule[1..] : rule)
+                ? rule
+                : throw new AsnContentException("a constraint is not a valid domain");
 
         private static AddressRange Range(ReadOnlySpan<byte> bytes)
         {

@@ -13,17 +13,18 @@ internal static class OpenSslErrors
     public static bool IsAlert(Exception failure) => Reason(failure) is >= FirstAlert and <= FirstAlert + byte.MaxValue;
 
     /// <summary>The name of an alert that refuses our certificate (RFC 8446, section 6.2); null for any other failure.</summary>
-    public static string? CertificateAlert(Exception failure) => (Reason(failure) - FirstAlert) switch
-    {
-        42 => "bad certificate",
-        43 => "unsupported certificate",
-        44 => "certificate revoked",
-        45 => "certificate expired",
-        46 => "certificate unknown",
-        48 => "unknown ca",
-        116 => "certificate required",
-        _ => null,
-    };
+    public static string? CertificateAlert(Exception failure) =>
+        (Reason(failure) - FirstAlert) switch
+        {
+            42 => "bad certificate",
+            43 => "unsupported certificate",
+            44 => "certificate revoked",
+            45 => "certificate expired",
+            46 => "certificate unknown",
+            48 => "unknown ca",
+            116 => "certificate required",
+            _ => null,
+        };
 
     /// <summary>SSL_R_CA_KEY_TOO_SMALL, SSL_R_CA_MD_TOO_WEAK or SSL_R_EE_KEY_TOO_SMALL: below the system's security level.</summary>
     public static bool IsTooWeak(Exception failure) => Reason(failure) is 397 or 398 or 399;

@@ -32,8 +32,13 @@ public static class PemCertificates
     private static X509Certificate2 Load(byte[] der)
     {
         // `-trustout` can add settings that restrict the uses of a certificate. Ignoring them could admit clients that OpenSSL refuses.
-        if (!AsnDecoder.TryReadEncodedValue(der, AsnEncodingRules.BER, out _, out _, out _, out var read) || read != der.Length)
-            throw new CryptographicException("x509: trailing data: remove OpenSSL's trust settings with `openssl x509 -in FILE -out NEW`");
+        if (
+            !AsnDecoder.TryReadEncodedValue(der, AsnEncodingRules.BER, out _, out _, out _, out var read)
+            || read != der.Length
+        )
+            throw new CryptographicException(
+                "x509: trailing data: remove OpenSSL's trust settings with `openssl x509 -in FILE -out NEW`"
+            );
         return X509CertificateLoader.LoadCertificate(der);
     }
 }

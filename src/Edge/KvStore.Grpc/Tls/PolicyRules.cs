@@ -66,7 +66,10 @@ internal sealed class PolicyRules
         {
             var rules = chain[i].Policies;
             var isSelfIssued = chain[i].IsSelfIssued;
-            valid = rules._policies.Count == 0 ? null : valid is null ? null : rules.Next(valid, anyIn > 0 || (i > 0 && isSelfIssued));
+            valid =
+                rules._policies.Count == 0 ? null
+                : valid is null ? null
+                : rules.Next(valid, anyIn > 0 || (i > 0 && isSelfIssued));
             if (explicitIn == 0 && valid is null)
                 return false;
             if (i == 0)
@@ -123,7 +126,8 @@ internal sealed class PolicyRules
         return true;
     }
 
-    private static long ReadCount(AsnReader reader, Asn1Tag tag) => reader.TryReadInt64(out var count, tag) && count >= 0
-        ? count
-        : throw new AsnContentException("a number of certificates is invalid");
+    private static long ReadCount(AsnReader reader, Asn1Tag tag) =>
+        reader.TryReadInt64(out var count, tag) && count >= 0
+            ? count
+            : throw new AsnContentException("a number of certificates is invalid");
 }

@@ -17,7 +17,8 @@ public sealed class RevocationList
 
     public int Count => _serials.Count;
 
-    public bool Contains(ReadOnlySpan<byte> serialBigEndian) => _serials.Contains(new BigInteger(serialBigEndian, isUnsigned: false, isBigEndian: true));
+    public bool Contains(ReadOnlySpan<byte> serialBigEndian) =>
+        _serials.Contains(new BigInteger(serialBigEndian, isUnsigned: false, isBigEndian: true));
 
     /// <summary>
     /// Reads DER, or PEM with one or more lists. Throws <see cref="InvalidDataException"/> for any other file. An empty or damaged file
@@ -41,7 +42,8 @@ public sealed class RevocationList
         return list;
     }
 
-    internal string? Refusal(ReadOnlySpan<byte> serialBigEndian) => Contains(serialBigEndian) ? $"certificate serial {Convert.ToHexString(serialBigEndian)} is revoked" : null;
+    internal string? Refusal(ReadOnlySpan<byte> serialBigEndian) =>
+        Contains(serialBigEndian) ? $"certificate serial {Convert.ToHexString(serialBigEndian)} is revoked" : null;
 
     private void AddPem(ReadOnlySpan<char> text)
     {
@@ -83,7 +85,8 @@ public sealed class RevocationList
             _serials.Add(entries.ReadSequence().ReadInteger());
     }
 
-    private static bool IsTime(Asn1Tag tag) => tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
+    private static bool IsTime(Asn1Tag tag) =>
+        tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
 
     private static void SkipTime(AsnReader reader)
     {

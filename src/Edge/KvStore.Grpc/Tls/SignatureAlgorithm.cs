@@ -7,7 +7,12 @@ namespace KvStore.Grpc;
 /// The algorithm of a certificate's signature (RFC 5280, section 4.1.1.2): the kinds that Go verifies, and the names of those that Go calls
 /// insecure.
 /// </summary>
-internal readonly record struct SignatureAlgorithm(CertificateKeyKind Kind, HashAlgorithmName Hash, bool IsPss = false, string? Insecure = null)
+internal readonly record struct SignatureAlgorithm(
+    CertificateKeyKind Kind,
+    HashAlgorithmName Hash,
+    bool IsPss = false,
+    string? Insecure = null
+)
 {
     private const string PssOid = "1.2.840.113549.1.1.10";
     private const string MaskOid = "1.2.840.113549.1.1.8";
@@ -54,7 +59,8 @@ internal readonly record struct SignatureAlgorithm(CertificateKeyKind Kind, Hash
         var mask = parameters.ReadSequence(_maskTag).ReadSequence();
         if (mask.ReadObjectIdentifier() != MaskOid || ReadHash(mask.ReadSequence()) != hash)
             return default;
-        var isSound = parameters.ReadSequence(_saltTag).TryReadInt32(out var salt) && salt == hash.Bytes && !parameters.HasData;
+        var isSound =
+            parameters.ReadSequence(_saltTag).TryReadInt32(out var salt) && salt == hash.Bytes && !parameters.HasData;
         return isSound ? new(CertificateKeyKind.Rsa, hash.Name, IsPss: true) : default;
     }
 

@@ -9,13 +9,21 @@ namespace KvStore.Grpc;
 /// </summary>
 internal static class SystemTrust
 {
-    private static bool IsDecidedByPlatform => OperatingSystem.IsWindows() || OperatingSystem.IsMacOS() || OperatingSystem.IsIOS() || OperatingSystem.IsAndroid();
+    private static bool IsDecidedByPlatform =>
+        OperatingSystem.IsWindows()
+        || OperatingSystem.IsMacOS()
+        || OperatingSystem.IsIOS()
+        || OperatingSystem.IsAndroid();
 
     /// <summary>Null if the system itself checks certificates. .NET caches the files and notices when they change.</summary>
-    public static TrustedCertificates? Load() => IsDecidedByPlatform ? null : new TrustedCertificates(
-    [
-        .. Read(StoreName.Root, StoreLocation.LocalMachine), .. Read(StoreName.CertificateAuthority, StoreLocation.LocalMachine), .. Read(StoreName.Root, StoreLocation.CurrentUser),
-    ]);
+    public static TrustedCertificates? Load() =>
+        IsDecidedByPlatform
+            ? null
+            : new TrustedCertificates([
+                .. Read(StoreName.Root, StoreLocation.LocalMachine),
+                .. Read(StoreName.CertificateAuthority, StoreLocation.LocalMachine),
+                .. Read(StoreName.Root, StoreLocation.CurrentUser),
+            ]);
 
     public static string? Refusal(X509Certificate2 leaf, X509Chain? sent, string usage)
     {
@@ -25,7 +33,9 @@ internal static class SystemTrust
         chain.ChainPolicy.ApplicationPolicy.Add(new Oid(usage));
         if (sent is not null)
             chain.ChainPolicy.ExtraStore.AddRange(sent.ChainPolicy.ExtraStore);
-        return chain.Build(leaf) ? null : "x509: " + string.Join("; ", chain.ChainStatus.Select(status => status.Status.ToString()).Distinct());
+        return chain.Build(leaf)
+            ? null
+            : "x509: " + string.Join("; ", chain.ChainStatus.Select(status => status.Status.ToString()).Distinct());
     }
 
     private static List<CertificateFacts> Read(StoreName name, StoreLocation location)

@@ -18,7 +18,10 @@ public sealed class TlsMaterialSource
     /// <summary>Longer, because a list may be large, and without it all certificates are refused.</summary>
     private static readonly TimeSpan ListTimeMax = TimeSpan.FromSeconds(3);
 
-    private static readonly BackgroundRead<TlsMaterial> SystemAuthorities = new(static _ => new() { Trusted = SystemTrust.Load() }, CertificatesTimeMax);
+    private static readonly BackgroundRead<TlsMaterial> SystemAuthorities = new(
+        static _ => new() { Trusted = SystemTrust.Load() },
+        CertificatesTimeMax
+    );
 
     private readonly TlsFiles _files;
     private readonly Action<Exception>? _onUnreadable;
@@ -34,19 +37,27 @@ public sealed class TlsMaterialSource
     /// <param name="files">The paths of the files.</param>
     /// <param name="onUnreadable">Called once for each change that cannot be used, and when the files begin to hang.</param>
     /// <param name="onReplaced">Called when new certificates are in use, but not for the first ones.</param>
-    public TlsMaterialSource(TlsFiles files, Action<Exception>? onUnreadable = null, Action<TlsMaterial>? onReplaced = null)
+    public TlsMaterialSource(
+        TlsFiles files,
+        Action<Exception>? onUnreadable = null,
+        Action<TlsMaterial>? onReplaced = null
+    )
     {
         _files = files;
         _onUnreadable = onUnreadable;
         _onReplaced = onReplaced;
         _certificates = new(ReadCertificates, CertificatesTimeMax)
         {
-            OnHanging = () => onUnreadable?.Invoke(new IOException($"reading {string.Join(", ", CertificatePaths.Distinct())} hangs")),
+            OnHanging = () =>
+                onUnreadable?.Invoke(
+                    new IOException($"reading {string.Join(", ", CertificatePaths.Distinct())} hangs")
+                ),
         };
         _revocations = new(ReadRevocations, ListTimeMax);
     }
 
-    private IEnumerable<string> CertificatePaths => new[] { _files.CertificateFile, _files.KeyFile, _files.CaFile }.OfType<string>();
+    private IEnumerable<string> CertificatePaths =>
+        new[] { _files.CertificateFile, _files.KeyFile, _files.CaFile }.OfType<string>();
 
     /// <summary>Adds the system's CAs, whose files may hang too, unless there are CAs of our own.</summary>
     public static async ValueTask<TlsMaterial> WithTrustAsync(TlsMaterial material, CancellationToken cancellationToken)
@@ -81,7 +92,13 @@ public sealed class TlsMaterialSource
 
         var material = haveAnswered ? InUse() : InUse() with { MayBeOutdated = true };
         // Never keep the old revocation list, because it would admit certificates that were revoked since.
-        return hasList ? material : material with { Revoked = null, RevocationFailure = ListFailure("reading it hangs") };
+        return hasList
+            ? material
+            : material with
+            {
+                Revoked = null,
+                RevocationFailure = ListFailure("reading it hangs"),
+            };
     }
 
     /// <summary>Joins the last results, and reports a change once, not once per handshake.</summary>
@@ -95,7 +112,11 @@ public sealed class TlsMaterialSource
             var areNew = !ReferenceEquals(before?.Certificates, certificates);
             if (!areNew && ReferenceEquals(before!.Value.Revocations, revocations))
                 return before.Value.Material;
-            material = certificates.Material with { Revoked = revocations.List, RevocationFailure = revocations.Failure };
+            material = certificates.Material with
+            {
+                Revoked = revocations.List,
+                RevocationFailure = revocations.Failure,
+            };
             _inUse = (certificates, revocations, material);
             if (before is null || (!areNew && before.Value.Revocations.Stamp == revocations.Stamp))
                 return material;
@@ -118,8 +139,15 @@ public sealed class TlsMaterialSource
         {
             return new Certificates(stamps, Load(), Failure: null);
         }
-        catch (Exception unreadable) when (before is not null && unreadable
-            is IOException or UnauthorizedAccessException or CryptographicException or InvalidDataException or ArgumentException)
+        catch (Exception unreadable)
+            when (before is not null
+                && unreadable
+                    is IOException
+                        or UnauthorizedAccessException
+                        or CryptographicException
+                        or InvalidDataException
+                        or ArgumentException
+            )
         {
             return new Certificates(stamps, before.Material, unreadable);
         }
@@ -130,7 +158,12 @@ public sealed class TlsMaterialSource
     {
         try
         {
-            using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+            using var file = File.OpenHandle(
+                path,
+                FileMode.Open,
+                FileAccess.Read,
+                FileShare.ReadWrite | FileShare.Delete
+            );
             return (File.GetLastWriteTimeUtc(file), RandomAccess.GetLength(file));
         }
         catch (Exception away) when (away is IOException or UnauthorizedAccessException or NotSupportedException)
@@ -153,7 +186,11 @@ public sealed class TlsMaterialSource
 
         if (_files.CertificateFile is { } certificateFile)
         {
-            var own = CertificatePair.Load(certificateFile, _files.KeyFile ?? certificateFile, AcceptedNames.Of(material.Authorities));
+            var own = CertificatePair.Load(
+                certificateFile,
+                _files.KeyFile ?? certificateFile,
+                AcceptedNames.Of(material.Authorities)
+            );
             material = material with { Certificate = own.TargetCertificate, OwnContext = own };
         }
 
@@ -169,11 +206,22 @@ public sealed class TlsMaterialSource
             return before;
         try
         {
-            return new Revocations(stamp, RevocationList.Parse(File.ReadAllBytes(crlFile)), Failure: null, IsUnread: false);
+            return new Revocations(
+                stamp,
+                RevocationList.Parse(File.ReadAllBytes(crlFile)),
+                Failure: null,
+                IsUnread: false
+            );
         }
-        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException or InvalidDataException)
+        catch (Exception unreadable)
+            when (unreadable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            return new Revocations(stamp, List: null, ListFailure(unreadable.Message), IsUnread: unreadable is not InvalidDataException);
+            return new Revocations(
+                stamp,
+                List: null,
+                ListFailure(unreadable.Message),
+                IsUnread: unreadable is not InvalidDataException
+            );
         }
     }
 

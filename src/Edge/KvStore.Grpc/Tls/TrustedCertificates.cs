@@ -14,25 +14,34 @@ internal sealed class TrustedCertificates
     public TrustedCertificates(IEnumerable<CertificateFacts> certificates)
     {
         foreach (var certificate in certificates)
-            (CollectionsMarshal.GetValueRefOrAddDefault(_bySubject, NameKey(certificate.Subject), out _) ??= []).Add(certificate);
+            (CollectionsMarshal.GetValueRefOrAddDefault(_bySubject, NameKey(certificate.Subject), out _) ??= []).Add(
+                certificate
+            );
     }
 
     /// <exception cref="InvalidDataException">One of them is not a certificate that Go can parse.</exception>
     public static TrustedCertificates Of(X509Certificate2Collection certificates) =>
         new(certificates.Select(static certificate => CertificateFacts.Read(certificate.RawDataMemory)));
 
-    public bool Contains(CertificateFacts certificate) => Find(certificate.Subject).Exists(known => known.Raw.Span.SequenceEqual(certificate.Raw.Span));
+    public bool Contains(CertificateFacts certificate) =>
+        Find(certificate.Subject).Exists(known => known.Raw.Span.SequenceEqual(certificate.Raw.Span));
 
     /// <summary>Certificates with the issuer's name. Those with the key that the certificate names come first.</summary>
     public IEnumerable<CertificateFacts> PossibleIssuers(CertificateFacts certificate)
     {
         var namesakes = Find(certificate.Issuer);
-        return namesakes.Count < 2 ? namesakes : namesakes.OrderBy(issuer => KeyDistance(certificate.AuthorityKeyId.Span, issuer.SubjectKeyId.Span));
+        return namesakes.Count < 2
+            ? namesakes
+            : namesakes.OrderBy(issuer => KeyDistance(certificate.AuthorityKeyId.Span, issuer.SubjectKeyId.Span));
     }
 
-    private static int KeyDistance(ReadOnlySpan<byte> named, ReadOnlySpan<byte> key) => named.IsEmpty || key.IsEmpty ? 1 : named.SequenceEqual(key) ? 0 : 2;
+    private static int KeyDistance(ReadOnlySpan<byte> named, ReadOnlySpan<byte> key) =>
+        named.IsEmpty || key.IsEmpty ? 1
+        : named.SequenceEqual(key) ? 0
+        : 2;
 
-    private List<CertificateFacts> Find(ReadOnlyMemory<byte> name) => _bySubject.TryGetValue(NameKey(name), out var found) ? found : [];
+    private List<CertificateFacts> Find(ReadOnlyMemory<byte> name) =>
+        _bySubject.TryGetValue(NameKey(name), out var found) ? found : [];
 
     private static string NameKey(ReadOnlyMemory<byte> name) => Convert.ToHexString(name.Span);
 }

@@ -10,7 +10,9 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
 {
-    private readonly Dictionary<string, Channel<bool>> _requests = Enum.GetValues<PeerChannel>().Select(PeerHandshake.ChannelName).Append(CallBacks.ForCalls)
+    private readonly Dictionary<string, Channel<bool>> _requests = Enum.GetValues<PeerChannel>()
+        .Select(PeerHandshake.ChannelName)
+        .Append(CallBacks.ForCalls)
         .ToDictionary(static purpose => purpose, static _ => Channel.CreateBounded<bool>(1), StringComparer.Ordinal);
 
     /// <summary>An unknown purpose is ignored.</summary>
@@ -21,10 +23,18 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop, link.Options.Stopping);
         using var connection = link.OpenConnection();
-        await Task.WhenAll(_requests.Select(purpose => AnswerAsync(connection, purpose.Key, purpose.Value.Reader, ending.Token))).ConfigureAwait(false);
+        await Task.WhenAll(
+                _requests.Select(purpose => AnswerAsync(connection, purpose.Key, purpose.Value.Reader, ending.Token))
+            )
+            .ConfigureAwait(false);
     }
 
-    private async Task AnswerAsync(GrpcChannel connection, string purpose, ChannelReader<bool> requests, CancellationToken stop)
+    private async Task AnswerAsync(
+        GrpcChannel connection,
+        string purpose,
+        ChannelReader<bool> requests,
+        CancellationToken stop
+    )
     {
         await ArrivalAsync(requests, stop).ConfigureAwait(false);
         while (!stop.IsCancellationRequested && requests.TryRead(out _))
@@ -48,7 +58,9 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
             var headers = link.Headers(link.Options.Gate?.Introduce());
             headers.Add(PeerHandshake.CallBackHeader, purpose);
             var asked = new CallOptions { Headers = headers, Timeout = link.Options.ConnectTimeout };
-            await using var stream = await connection.UpgradeAsync(PeerMethods.StreamPath, PeerMethods.StreamProtocol, asked, ended).ConfigureAwait(false);
+            await using var stream = await connection
+                .UpgradeAsync(PeerMethods.StreamPath, PeerMethods.StreamProtocol, asked, ended)
+                .ConfigureAwait(false);
             await receiver.ReceiveCalledBackAsync(link.Member, purpose, stream, ended).ConfigureAwait(false);
         }
 #pragma warning disable CA1031 // After any failure the peer asks again, and this must still be there to answer. Our own streams report the reasons.

@@ -28,12 +28,16 @@ internal sealed class CallBacks(PeerTransportOptions options)
 
     /// <summary>The newest last. A stream that the peer has given up may be accepted after its successor, and must not end that one's line.</summary>
     private readonly ConcurrentDictionary<MemberId, ImmutableList<Line>> _lines = new();
-    private readonly ConcurrentDictionary<(MemberId Peer, string Purpose), TaskCompletionSource<CalledBackConnection>> _awaited = new();
+    private readonly ConcurrentDictionary<
+        (MemberId Peer, string Purpose),
+        TaskCompletionSource<CalledBackConnection>
+    > _awaited = new();
 
     /// <summary>False if the peer itself has refused us, as it would on any connection.</summary>
     public static bool MayHelpAfter(GrpcStatus failure) =>
         failure.Code is not (StatusCode.FailedPrecondition or StatusCode.PermissionDenied or StatusCode.InvalidArgument)
-        || PeerHandshake.IsFromOtherCluster(failure) || PeerHandshake.IsFromOtherMember(failure);
+        || PeerHandshake.IsFromOtherCluster(failure)
+        || PeerHandshake.IsFromOtherMember(failure);
 
     public bool CanAsk(MemberId peer) => _lines.GetValueOrDefault(peer) is [_, ..];
 
@@ -45,7 +49,9 @@ internal sealed class CallBacks(PeerTransportOptions options)
         try
         {
             await foreach (var purpose in line.Requests.Reader.ReadAllAsync(ended).ConfigureAwait(false))
-                await control.WriteAsync(PeerGoAway.Encode(new GrpcStatus(StatusCode.OK, purpose)), ended).ConfigureAwait(false);
+                await control
+                    .WriteAsync(PeerGoAway.Encode(new GrpcStatus(StatusCode.OK, purpose)), ended)
+                    .ConfigureAwait(false);
         }
         catch (Exception over) when (over is OperationCanceledException or IOException)
         {
@@ -61,7 +67,12 @@ internal sealed class CallBacks(PeerTransportOptions options)
     }
 
     /// <summary>A connection on which both members have accepted each other. Null if the peer makes none in time, or refuses us.</summary>
-    public async Task<CalledBackConnection?> RequestAsync(MemberId peer, string purpose, Metadata headers, CancellationToken stop)
+    public async Task<CalledBackConnection?> RequestAsync(
+        MemberId peer,
+        string purpose,
+        Metadata headers,
+        CancellationToken stop
+    )
     {
         if (_lines.GetValueOrDefault(peer) is not [.., var line])
             return null;
@@ -69,7 +80,9 @@ internal sealed class CallBacks(PeerTransportOptions options)
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, stop);
         var arrival = _awaited[(peer, purpose)] = new(TaskCreationOptions.RunContinuationsAsynchronously);
         line.Requests.Writer.TryWrite(purpose);
-        await ((Task)Task.WhenAny(arrival.Task, line.Ended.Task)).WaitAsync(ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await ((Task)Task.WhenAny(arrival.Task, line.Ended.Task))
+            .WaitAsync(ending.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _awaited.TryRemove(KeyValuePair.Create((peer, purpose), arrival));
         if (arrival.TrySetCanceled(CancellationToken.None))
             return null;
@@ -94,12 +107,20 @@ internal sealed class CallBacks(PeerTransportOptions options)
             await connection.Released.ConfigureAwait(false);
     }
 
-    private static async Task<bool> IsAcceptedAsync(Stream stream, Metadata headers, CancellationToken cancellationToken)
+    private static async Task<bool> IsAcceptedAsync(
+        Stream stream,
+        Metadata headers,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
             await stream.WriteAsync(CallFrames.Headers(headers), cancellationToken).ConfigureAwait(false);
-            return PeerGoAway.Decode(await PeerFrames.ReadOneAsync(stream, PeerGoAway.BytesMax, cancellationToken).ConfigureAwait(false)).IsOK;
+            return PeerGoAway
+                .Decode(
+                    await PeerFrames.ReadOneAsync(stream, PeerGoAway.BytesMax, cancellationToken).ConfigureAwait(false)
+                )
+                .IsOK;
         }
         catch (Exception failed) when (failed is OperationCanceledException or IOException or GrpcException)
         {

@@ -87,20 +87,27 @@ internal static class CallFrames
             return (BinaryPrimitives.ReadInt64BigEndian(frame), null, []);
         var length = frame.Length < RequestHeadBytes ? -1 : BinaryPrimitives.ReadInt32BigEndian(frame[NumberBytes..]);
         return length is >= 0 and <= HeadersBytesMax && length <= frame.Length - RequestHeadBytes
-            ? (BinaryPrimitives.ReadInt64BigEndian(frame), ReadHeaders(frame.Slice(RequestHeadBytes, length)), frame[(RequestHeadBytes + length)..].ToArray())
+            ? (
+                BinaryPrimitives.ReadInt64BigEndian(frame),
+                ReadHeaders(frame.Slice(RequestHeadBytes, length)),
+                frame[(RequestHeadBytes + length)..].ToArray()
+            )
             : throw Malformed();
     }
 
     public static byte[] Answer(long number, ReadOnlySpan<byte> body) => Answer(number, StatusCode.OK, body);
 
-    public static byte[] Refusal(long number, in GrpcStatus why) => Answer(number, why.Code, Encoding.UTF8.GetBytes(why.Message));
+    public static byte[] Refusal(long number, in GrpcStatus why) =>
+        Answer(number, why.Code, Encoding.UTF8.GetBytes(why.Message));
 
     public static (long Number, GrpcStatus Status, byte[] Body) ReadAnswer(ReadOnlySpan<byte> frame)
     {
         if (frame.Length < AnswerHeadBytes)
             throw Malformed();
         var number = BinaryPrimitives.ReadInt64BigEndian(frame);
-        return frame[NumberBytes] == (byte)StatusCode.OK ? (number, GrpcStatus.OK, frame[AnswerHeadBytes..].ToArray()) : (number, PeerGoAway.Decode(frame[NumberBytes..]), []);
+        return frame[NumberBytes] == (byte)StatusCode.OK
+            ? (number, GrpcStatus.OK, frame[AnswerHeadBytes..].ToArray())
+            : (number, PeerGoAway.Decode(frame[NumberBytes..]), []);
     }
 
     private static byte[] Answer(long number, StatusCode code, ReadOnlySpan<byte> body)
@@ -119,7 +126,8 @@ internal static class CallFrames
         return framed;
     }
 
-    private static byte[] TextOf(Metadata headers) => Encoding.Latin1.GetBytes(string.Concat(headers.Select(static header => $"{header.Key}:{header.Value}\n")));
+    private static byte[] TextOf(Metadata headers) =>
+        Encoding.Latin1.GetBytes(string.Concat(headers.Select(static header => $"{header.Key}:{header.Value}\n")));
 
     private static GrpcException Malformed() => new(StatusCode.Internal, "malformed frame of a call");
 }

@@ -7,7 +7,10 @@ namespace KvStore.PeerTransport;
 /// <summary>Answers the <see cref="CarriedCalls"/> of a peer on one connection, each on a task of its own.</summary>
 /// <param name="options">The limits of calls.</param>
 /// <param name="answer">Checks the caller by its headers, and answers.</param>
-internal sealed class CarriedAnswers(PeerTransportOptions options, Func<Func<string, string?>, byte[], CancellationToken, Task<ReadOnlyMemory<byte>>> answer)
+internal sealed class CarriedAnswers(
+    PeerTransportOptions options,
+    Func<Func<string, string?>, byte[], CancellationToken, Task<ReadOnlyMemory<byte>>> answer
+)
 {
     /// <summary>As many as the web server allows on one connection.</summary>
     private const int RunningMax = 4096;
@@ -30,7 +33,11 @@ internal sealed class CarriedAnswers(PeerTransportOptions options, Func<Func<str
                 var (number, header, body) = CallFrames.ReadRequest(frames.Current.Span);
                 Cancel(number);
                 if (header is not null && !TryBegin(number, header, body))
-                    await SendAsync(CallFrames.Refusal(number, new GrpcStatus(StatusCode.Unavailable, "too many calls")), ended).ConfigureAwait(false);
+                    await SendAsync(
+                            CallFrames.Refusal(number, new GrpcStatus(StatusCode.Unavailable, "too many calls")),
+                            ended
+                        )
+                        .ConfigureAwait(false);
             }
         }
         finally
@@ -47,28 +54,42 @@ internal sealed class CarriedAnswers(PeerTransportOptions options, Func<Func<str
         if (_running.Count >= RunningMax)
             return false;
         var cancelled = (_running[number] = new CancellationTokenSource()).Token;
-        _ = Task.Run(async () =>
-        {
-            await SendAsync(await AnswerAsync(number, header, body, cancelled).ConfigureAwait(false), cancelled).ConfigureAwait(false);
-            if (_running.TryRemove(number, out var source))
-                source.Dispose();
-        }, CancellationToken.None);
+        _ = Task.Run(
+            async () =>
+            {
+                await SendAsync(await AnswerAsync(number, header, body, cancelled).ConfigureAwait(false), cancelled)
+                    .ConfigureAwait(false);
+                if (_running.TryRemove(number, out var source))
+                    source.Dispose();
+            },
+            CancellationToken.None
+        );
         return true;
     }
 
-    private async Task<byte[]> AnswerAsync(long number, Func<string, string?> header, byte[] body, CancellationToken cancelled)
+    private async Task<byte[]> AnswerAsync(
+        long number,
+        Func<string, string?> header,
+        byte[] body,
+        CancellationToken cancelled
+    )
     {
         try
         {
             var bytes = await answer(header, body, cancelled).ConfigureAwait(false);
             var lengthMax = options.AnswerBytesMax - CallFrames.AnswerHeadBytes;
-            return bytes.Length <= lengthMax ? CallFrames.Answer(number, bytes.Span) : CallFrames.Refusal(number, GrpcTexts.TooLarge(bytes.Length, lengthMax));
+            return bytes.Length <= lengthMax
+                ? CallFrames.Answer(number, bytes.Span)
+                : CallFrames.Refusal(number, GrpcTexts.TooLarge(bytes.Length, lengthMax));
         }
 #pragma warning disable CA1031 // As over gRPC, any failure of a handler fails only its call.
         catch (Exception failure)
 #pragma warning restore CA1031
         {
-            return CallFrames.Refusal(number, failure is GrpcException refused ? refused.Status : new GrpcStatus(StatusCode.Unknown, failure.Message));
+            return CallFrames.Refusal(
+                number,
+                failure is GrpcException refused ? refused.Status : new GrpcStatus(StatusCode.Unknown, failure.Message)
+            );
         }
     }
 

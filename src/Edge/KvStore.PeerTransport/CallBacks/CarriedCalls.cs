@@ -11,7 +11,9 @@ namespace KvStore.PeerTransport;
 internal sealed class CarriedCalls(PeerLink link)
 {
     private readonly Lock _lock = new();
-    private readonly Channel<TaskCompletionSource<Connected?>> _wanted = Channel.CreateBounded<TaskCompletionSource<Connected?>>(1);
+    private readonly Channel<TaskCompletionSource<Connected?>> _wanted = Channel.CreateBounded<
+        TaskCompletionSource<Connected?>
+    >(1);
     private TaskCompletionSource<Connected?>? _connection;
     private long _numbers;
 
@@ -34,7 +36,12 @@ internal sealed class CarriedCalls(PeerLink link)
     }
 
     /// <summary>Throws <see cref="GrpcException"/>, with the statuses of a call over gRPC.</summary>
-    public async Task<ReadOnlyMemory<byte>> CallAsync(Metadata headers, ReadOnlyMemory<byte> body, TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task<ReadOnlyMemory<byte>> CallAsync(
+        Metadata headers,
+        ReadOnlyMemory<byte> body,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         if (body.Length > link.Options.CallBytesMax)
             throw new GrpcException(GrpcTexts.TooLarge(body.Length, link.Options.CallBytesMax));
@@ -68,13 +75,20 @@ internal sealed class CarriedCalls(PeerLink link)
         }
     }
 
-    private async Task<ReadOnlyMemory<byte>> CallAsync(Connected connected, Metadata headers, ReadOnlyMemory<byte> body, CancellationToken cancellationToken)
+    private async Task<ReadOnlyMemory<byte>> CallAsync(
+        Connected connected,
+        Metadata headers,
+        ReadOnlyMemory<byte> body,
+        CancellationToken cancellationToken
+    )
     {
         var number = Interlocked.Increment(ref _numbers);
         var answer = connected.Waiting[number] = new(TaskCreationOptions.RunContinuationsAsynchronously);
         try
         {
-            await connected.Requests.Writer.WriteAsync(CallFrames.Request(number, headers, body.Span), cancellationToken).ConfigureAwait(false);
+            await connected
+                .Requests.Writer.WriteAsync(CallFrames.Request(number, headers, body.Span), cancellationToken)
+                .ConfigureAwait(false);
             var (status, bytes) = await answer.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
             return status.IsOK ? bytes : throw new GrpcException(status);
         }
@@ -89,7 +103,11 @@ internal sealed class CarriedCalls(PeerLink link)
         }
     }
 
-    private async Task CarryAsync(CalledBackConnection connection, TaskCompletionSource<Connected?> wanted, CancellationToken stop)
+    private async Task CarryAsync(
+        CalledBackConnection connection,
+        TaskCompletionSource<Connected?> wanted,
+        CancellationToken stop
+    )
     {
         var connected = new Connected();
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -114,15 +132,22 @@ internal sealed class CarriedCalls(PeerLink link)
         // This closes the queue, so a call is either refused by it, or is among those that wait.
         await writing.ConfigureAwait(false);
         foreach (var answer in connected.Waiting.Values)
-            answer.TrySetResult((new GrpcStatus(StatusCode.Unavailable, $"the connection from member {link.Member} was lost"), []));
+            answer.TrySetResult(
+                (new GrpcStatus(StatusCode.Unavailable, $"the connection from member {link.Member} was lost"), [])
+            );
     }
 
-    private GrpcException NotConnected() => new(StatusCode.Unavailable, $"member {link.Member} cannot be dialled, and has not called back") { NeverSent = true };
+    private GrpcException NotConnected() =>
+        new(StatusCode.Unavailable, $"member {link.Member} cannot be dialled, and has not called back")
+        {
+            NeverSent = true,
+        };
 
     private sealed class Connected
     {
         public Channel<byte[]> Requests { get; } = CallFrames.NewQueue();
 
-        public ConcurrentDictionary<long, TaskCompletionSource<(GrpcStatus Status, byte[] Body)>> Waiting { get; } = new();
+        public ConcurrentDictionary<long, TaskCompletionSource<(GrpcStatus Status, byte[] Body)>> Waiting { get; } =
+            new();
     }
 }

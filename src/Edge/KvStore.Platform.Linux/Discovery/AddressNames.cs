@@ -12,17 +12,25 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
     private const string HostsFile = "/etc/hosts";
 
     /// <summary>Uses the current name servers of this machine.</summary>
-    public static Task<IReadOnlyList<string>> FindHereAsync(IPAddress address, CancellationToken stop) => new AddressNames(DnsServiceLookup.OfThisMachine()).FindAsync(address, stop);
+    public static Task<IReadOnlyList<string>> FindHereAsync(IPAddress address, CancellationToken stop) =>
+        new AddressNames(DnsServiceLookup.OfThisMachine()).FindAsync(address, stop);
 
     /// <summary>Empty if the address has no name or no name server answers.</summary>
     public async Task<IReadOnlyList<string>> FindAsync(IPAddress address, CancellationToken stop)
     {
-        var known = File.Exists(hostsFile) ? File.ReadLines(hostsFile).SelectMany(line => Names(line, address)).ToList() : [];
+        var known = File.Exists(hostsFile)
+            ? File.ReadLines(hostsFile).SelectMany(line => Names(line, address)).ToList()
+            : [];
         if (known.Count > 0)
             return known;
         try
         {
-            return [.. (await dns.FindAsync(Question(address), stop).ConfigureAwait(false)).Select(static record => record.Target)];
+            return
+            [
+                .. (await dns.FindAsync(Question(address), stop).ConfigureAwait(false)).Select(static record =>
+                    record.Target
+                ),
+            ];
         }
         catch (Exception silent) when (silent is IOException or InvalidDataException)
         {
@@ -33,7 +41,9 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
     private static IEnumerable<string> Names(string line, IPAddress address)
     {
         var words = line.Split('#')[0].Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries);
-        return words.Length > 1 && IPAddress.TryParse(words[0], out var listed) && listed.Equals(address) ? words.Skip(1) : [];
+        return words.Length > 1 && IPAddress.TryParse(words[0], out var listed) && listed.Equals(address)
+            ? words.Skip(1)
+            : [];
     }
 
     /// <summary>
@@ -45,6 +55,11 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
         var bytes = address.GetAddressBytes().AsEnumerable().Reverse();
         return bytes.Count() == 4
             ? string.Join('.', bytes) + ".in-addr.arpa."
-            : string.Join('.', bytes.Select(static value => string.Create(CultureInfo.InvariantCulture, $"{value & 15:x}.{value >> 4:x}"))) + ".ip6.arpa.";
+            : string.Join(
+                '.',
+                bytes.Select(static value =>
+                    string.Create(CultureInfo.InvariantCulture, $"{value & 15:x}.{value >> 4:x}")
+                )
+            ) + ".ip6.arpa.";
     }
 }

@@ -45,7 +45,10 @@ public static class DnsMessage
         }
 
         at++;
-        BinaryPrimitives.WriteUInt16BigEndian(message.AsSpan(at), name.TrimEnd('.').EndsWith(AddressZone, StringComparison.Ordinal) ? TypePointer : TypeSrv);
+        BinaryPrimitives.WriteUInt16BigEndian(
+            message.AsSpan(at),
+            name.TrimEnd('.').EndsWith(AddressZone, StringComparison.Ordinal) ? TypePointer : TypeSrv
+        );
         BinaryPrimitives.WriteUInt16BigEndian(message.AsSpan(at + 2), ClassInternet);
         return message[..(at + 4)];
     }
@@ -94,7 +97,14 @@ public static class DnsMessage
             {
                 var port = BinaryPrimitives.ReadUInt16BigEndian(message[(data + 4)..]);
                 ReadName(message, data + 6, out var target);
-                records.Add(new SrvRecord(target, port, BinaryPrimitives.ReadUInt16BigEndian(message[data..]), BinaryPrimitives.ReadUInt16BigEndian(message[(data + 2)..])));
+                records.Add(
+                    new SrvRecord(
+                        target,
+                        port,
+                        BinaryPrimitives.ReadUInt16BigEndian(message[data..]),
+                        BinaryPrimitives.ReadUInt16BigEndian(message[(data + 2)..])
+                    )
+                );
             }
             else if (type == TypePointer)
             {
@@ -121,7 +131,10 @@ public static class DnsMessage
                 if (end < 0)
                     end = at + 2;
                 // A pointer may only point back, or reading the name might never end.
-                at = target < at ? target : throw new InvalidDataException("a name in the name server's answer points forward");
+                at =
+                    target < at
+                        ? target
+                        : throw new InvalidDataException("a name in the name server's answer points forward");
                 continue;
             }
 

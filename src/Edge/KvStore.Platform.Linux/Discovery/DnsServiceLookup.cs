@@ -24,7 +24,8 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
     private const int Rounds = 2;
 
     /// <summary>Uses this machine's name servers and search list.</summary>
-    public static DnsServiceLookup OfThisMachine() => Of(File.Exists(ResolverFile) ? File.ReadAllLines(ResolverFile) : [], Dns.GetHostName(), NameServerPort);
+    public static DnsServiceLookup OfThisMachine() =>
+        Of(File.Exists(ResolverFile) ? File.ReadAllLines(ResolverFile) : [], Dns.GetHostName(), NameServerPort);
 
     /// <summary>Uses the lines of a resolv.conf. As in the C library, the default is a local server.</summary>
     public static DnsServiceLookup Of(string[] lines, string hostName, int port)
@@ -37,7 +38,10 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
                 servers.Add(new IPEndPoint(parsed, port));
         }
 
-        return new DnsServiceLookup(servers.Count > 0 ? servers : [new IPEndPoint(IPAddress.Loopback, port)], SearchList.Read(lines, hostName));
+        return new DnsServiceLookup(
+            servers.Count > 0 ? servers : [new IPEndPoint(IPAddress.Loopback, port)],
+            SearchList.Read(lines, hostName)
+        );
     }
 
     /// <summary>
@@ -78,7 +82,10 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
                 {
                     return await AskAsync(server, name, limit.Token).ConfigureAwait(false);
                 }
-                catch (Exception silent) when (silent is SocketException or IOException || (silent is OperationCanceledException && !stop.IsCancellationRequested))
+                catch (Exception silent)
+                    when (silent is SocketException or IOException
+                        || (silent is OperationCanceledException && !stop.IsCancellationRequested)
+                    )
                 {
                     last = silent;
                 }
@@ -89,7 +96,11 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         throw new IOException($"no name server answers for {name}{reason}", last);
     }
 
-    private static async Task<IReadOnlyList<SrvRecord>> AskAsync(IPEndPoint server, string name, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyList<SrvRecord>> AskAsync(
+        IPEndPoint server,
+        string name,
+        CancellationToken cancellationToken
+    )
     {
         // Must be hard to guess, because anyone who knows it can send a false answer.
         var id = (ushort)RandomNumberGenerator.GetInt32(ushort.MaxValue + 1);
@@ -108,7 +119,12 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         }
     }
 
-    private static async Task<IReadOnlyList<SrvRecord>> AskOverTcpAsync(IPEndPoint server, byte[] question, ushort id, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyList<SrvRecord>> AskOverTcpAsync(
+        IPEndPoint server,
+        byte[] question,
+        ushort id,
+        CancellationToken cancellationToken
+    )
     {
         using var socket = new Socket(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(server, cancellationToken).ConfigureAwait(false);
@@ -121,7 +137,8 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
         await stream.ReadExactlyAsync(prefix, cancellationToken).ConfigureAwait(false);
         var answer = new byte[BinaryPrimitives.ReadUInt16BigEndian(prefix)];
         await stream.ReadExactlyAsync(answer, cancellationToken).ConfigureAwait(false);
-        return DnsMessage.Read(answer, id, out _) ?? throw new InvalidDataException("the name server's answer does not match the question");
+        return DnsMessage.Read(answer, id, out _)
+            ?? throw new InvalidDataException("the name server's answer does not match the question");
     }
 }
 

@@ -17,7 +17,10 @@ public sealed record SearchList(IReadOnlyList<string> Domains, int DotsMin)
     /// <param name="hostName">The name of this machine. If the file has no list, the machine's domain is used.</param>
     public static SearchList Read(IEnumerable<string> lines, string hostName)
     {
-        var list = new SearchList(hostName.Split('.', 2) is [_, { Length: > 0 } domain] ? [domain] : [], DotsMinDefault);
+        var list = new SearchList(
+            hostName.Split('.', 2) is [_, { Length: > 0 } domain] ? [domain] : [],
+            DotsMinDefault
+        );
         foreach (var line in lines)
         {
             list = line.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries) switch
@@ -36,12 +39,18 @@ public sealed record SearchList(IReadOnlyList<string> Domains, int DotsMin)
     {
         if (name.EndsWith('.'))
             return [name];
-        var inDomains = Domains.Select(domain => $"{name}.{domain.Trim('.')}").Where(static name => !name.EndsWith('.'));
+        var inDomains = Domains
+            .Select(domain => $"{name}.{domain.Trim('.')}")
+            .Where(static name => !name.EndsWith('.'));
         return name.Count(static c => c == '.') >= DotsMin ? [name, .. inDomains] : [.. inDomains, name];
     }
 
     private SearchList With(string option) =>
-        option.Split(':', 2) is ["ndots", var digits] && int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var dots)
-            ? this with { DotsMin = Math.Min(dots, DotsMinMax) }
+        option.Split(':', 2) is ["ndots", var digits]
+        && int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var dots)
+            ? this with
+            {
+                DotsMin = Math.Min(dots, DotsMinMax),
+            }
             : this;
 }

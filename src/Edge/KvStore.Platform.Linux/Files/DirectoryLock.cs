@@ -24,7 +24,12 @@ public sealed class DirectoryLock : IDisposable
             return new DirectoryLock(handle);
         var isHeld = Marshal.GetLastPInvokeError() == Libc.ErrorTryAgain;
         handle.Dispose();
-        return isHeld ? throw new StorageException(StorageFailure.Locked, $"another command is changing {directory}; wait for its end") : null;
+        return isHeld
+            ? throw new StorageException(
+                StorageFailure.Locked,
+                $"another command is changing {directory}; wait for its end"
+            )
+            : null;
     }
 
     /// <summary>Unlocks first, because a child process that is just starting has a copy of the descriptor.</summary>

@@ -29,7 +29,10 @@ public static class FileNames
     /// <summary>Tries <see cref="Exchange"/> in a directory that the caller deletes if this fails.</summary>
     public static bool CanExchangeIn(string directory)
     {
-        var (one, other) = (Directory.CreateDirectory(directory + "/.one"), Directory.CreateDirectory(directory + "/.other"));
+        var (one, other) = (
+            Directory.CreateDirectory(directory + "/.one"),
+            Directory.CreateDirectory(directory + "/.other")
+        );
         try
         {
             Exchange(one.FullName, other.FullName);
@@ -52,13 +55,16 @@ public static class FileNames
         var facts = new ulong[32];
         if (new FileInfo(path).LinkTarget is not null)
             return "a link";
-        return Describe(Libc.CurrentDirectory, path, 0, 0, facts) == 0 && (facts[1] & MountRoot) != 0 ? "a mount point" : null;
+        return Describe(Libc.CurrentDirectory, path, 0, 0, facts) == 0 && (facts[1] & MountRoot) != 0
+            ? "a mount point"
+            : null;
     }
 
     /// <summary>Whether this process may read and write a file, or create files in a directory.</summary>
     public static bool MayChange(string path)
     {
-        const int ReadWrite = 6, Search = 1;
+        const int ReadWrite = 6,
+            Search = 1;
         return Libc.Access(path, Directory.Exists(path) ? ReadWrite | Search : ReadWrite) == 0;
     }
 
@@ -83,5 +89,11 @@ public static class FileNames
     }
 
     [DllImport("libc", EntryPoint = "statx")]
-    private static extern int Describe(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, [Out] ulong[] facts);
+    private static extern int Describe(
+        int directory,
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string path,
+        int flags,
+        uint mask,
+        [Out] ulong[] facts
+    );
 }

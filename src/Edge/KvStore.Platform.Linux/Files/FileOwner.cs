@@ -8,7 +8,9 @@ public readonly record struct FileOwner(uint User, uint Group)
     /// <summary>Follows links.</summary>
     /// <exception cref="StorageException">There is no such file.</exception>
     public static FileOwner Of(string path) =>
-        Libc.OwnerOf(path) is var (user, group) ? new FileOwner(user, group) : throw StorageErrors.OfLastCall("stat", path);
+        Libc.OwnerOf(path) is var (user, group)
+            ? new FileOwner(user, group)
+            : throw StorageErrors.OfLastCall("stat", path);
 
     /// <summary>Does not follow a link.</summary>
     /// <exception cref="StorageException">This process may not do that.</exception>
@@ -29,8 +31,15 @@ public readonly record struct FileOwner(uint User, uint Group)
         using var handle = new SafeFileHandle(descriptor, ownsHandle: true);
         var opened = FormattableString.Invariant($"/proc/self/fd/{descriptor}");
         if (Path.GetFileName(new FileInfo(opened).LinkTarget) != Path.GetFileName(directory) || Of(opened).User != 0)
-            throw new StorageException(StorageFailure.PermissionDenied, $"{directory} is not the directory that root made; run this as the member's user");
-        foreach (var path in Directory.EnumerateFileSystemEntries(opened, "*", SearchOption.AllDirectories).Append(opened + "/."))
+            throw new StorageException(
+                StorageFailure.PermissionDenied,
+                $"{directory} is not the directory that root made; run this as the member's user"
+            );
+        foreach (
+            var path in Directory
+                .EnumerateFileSystemEntries(opened, "*", SearchOption.AllDirectories)
+                .Append(opened + "/.")
+        )
         {
             Give(path);
             // This syncs the owner of a file, too.

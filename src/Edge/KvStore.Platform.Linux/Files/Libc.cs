@@ -75,7 +75,10 @@ internal static class Libc
     public static extern int Open([MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, int mode);
 
     [DllImport("libc", EntryPoint = "link", SetLastError = true)]
-    public static extern int Link([MarshalAs(UnmanagedType.LPUTF8Str)] string path, [MarshalAs(UnmanagedType.LPUTF8Str)] string newPath);
+    public static extern int Link(
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string path,
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string newPath
+    );
 
     [DllImport("libc", EntryPoint = "write", SetLastError = true)]
     public static extern nint Write(int descriptor, in byte bytes, nint length);
@@ -98,7 +101,13 @@ internal static class Libc
     public static extern int SetLimit(int resource, in ResourceLimit limit);
 
     [DllImport("libc", EntryPoint = "statx")]
-    private static extern int FileFacts(SafeFileHandle file, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, ref byte facts);
+    private static extern int FileFacts(
+        SafeFileHandle file,
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string path,
+        int flags,
+        uint mask,
+        ref byte facts
+    );
 
     /// <summary>
     /// The number of names that an open file or directory still has, and the numbers of its device. Null if the system does not report
@@ -109,14 +118,19 @@ internal static class Libc
         Span<byte> facts = stackalloc byte[FileFactsBytes];
         if (FileFacts(file, "", OfDescriptor, WantLinks, ref MemoryMarshal.GetReference(facts)) != 0)
             return null;
-        return (MemoryMarshal.Read<uint>(facts[LinksAt..]), MemoryMarshal.Read<uint>(facts[DeviceMajorAt..]), MemoryMarshal.Read<uint>(facts[DeviceMinorAt..]));
+        return (
+            MemoryMarshal.Read<uint>(facts[LinksAt..]),
+            MemoryMarshal.Read<uint>(facts[DeviceMajorAt..]),
+            MemoryMarshal.Read<uint>(facts[DeviceMinorAt..])
+        );
     }
 
     /// <summary>The user and group of a file; null with the error in errno.</summary>
     public static (uint User, uint Group)? OwnerOf(string path)
     {
         const uint WantOwner = 0x18;
-        const int UserAt = 20, GroupAt = 24;
+        const int UserAt = 20,
+            GroupAt = 24;
         Span<byte> facts = stackalloc byte[FileFactsBytes];
         return PathFacts(CurrentDirectory, path, 0, WantOwner, ref MemoryMarshal.GetReference(facts)) == 0
             ? (MemoryMarshal.Read<uint>(facts[UserAt..]), MemoryMarshal.Read<uint>(facts[GroupAt..]))
@@ -124,7 +138,13 @@ internal static class Libc
     }
 
     [DllImport("libc", EntryPoint = "statx", SetLastError = true)]
-    private static extern int PathFacts(int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int flags, uint mask, ref byte facts);
+    private static extern int PathFacts(
+        int directory,
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string path,
+        int flags,
+        uint mask,
+        ref byte facts
+    );
 
     [DllImport("libc", EntryPoint = "lchown", SetLastError = true)]
     public static extern int ChangeOwner([MarshalAs(UnmanagedType.LPUTF8Str)] string path, uint user, uint group);
@@ -134,11 +154,24 @@ internal static class Libc
 
     [DllImport("libc", EntryPoint = "renameat2", SetLastError = true)]
     public static extern int Rename(
-        int directory, [MarshalAs(UnmanagedType.LPUTF8Str)] string path, int newDirectory, [MarshalAs(UnmanagedType.LPUTF8Str)] string newPath, uint flags);
+        int directory,
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string path,
+        int newDirectory,
+        [MarshalAs(UnmanagedType.LPUTF8Str)] string newPath,
+        uint flags
+    );
 
     /// <summary>A system call without a function of its own. It has six arguments; calls with fewer use the first ones.</summary>
     [DllImport("libc", EntryPoint = "syscall")]
-    public static extern nint SystemCall(nint number, nint first, nint second, nint third, nint fourth, nint fifth, nint sixth);
+    public static extern nint SystemCall(
+        nint number,
+        nint first,
+        nint second,
+        nint third,
+        nint fourth,
+        nint fifth,
+        nint sixth
+    );
 
     /// <summary>struct rlimit.</summary>
     public readonly record struct ResourceLimit(nuint Soft, nuint Hard);

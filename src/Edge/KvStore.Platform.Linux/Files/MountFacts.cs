@@ -24,6 +24,8 @@ internal static class MountFacts
     internal static bool Discards(IEnumerable<string> lines, uint major, uint minor)
     {
         var device = string.Create(CultureInfo.InvariantCulture, $"{major}:{minor}");
-        return lines.Select(line => line.Split(' ')).Any(fields => fields[2] == device && fields[^1].Split(',').Contains("discard"));
+        return lines
+            .Select(line => line.Split(' '))
+            .Any(fields => fields[2] == device && fields[^1].Split(',').Contains("discard"));
     }
 }

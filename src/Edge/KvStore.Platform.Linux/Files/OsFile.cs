@@ -12,7 +12,13 @@ internal sealed class OsFile : IFile
     private readonly bool _waitsForDisk;
     private bool _syncFailed;
 
-    public OsFile(SafeFileHandle handle, string path, Action<TimeSpan>? onSync, Action<TimeSpan>? onWritten, bool waitsForDisk)
+    public OsFile(
+        SafeFileHandle handle,
+        string path,
+        Action<TimeSpan>? onSync,
+        Action<TimeSpan>? onWritten,
+        bool waitsForDisk
+    )
     {
         _handle = handle;
         _path = path;
@@ -80,8 +86,7 @@ internal sealed class OsFile : IFile
         do
         {
             error = Libc.FileAllocate(_handle, from, length - from);
-        }
-        while (error == Libc.ErrorInterrupted);
+        } while (error == Libc.ErrorInterrupted);
 
         // The file system has no fallocate, like some network and FUSE file systems. The missing part still reads as zeros, but its space
         // is not reserved.
@@ -94,7 +99,10 @@ internal sealed class OsFile : IFile
     public void Sync()
     {
         if (_syncFailed)
-            throw new StorageException(StorageFailure.Io, $"sync {_path}: an earlier sync failed; the kernel no longer knows what is on disk");
+            throw new StorageException(
+                StorageFailure.Io,
+                $"sync {_path}: an earlier sync failed; the kernel no longer knows what is on disk"
+            );
         if (!_waitsForDisk)
             return;
         var start = TimeProvider.System.GetTimestamp();

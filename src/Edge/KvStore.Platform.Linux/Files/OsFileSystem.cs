@@ -9,11 +9,16 @@ namespace KvStore.Platform.Linux;
 /// </summary>
 public sealed class OsFileSystem : IFileSystem
 {
-    private const UnixFileMode PrivateDirectory = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+    private const UnixFileMode PrivateDirectory =
+        UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode Others =
-        UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute
-        | UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
+        UnixFileMode.GroupRead
+        | UnixFileMode.GroupWrite
+        | UnixFileMode.GroupExecute
+        | UnixFileMode.OtherRead
+        | UnixFileMode.OtherWrite
+        | UnixFileMode.OtherExecute;
 
     private readonly Action<TimeSpan>? _onSync;
     private readonly Action<TimeSpan>? _onWritten;
@@ -34,17 +39,20 @@ public sealed class OsFileSystem : IFileSystem
     /// user cannot change stays as it is: Kubernetes gives a volume to root, and lets the pod's group write to it.
     /// </summary>
     public static DirectoryAccess PrepareDataDirectory(string path) => Guard("prepare", path, () =>
-    {
-        var wasOpen = Directory.Exists(path) && IsOpen(path);
-        Directory.CreateDirectory(path, PrivateDirectory);
-        TrySetMode(() => File.SetUnixFileMode(path, PrivateDirectory));
-        return IsOpen(path) ? DirectoryAccess.Open : wasOpen ? DirectoryAccess.Closed : DirectoryAccess.Private;
-    });
+        {
+            var wasOpen = Directory.Exists(path) && IsOpen(path);
+            Directory.CreateDirectory(path, PrivateDirectory);
+            TrySetMode(() => File.SetUnixFileMode(path, PrivateDirectory));
+            return IsOpen(path) ? DirectoryAccess.Open
+                : wasOpen ? DirectoryAccess.Closed
+                : DirectoryAccess.Private;
+        });
 
     public IFile Open(string path) => OpenFile(path, FileMode.Open);
 
     // Opened with libc, because the shared lock of File.OpenHandle would conflict with an exclusive one, even of this process.
-    public IFile OpenForReading(string path) => new OsFile(OpenExisting(path, Libc.OpenReadOnly), path, _onSync, _onWritten, _waitsForDisk);
+    public IFile OpenForReading(string path) =>
+        new OsFile(OpenExisting(path, Libc.OpenReadOnly), path, _onSync, _onWritten, _waitsForDisk);
 
     public IFile Create(string path)
     {
@@ -56,43 +64,44 @@ public sealed class OsFileSystem : IFileSystem
     public bool Exists(string path) => Path.Exists(path);
 
     public IReadOnlyList<string> List(string directory) => Guard("list", directory, () =>
-    {
-        if (!Directory.Exists(directory))
-            return [];
-        var names = new List<string>();
-        foreach (var entry in Directory.EnumerateFileSystemEntries(directory))
-            names.Add(Path.GetFileName(entry));
-        names.Sort(StringComparer.Ordinal);
-        return names;
-    });
+        {
+            if (!Directory.Exists(directory))
+                return [];
+            var names = new List<string>();
+            foreach (var entry in Directory.EnumerateFileSystemEntries(directory))
+                names.Add(Path.GetFileName(entry));
+            names.Sort(StringComparer.Ordinal);
+            return names;
+        });
 
     public DiskSpace SpaceOf(string directory) => Guard("measure the disk of", directory, () =>
-    {
-        var disk = new DriveInfo(directory);
-        return new DiskSpace(disk.TotalSize, disk.AvailableFreeSpace);
-    });
+        {
+            var disk = new DriveInfo(directory);
+            return new DiskSpace(disk.TotalSize, disk.AvailableFreeSpace);
+        });
 
-    public void CreateDirectory(string path) => Guard("create directory", path, () => Directory.CreateDirectory(path, PrivateDirectory));
+    public void CreateDirectory(string path) =>
+        Guard("create directory", path, () => Directory.CreateDirectory(path, PrivateDirectory));
 
     public void Rename(string from, string to) => Guard("rename", from, () =>
-    {
-        if (Directory.Exists(from))
-            Directory.Move(from, to);
-        else
-            File.Move(from, to, overwrite: true);
-    });
+        {
+            if (Directory.Exists(from))
+                Directory.Move(from, to);
+            else
+                File.Move(from, to, overwrite: true);
+        });
 
     public void Delete(string path) => Guard("delete", path, () =>
-    {
-        if (File.Exists(path))
-            File.Delete(path);
-    });
+        {
+            if (File.Exists(path))
+                File.Delete(path);
+        });
 
     public void DeleteDirectory(string path) => Guard("delete directory", path, () =>
-    {
-        if (Directory.Exists(path))
-            Directory.Delete(path, recursive: true);
-    });
+        {
+            if (Directory.Exists(path))
+                Directory.Delete(path, recursive: true);
+        });
 
     public void SyncDirectory(string path)
     {
@@ -116,9 +125,10 @@ public sealed class OsFileSystem : IFileSystem
         var handle = new SafeFileHandle(descriptor, ownsHandle: true);
         if (Libc.FileLock(handle, Libc.LockExclusive | Libc.LockNonBlocking) == 0)
             return new HeldLock(handle);
-        var refusal = Marshal.GetLastPInvokeError() == Libc.ErrorTryAgain
-            ? new StorageException(StorageFailure.Locked, $"another process holds the lock {path}")
-            : StorageErrors.OfLastCall("lock", path);
+        var refusal =
+            Marshal.GetLastPInvokeError() == Libc.ErrorTryAgain
+                ? new StorageException(StorageFailure.Locked, $"another process holds the lock {path}")
+                : StorageErrors.OfLastCall("lock", path);
         handle.Dispose();
         throw refusal;
     }
@@ -135,11 +145,13 @@ public sealed class OsFileSystem : IFileSystem
         throw refusal;
     }
 
-    private static SafeFileHandle OpenExisting(string path, int access) => Libc.Open(path, access | Libc.OpenCloseOnExec, 0) is >= 0 and var descriptor
-        ? new SafeFileHandle(descriptor, ownsHandle: true)
-        : throw StorageErrors.OfLastCall("open", path);
+    private static SafeFileHandle OpenExisting(string path, int access) =>
+        Libc.Open(path, access | Libc.OpenCloseOnExec, 0) is >= 0 and var descriptor
+            ? new SafeFileHandle(descriptor, ownsHandle: true)
+            : throw StorageErrors.OfLastCall("open", path);
 
-    private OsFile OpenFile(string path, FileMode mode) => Guard("open", path, () => new OsFile(OpenHandle(path, mode), path, _onSync, _onWritten, _waitsForDisk));
+    private OsFile OpenFile(string path, FileMode mode) =>
+        Guard("open", path, () => new OsFile(OpenHandle(path, mode), path, _onSync, _onWritten, _waitsForDisk));
 
     private static SafeFileHandle OpenHandle(string path, FileMode mode)
     {
@@ -158,17 +170,18 @@ public sealed class OsFileSystem : IFileSystem
         {
             set();
         }
-        catch (Exception refused) when (refused is UnauthorizedAccessException or IOException { HResult: Libc.ErrorNotSupported })
+        catch (Exception refused)
+            when (refused is UnauthorizedAccessException or IOException { HResult: Libc.ErrorNotSupported })
         {
             // PrepareDataDirectory reports a directory that stays open.
         }
     }
 
     private static void Guard(string act, string path, Action call) => Guard(act, path, () =>
-    {
-        call();
-        return true;
-    });
+        {
+            call();
+            return true;
+        });
 
     private static T Guard<T>(string act, string path, Func<T> call)
     {
@@ -201,7 +214,8 @@ public sealed class OsFileSystem : IFileSystem
 internal static class StorageErrors
 {
     /// <summary>The error of the last C call.</summary>
-    public static StorageException OfLastCall(string act, string path) => OfNumber(Marshal.GetLastPInvokeError(), act, path);
+    public static StorageException OfLastCall(string act, string path) =>
+        OfNumber(Marshal.GetLastPInvokeError(), act, path);
 
     public static StorageException OfNumber(int error, string act, string path)
     {
@@ -230,6 +244,8 @@ internal static class StorageErrors
             IOException => StorageFailure.Io,
             _ => null,
         };
-        return failure is { } known ? new StorageException(known, $"{act} {path}: {exception.Message}", exception) : null;
+        return failure is { } known
+            ? new StorageException(known, $"{act} {path}: {exception.Message}", exception)
+            : null;
     }
 }

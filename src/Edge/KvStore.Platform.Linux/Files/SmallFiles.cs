@@ -8,14 +8,19 @@ public static class SmallFiles
 {
     public const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    private static readonly UTF8Encoding _strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding _strict = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     /// <summary>A byte order mark stays in the text.</summary>
     /// <exception cref="IOException">The file cannot be read, is too long, or is not text in UTF-8. The message names it.</exception>
     public static string ReadText(string path, int bytesMax)
     {
         var bytes = ReadBytes(path, bytesMax);
-        return Utf8.IsValid(bytes) && !bytes.AsSpan().Contains((byte)0) ? _strict.GetString(bytes) : throw NotText(path, bytes);
+        return Utf8.IsValid(bytes) && !bytes.AsSpan().Contains((byte)0)
+            ? _strict.GetString(bytes)
+            : throw NotText(path, bytes);
     }
 
     /// <summary>For a file that people carry around and only our programs read. It may have a byte order mark, and be in UTF-16.</summary>
@@ -24,31 +29,54 @@ public static class SmallFiles
     {
         var bytes = ReadBytes(path, bytesMax);
         var text = SavedFiles.Decode(bytes);
-        return SavedFiles.PackingOf(bytes) is null && !text.AsSpan().ContainsAny('\0', '\uFFFD') ? text : throw NotText(path, bytes);
+        return SavedFiles.PackingOf(bytes) is null && !text.AsSpan().ContainsAny('\0', '\uFFFD')
+            ? text
+            : throw NotText(path, bytes);
     }
 
-    private static IOException NotText(string path, byte[] bytes) => new($"{path} " + (SavedFiles.PackingOf(bytes)
-        ?? (bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..] ? "is in UTF-16; save it as UTF-8" : "is damaged, or is not text in UTF-8")));
+    private static IOException NotText(string path, byte[] bytes) =>
+        new(
+            $"{path} "
+                + (
+                    SavedFiles.PackingOf(bytes)
+                    ?? (
+                        bytes is [0xFF, 0xFE, ..] or [0xFE, 0xFF, ..]
+                            ? "is in UTF-16; save it as UTF-8"
+                            : "is damaged, or is not text in UTF-8"
+                    )
+                )
+        );
 
     private static byte[] ReadBytes(string path, int bytesMax)
     {
         try
         {
-            using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+            using var file = new FileStream(
+                path,
+                FileMode.Open,
+                FileAccess.Read,
+                FileShare.ReadWrite | FileShare.Delete
+            );
             // Pipes and devices have no length.
             var bytes = new byte[file.CanSeek && file.Length > 0 ? Math.Min(file.Length, bytesMax) + 1 : bytesMax + 1];
             var length = file.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
             return length <= bytesMax
                 ? bytes[..length]
-                : throw new IOException(FormattableString.Invariant($"{path} is longer than {bytesMax} bytes; check the file's name"));
+                : throw new IOException(
+                    FormattableString.Invariant($"{path} is longer than {bytesMax} bytes; check the file's name")
+                );
         }
-        catch (Exception missing) when (missing is FileNotFoundException or DirectoryNotFoundException or ArgumentException)
+        catch (Exception missing)
+            when (missing is FileNotFoundException or DirectoryNotFoundException or ArgumentException)
         {
             throw new IOException($"open {path}: no such file or directory", missing);
         }
         catch (UnauthorizedAccessException refused)
         {
-            throw new IOException($"open {path}: {(Directory.Exists(path) ? "is a directory" : "permission denied")}", refused);
+            throw new IOException(
+                $"open {path}: {(Directory.Exists(path) ? "is a directory" : "permission denied")}",
+                refused
+            );
         }
     }
 

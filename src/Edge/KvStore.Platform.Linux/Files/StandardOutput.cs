@@ -22,6 +22,8 @@ public static class StandardOutput
         if (written >= 0)
             return (int)written;
         var error = Marshal.GetLastPInvokeError();
-        return error is Libc.ErrorInterrupted or Libc.ErrorTryAgain ? 0 : throw new IOException(Marshal.GetPInvokeErrorMessage(error));
+        return error is Libc.ErrorInterrupted or Libc.ErrorTryAgain
+            ? 0
+            : throw new IOException(Marshal.GetPInvokeErrorMessage(error));
     }
 }

@@ -74,10 +74,11 @@ internal sealed class LaneRuns
         return lane;
     }
 
-    private bool MayRun(LaneRunPolicy policy) => policy switch
-    {
-        LaneRunPolicy.AnyPoster => true,
-        LaneRunPolicy.Callers or LaneRunPolicy.LoneCallers => !_isOfLane && _poster == PostingThread.Caller,
-        _ => false,
-    };
+    private bool MayRun(LaneRunPolicy policy) =>
+        policy switch
+        {
+            LaneRunPolicy.AnyPoster => true,
+            LaneRunPolicy.Callers or LaneRunPolicy.LoneCallers => !_isOfLane && _poster == PostingThread.Caller,
+            _ => false,
+        };
 }

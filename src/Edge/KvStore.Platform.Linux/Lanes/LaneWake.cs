@@ -15,7 +15,8 @@ internal static class Futex
     /// Waits until it is woken. Returns at once if the word is not <paramref name="value"/>, and sometimes without a reason, so callers
     /// must check again.
     /// </summary>
-    public static void WaitWhile(nint address, int value) => Libc.SystemCall(Number, address, PrivateWait, value, 0, 0, 0);
+    public static void WaitWhile(nint address, int value) =>
+        Libc.SystemCall(Number, address, PrivateWait, value, 0, 0, 0);
 
     /// <summary>As <see cref="WaitWhile(nint, int)"/>, with a time limit.</summary>
     /// <param name="address">The address of the word.</param>
@@ -31,13 +32,16 @@ internal static class Futex
 
     public static void WakeOne(nint address) => Libc.SystemCall(Number, address, PrivateWake, 1, 0, 0, 0);
 
-    private static nint NumberOn(Architecture architecture) => architecture switch
-    {
-        Architecture.X64 => 202,
-        Architecture.Arm64 or Architecture.RiscV64 or Architecture.LoongArch64 => 98,
-        Architecture.Arm => 240,
-        Architecture.Ppc64le => 221,
-        Architecture.S390x => 238,
-        _ => throw new PlatformNotSupportedException($"the system call number of futex(2) is unknown for {architecture}"),
-    };
+    private static nint NumberOn(Architecture architecture) =>
+        architecture switch
+        {
+            Architecture.X64 => 202,
+            Architecture.Arm64 or Architecture.RiscV64 or Architecture.LoongArch64 => 98,
+            Architecture.Arm => 240,
+            Architecture.Ppc64le => 221,
+            Architecture.S390x => 238,
+            _ => throw new PlatformNotSupportedException(
+                $"the system call number of futex(2) is unknown for {architecture}"
+            ),
+        };
 }

@@ -63,7 +63,15 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private volatile bool _stopping;
     private volatile bool _isBroken;
 
-    public ThreadLane(string name, int capacity, int batchMax, ILaneHandler<TMessage> handler, LaneRunPolicy policy, TimeSpan briefRun, Action<string, Exception> onFatal)
+    public ThreadLane(
+        string name,
+        int capacity,
+        int batchMax,
+        ILaneHandler<TMessage> handler,
+        LaneRunPolicy policy,
+        TimeSpan briefRun,
+        Action<string, Exception> onFatal
+    )
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(capacity);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(batchMax);
@@ -86,7 +94,10 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
             if (position - Volatile.Read(ref _at.Head) >= _capacity)
                 return false;
             ref var slot = ref SlotAt(position);
-            if (Volatile.Read(ref slot.Turn) != LapOf(position) || Interlocked.CompareExchange(ref _at.Tail, position + 1, position) != position)
+            if (
+                Volatile.Read(ref slot.Turn) != LapOf(position)
+                || Interlocked.CompareExchange(ref _at.Tail, position + 1, position) != position
+            )
                 continue;
             slot.Message = message;
             Volatile.Write(ref slot.Turn, LapOf(position) + 1);
@@ -120,8 +131,7 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
         try
         {
             var left = _policy == LaneRunPolicy.AnyPoster ? BatchesHereMax : 1;
-            do
-                HandleBatch();
+            do HandleBatch();
             while (--left > 0 && _longRuns == 0 && HasNext && own is not { HasNext: true });
         }
         catch (Exception exception)
@@ -150,12 +160,13 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
             Wake();
     }
 
-    private bool MayRunOnPoster => _policy switch
-    {
-        LaneRunPolicy.AnyPoster => _longRuns < LongRunsMin,
-        LaneRunPolicy.LoneCallers => _longRuns == 0 && _loneBatches >= LoneBatchesMin,
-        _ => _longRuns == 0,
-    };
+    private bool MayRunOnPoster =>
+        _policy switch
+        {
+            LaneRunPolicy.AnyPoster => _longRuns < LongRunsMin,
+            LaneRunPolicy.LoneCallers => _longRuns == 0 && _loneBatches >= LoneBatchesMin,
+            _ => _longRuns == 0,
+        };
 
     private void Run()
     {

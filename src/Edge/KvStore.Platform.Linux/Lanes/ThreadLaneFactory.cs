@@ -42,7 +42,13 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
         _briefWait = briefRun ?? DefaultBriefWait;
     }
 
-    public ILane<TMessage> Create<TMessage>(string name, int capacity, int batchMax, ILaneHandler<TMessage> handler, LaneRunPolicy policy)
+    public ILane<TMessage> Create<TMessage>(
+        string name,
+        int capacity,
+        int batchMax,
+        ILaneHandler<TMessage> handler,
+        LaneRunPolicy policy
+    )
     {
         var briefRun = policy == LaneRunPolicy.LoneCallers ? _briefWait : _briefRun;
         var lane = new ThreadLane<TMessage>(name, capacity, batchMax, handler, policy, briefRun, _onFatal);
@@ -71,7 +77,11 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
             {
                 failure = ExceptionDispatchInfo.Capture(exception);
             }
-        }) { Name = name, IsBackground = true };
+        })
+        {
+            Name = name,
+            IsBackground = true,
+        };
         thread.Start();
         return () =>
         {
@@ -85,7 +95,8 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
         try
         {
             // At least one millisecond: without a delay, an action that schedules the next one would call itself recursively.
-            await Task.Delay(delay > ShortestDelay ? delay : ShortestDelay, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await Task.Delay(delay > ShortestDelay ? delay : ShortestDelay, TimeProvider.System)
+                .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             if (!_isEnding)
                 act();
         }

@@ -6,7 +6,8 @@ namespace KvStore.Platform.Linux;
 public static class ByteSizes
 {
     /// <summary>For flags that read a plain number by rules of their own. Null for any text that is not a size with a unit.</summary>
-    public static long? WithUnit(string text) => text.Length > 0 && char.IsAsciiLetter(text[^1]) && TryParse(text, out var bytes, out _) ? bytes : null;
+    public static long? WithUnit(string text) =>
+        text.Length > 0 && char.IsAsciiLetter(text[^1]) && TryParse(text, out var bytes, out _) ? bytes : null;
 
     public static bool TryParse(string text, out long bytes, out string error)
     {
@@ -14,7 +15,15 @@ public static class ByteSizes
         var unit = text.AsSpan().TrimStart("0123456789.");
         var factor = FactorOf(unit.Trim(' ').ToString().ToUpperInvariant());
         error = "expected a size such as 4096, 512MB or 1.5GiB";
-        if (factor == 0 || !decimal.TryParse(text.AsSpan(0, text.Length - unit.Length), NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
+        if (
+            factor == 0
+            || !decimal.TryParse(
+                text.AsSpan(0, text.Length - unit.Length),
+                NumberStyles.AllowDecimalPoint,
+                CultureInfo.InvariantCulture,
+                out var number
+            )
+        )
             return false;
         error = "the size is too large";
         if (number > long.MaxValue / factor)
@@ -25,17 +34,18 @@ public static class ByteSizes
         return true;
     }
 
-    private static long FactorOf(string unit) => (unit.EndsWith('B') ? unit[..^1] : unit) switch
-    {
-        "" => 1,
-        "K" => 1_000,
-        "M" => 1_000_000,
-        "G" => 1_000_000_000,
-        "T" => 1_000_000_000_000,
-        "KI" => 1L << 10,
-        "MI" => 1L << 20,
-        "GI" => 1L << 30,
-        "TI" => 1L << 40,
-        _ => 0,
-    };
+    private static long FactorOf(string unit) =>
+        (unit.EndsWith('B') ? unit[..^1] : unit) switch
+        {
+            "" => 1,
+            "K" => 1_000,
+            "M" => 1_000_000,
+            "G" => 1_000_000_000,
+            "T" => 1_000_000_000_000,
+            "KI" => 1L << 10,
+            "MI" => 1L << 20,
+            "GI" => 1L << 30,
+            "TI" => 1L << 40,
+            _ => 0,
+        };
 }

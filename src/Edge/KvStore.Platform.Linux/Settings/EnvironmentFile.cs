@@ -21,7 +21,7 @@ public sealed class EnvironmentFile
     public EnvironmentFile(string text)
     {
         Text = text;
-        for (var at = 0; at < text.Length;)
+        for (var at = 0; at < text.Length; )
             at = IsBlank(text[at]) || IsLineEnd(text[at]) ? at + 1 : ReadLine(at);
     }
 
@@ -37,7 +37,9 @@ public sealed class EnvironmentFile
     public static EnvironmentFile Read(string path) => new(SmallFiles.ReadText(path, BytesMax));
 
     public static bool IsName(string name) =>
-        name.Length > 0 && !char.IsAsciiDigit(name[0]) && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '_');
+        name.Length > 0
+        && !char.IsAsciiDigit(name[0])
+        && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter == '_');
 
     /// <summary>The file with another value, in the place of the last old one. All other lines stay.</summary>
     /// <param name="name">The variable.</param>
@@ -50,16 +52,21 @@ public sealed class EnvironmentFile
         var text = Text.Length == 0 || IsLineEnd(Text[^1]) ? Text : Text + "\n";
         foreach (var (_, start, end) in _assignments.Where(assignment => assignment.Name == name).Reverse())
         {
-            var next = text.AsSpan(end).StartsWith("\r\n", StringComparison.Ordinal) ? end + 2 : Math.Min(end + 1, text.Length);
+            var next = text.AsSpan(end).StartsWith("\r\n", StringComparison.Ordinal)
+                ? end + 2
+                : Math.Min(end + 1, text.Length);
             (text, line) = (text[..start] + line + text[next..], "");
         }
 
         return new EnvironmentFile(text + line);
     }
 
-    private static string Quoted(string value) => value.All(static letter => char.IsAsciiLetterOrDigit(letter) || "_-+=.,:/@%[]".Contains(letter, StringComparison.Ordinal))
-        ? value
-        : $"\"{string.Concat(value.Select(static letter => EscapedInQuotes.Contains(letter, StringComparison.Ordinal) ? $"\\{letter}" : $"{letter}"))}\"";
+    private static string Quoted(string value) =>
+        value.All(static letter =>
+            char.IsAsciiLetterOrDigit(letter) || "_-+=.,:/@%[]".Contains(letter, StringComparison.Ordinal)
+        )
+            ? value
+            : $"\"{string.Concat(value.Select(static letter => EscapedInQuotes.Contains(letter, StringComparison.Ordinal) ? $"\\{letter}" : $"{letter}"))}\"";
 
     private static bool IsBlank(char letter) => letter is ' ' or '\t';
 
@@ -72,7 +79,10 @@ public sealed class EnvironmentFile
         if (Text[start] is '#' or ';')
         {
             if (Text[end - 1] == '\\')
-                Note(start, "systemd before version 254 ignores the line after a comment that ends with a backslash; remove the backslash");
+                Note(
+                    start,
+                    "systemd before version 254 ignores the line after a comment that ends with a backslash; remove the backslash"
+                );
             return end;
         }
 
@@ -88,9 +98,12 @@ public sealed class EnvironmentFile
         var value = ReadValue(name, ref at);
         if (!IsName(name))
         {
-            Note(start, name.StartsWith('\uFEFF')
-                ? "systemd ignores this line, because it begins with a byte order mark; save the file as UTF-8 without one"
-                : $"systemd ignores this line, because \"{name}\" is not the name of a variable; write NAME=value");
+            Note(
+                start,
+                name.StartsWith('\uFEFF')
+                    ? "systemd ignores this line, because it begins with a byte order mark; save the file as UTF-8 without one"
+                    : $"systemd ignores this line, because \"{name}\" is not the name of a variable; write NAME=value"
+            );
             return at;
         }
 
@@ -142,9 +155,14 @@ public sealed class EnvironmentFile
 
         // The mark that seems to close it may be the one that opens the value of a later line.
         if (at == Text.Length || (Text.AsSpan(start, at - start).Contains('\n') && Text[at - 1] == '='))
-            Note(start, $"the quotation mark of {name} is not closed, so its value takes the following lines; close it");
+            Note(
+                start,
+                $"the quotation mark of {name} is not closed, so its value takes the following lines; close it"
+            );
     }
 
     private void Note(int at, string problem) =>
-        _problems.Add(string.Create(CultureInfo.InvariantCulture, $"line {Text.AsSpan(0, at).Count('\n') + 1}: {problem}"));
+        _problems.Add(
+            string.Create(CultureInfo.InvariantCulture, $"line {Text.AsSpan(0, at).Count('\n') + 1}: {problem}")
+        );
 }

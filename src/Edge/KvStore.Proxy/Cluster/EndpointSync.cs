@@ -16,9 +16,22 @@ internal static class EndpointSync
             await Task.Delay(LongTimes.Pause(options.SyncInterval), options.Time, stopping).ConfigureAwait(false);
             try
             {
-                var list = await upstream.AskAsync(Paths.MemberList, new MemberListRequest { Linearizable = true }, MemberListResponse.Parser, default, stopping).ConfigureAwait(false);
-                var endpoints = list.Members.Where(static member => !member.IsLearner).SelectMany(static member => member.ClientURLs).Order(StringComparer.Ordinal)
-                    .Select(EndpointName.OfMember).Where(endpoint => endpoint.Problem is null && (endpoint.IsTls || !needsTls)).ToList();
+                var list = await upstream
+                    .AskAsync(
+                        Paths.MemberList,
+                        new MemberListRequest { Linearizable = true },
+                        MemberListResponse.Parser,
+                        default,
+                        stopping
+                    )
+                    .ConfigureAwait(false);
+                var endpoints = list
+                    .Members.Where(static member => !member.IsLearner)
+                    .SelectMany(static member => member.ClientURLs)
+                    .Order(StringComparer.Ordinal)
+                    .Select(EndpointName.OfMember)
+                    .Where(endpoint => endpoint.Problem is null && (endpoint.IsTls || !needsTls))
+                    .ToList();
                 if (endpoints.Count > 0 && !endpoints.SequenceEqual(upstream.Endpoints))
                     upstream.Use(endpoints);
             }

@@ -9,7 +9,9 @@ namespace KvStore.Proxy;
 /// </summary>
 public sealed class OwnCertificate(TlsClientOptions? tls)
 {
-    private readonly TlsMaterialSource? _files = tls?.CertificateFile is null ? null : new(new TlsFiles(tls.CertificateFile, tls.KeyFile, null, null));
+    private readonly TlsMaterialSource? _files = tls?.CertificateFile is null
+        ? null
+        : new(new TlsFiles(tls.CertificateFile, tls.KeyFile, null, null));
     private volatile bool _hasHadName;
 
     /// <summary>The common name in the file as it is now, for the start of the proxy. Empty: none.</summary>

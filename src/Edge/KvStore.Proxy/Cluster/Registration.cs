@@ -35,7 +35,15 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         {
             // If this fails, the entry ends with its lease.
             if (_lease != 0)
-                await upstream.CallAsync(Paths.LeaseRevoke, new LeaseRevokeRequest { ID = _lease }.ToByteArray(), default, options.StopTime, CancellationToken.None).ConfigureAwait(false);
+                await upstream
+                    .CallAsync(
+                        Paths.LeaseRevoke,
+                        new LeaseRevokeRequest { ID = _lease }.ToByteArray(),
+                        default,
+                        options.StopTime,
+                        CancellationToken.None
+                    )
+                    .ConfigureAwait(false);
         }
     }
 
@@ -48,10 +56,13 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
             var request = new RangeRequest { Key = prefix, RangeEnd = KeyNamespace.EndOf(prefix) };
             try
             {
-                var entries = await upstream.AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken).ConfigureAwait(false);
+                var entries = await upstream
+                    .AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken)
+                    .ConfigureAwait(false);
                 list.Members.AddRange(entries.Kvs.Select(static entry => MemberOf(entry.Value)).OfType<Member>());
             }
-            catch (GrpcException refused) when (refused.Code is StatusCode.PermissionDenied or StatusCode.InvalidArgument)
+            catch (GrpcException refused)
+                when (refused.Code is StatusCode.PermissionDenied or StatusCode.InvalidArgument)
             {
                 // A caller that may not read the entries learns of this proxy alone.
             }
@@ -68,12 +79,36 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         try
         {
             if (_lease == 0 || !await RenewAsync(stopping).ConfigureAwait(false))
-                _lease = (await upstream.AskAsync(Paths.LeaseGrant, new LeaseGrantRequest { TTL = options.ResolverTtlSeconds }, LeaseGrantResponse.Parser, default, stopping).ConfigureAwait(false)).ID;
-            var entry = new JsonObject { ["Op"] = 0, ["Addr"] = options.AdvertisedUrl, ["Metadata"] = new JsonObject { ["name"] = _host }.ToJsonString() };
-            var put = new PutRequest { Key = KeyOf(options.AdvertisedUrl), Value = ByteString.CopyFromUtf8(entry.ToJsonString()), Lease = _lease };
+                _lease = (
+                    await upstream
+                        .AskAsync(
+                            Paths.LeaseGrant,
+                            new LeaseGrantRequest { TTL = options.ResolverTtlSeconds },
+                            LeaseGrantResponse.Parser,
+                            default,
+                            stopping
+                        )
+                        .ConfigureAwait(false)
+                ).ID;
+            var entry = new JsonObject
+            {
+                ["Op"] = 0,
+                ["Addr"] = options.AdvertisedUrl,
+                ["Metadata"] = new JsonObject { ["name"] = _host }.ToJsonString(),
+            };
+            var put = new PutRequest
+            {
+                Key = KeyOf(options.AdvertisedUrl),
+                Value = ByteString.CopyFromUtf8(entry.ToJsonString()),
+                Lease = _lease,
+            };
             await upstream.AskAsync(Paths.Put, put, PutResponse.Parser, default, stopping).ConfigureAwait(false);
-            do
-                await Task.Delay(LongTimes.Pause(TimeSpan.FromSeconds(options.ResolverTtlSeconds) / RenewalsPerTtl), options.Time, stopping).ConfigureAwait(false);
+            do await Task.Delay(
+                    LongTimes.Pause(TimeSpan.FromSeconds(options.ResolverTtlSeconds) / RenewalsPerTtl),
+                    options.Time,
+                    stopping
+                )
+                .ConfigureAwait(false);
             while (await RenewAsync(stopping).ConfigureAwait(false));
         }
         catch (GrpcException failure)
@@ -86,10 +121,19 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
     private async Task<bool> RenewAsync(CancellationToken stopping)
     {
         using var call = await upstream.OpenAsync(Paths.LeaseKeepAlive, default, stopping).ConfigureAwait(false);
-        return (await call.ExchangeAsync([new LeaseKeepAliveRequest { ID = _lease }], LeaseKeepAliveResponse.Parser, options.AnswerTimeMax, stopping).ConfigureAwait(false)).TTL > 0;
+        return (
+                await call.ExchangeAsync(
+                        [new LeaseKeepAliveRequest { ID = _lease }],
+                        LeaseKeepAliveResponse.Parser,
+                        options.AnswerTimeMax,
+                        stopping
+                    )
+                    .ConfigureAwait(false)
+            ).TTL > 0;
     }
 
-    private ByteString KeyOf(string address) => keys.Enter(ByteString.CopyFromUtf8($"{options.ResolverPrefix}/{address}"));
+    private ByteString KeyOf(string address) =>
+        keys.Enter(ByteString.CopyFromUtf8($"{options.ResolverPrefix}/{address}"));
 
     /// <summary>Null for a value that no proxy wrote.</summary>
     private static Member? MemberOf(ByteString value)
@@ -98,7 +142,9 @@ internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcPro
         {
             var entry = JsonNode.Parse(value.Span);
             var name = (string?)JsonNode.Parse((string?)entry?["Metadata"] ?? "{}")?["name"];
-            return (string?)entry?["Addr"] is { Length: > 0 } address ? new Member { Name = name ?? "", ClientURLs = { address } } : null;
+            return (string?)entry?["Addr"] is { Length: > 0 } address
+                ? new Member { Name = name ?? "", ClientURLs = { address } }
+                : null;
         }
         catch (Exception invalid) when (invalid is JsonException or InvalidOperationException or ArgumentException)
         {

@@ -17,14 +17,26 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     public IReadOnlyList<EndpointName> Endpoints { get; private set; } = options.Endpoints;
 
     /// <summary>Only reads are repeated after they were sent.</summary>
-    public async Task<byte[]> CallAsync(string path, byte[] request, CallerHeaders caller, TimeSpan? timeout, CancellationToken cancellationToken)
+    public async Task<byte[]> CallAsync(
+        string path,
+        byte[] request,
+        CallerHeaders caller,
+        TimeSpan? timeout,
+        CancellationToken cancellationToken
+    )
     {
         var repeat = path is Paths.Range or Paths.LeaseTimeToLive ? RepeatRule.IfUnavailable : RepeatRule.Never;
-        var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false) with { Timeout = timeout, Repeat = repeat };
+        var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false) with
+        {
+            Timeout = timeout,
+            Repeat = repeat,
+        };
         var counted = Take();
         try
         {
-            return await counted.Channel.UnaryAsync(path, request, static answer => answer.ToArray(), call, cancellationToken).ConfigureAwait(false);
+            return await counted
+                .Channel.UnaryAsync(path, request, static answer => answer.ToArray(), call, cancellationToken)
+                .ConfigureAwait(false);
         }
         catch (GrpcException) when (cancellationToken.IsCancellationRequested)
         {
@@ -37,15 +49,30 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
     }
 
     /// <summary>For the proxy's own requests.</summary>
-    public async Task<T> AskAsync<T>(string path, IMessage request, MessageParser<T> answers, CallerHeaders caller, CancellationToken cancellationToken)
+    public async Task<T> AskAsync<T>(
+        string path,
+        IMessage request,
+        MessageParser<T> answers,
+        CallerHeaders caller,
+        CancellationToken cancellationToken
+    )
         where T : IMessage<T> =>
-        answers.ParseFrom(await CallAsync(path, request.ToByteArray(), caller, options.AnswerTimeMax, cancellationToken).ConfigureAwait(false));
+        answers.ParseFrom(
+            await CallAsync(path, request.ToByteArray(), caller, options.AnswerTimeMax, cancellationToken)
+                .ConfigureAwait(false)
+        );
 
-    public async ValueTask<UpstreamCall> OpenAsync(string path, CallerHeaders caller, CancellationToken cancellationToken)
+    public async ValueTask<UpstreamCall> OpenAsync(
+        string path,
+        CallerHeaders caller,
+        CancellationToken cancellationToken
+    )
     {
         var call = await OptionsOfAsync(caller, cancellationToken).ConfigureAwait(false);
         var counted = Take();
-        return new UpstreamCall(counted.Channel.OpenStream(path, call, CancellationToken.None), options, () => GiveBack(counted));
+        return new UpstreamCall(counted.Channel.OpenStream(path, call, CancellationToken.None), options, () =>
+            GiveBack(counted)
+        );
     }
 
     /// <summary>New calls go to these endpoints. Open calls stay where they are.</summary>
@@ -84,7 +111,11 @@ internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
         {
             ObjectDisposedException.ThrowIf(Endpoints.Count == 0, this);
             if (_channels.Find(counted => counted.Calls < options.CallsPerConnectionMax) is not { } free)
-                _channels.Add(free = new CountedChannel(new GrpcChannel(Endpoints, options.Channel with { RepeatsMax = ReadRounds })));
+                _channels.Add(
+                    free = new CountedChannel(
+                        new GrpcChannel(Endpoints, options.Channel with { RepeatsMax = ReadRounds })
+                    )
+                );
             free.Calls++;
             return free;
         }
@@ -119,18 +150,23 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
         {
             await stream.WriteAsync(request, cancellationToken).ConfigureAwait(false);
         }
-        catch (GrpcException) when (request.Length <= options.Channel.SendBytesMax)
-        {
-        }
+        catch (GrpcException) when (request.Length <= options.Channel.SendBytesMax) { }
     }
 
     /// <summary>For streams that a member never ends by itself.</summary>
     public async Task<T> ReceiveAsync<T>(MessageParser<T> answers, CancellationToken cancellationToken)
         where T : IMessage<T> =>
-        await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false) ? answers.ParseFrom(stream.Current.Span) : throw Failures.NoAnswer();
+        await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false)
+            ? answers.ParseFrom(stream.Current.Span)
+            : throw Failures.NoAnswer();
 
     /// <summary>Sends any number of requests and reads one answer, which must come in time.</summary>
-    public async Task<T> ExchangeAsync<T>(IEnumerable<IMessage> requests, MessageParser<T> answers, TimeSpan limit, CancellationToken cancellationToken)
+    public async Task<T> ExchangeAsync<T>(
+        IEnumerable<IMessage> requests,
+        MessageParser<T> answers,
+        TimeSpan limit,
+        CancellationToken cancellationToken
+    )
         where T : IMessage<T>
     {
         using var late = new CancellationTokenSource(limit, options.Time);

@@ -13,7 +13,9 @@ internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpa
 
     private readonly Lock _lock = new();
     private readonly Dictionary<ProxyTarget, long> _failedAt = [];
-    private readonly Dictionary<ProxyTarget, long> _credit = targets.Distinct().ToDictionary(static target => target, static _ => 0L);
+    private readonly Dictionary<ProxyTarget, long> _credit = targets
+        .Distinct()
+        .ToDictionary(static target => target, static _ => 0L);
 
     /// <summary>
     /// All endpoints, in the order in which to try them. Those of the lowest priority value take turns by their weights (smooth weighted
@@ -23,7 +25,10 @@ internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpa
     {
         lock (_lock)
         {
-            var ranks = _credit.Keys.GroupBy(target => (HasFailed(target), target.Priority)).OrderBy(static rank => rank.Key).ToList();
+            var ranks = _credit
+                .Keys.GroupBy(target => (HasFailed(target), target.Priority))
+                .OrderBy(static rank => rank.Key)
+                .ToList();
             foreach (var target in ranks[0])
                 _credit[target] += ShareOf(target);
             var order = ranks.SelectMany(rank => rank.OrderByDescending(target => _credit[target])).ToList();
@@ -52,5 +57,6 @@ internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpa
 
     private static long ShareOf(ProxyTarget target) => Math.Max(1, target.Weight * WeightScale);
 
-    private bool HasFailed(ProxyTarget target) => _failedAt.TryGetValue(target, out var failed) && time.GetElapsedTime(failed) < retryDelay;
+    private bool HasFailed(ProxyTarget target) =>
+        _failedAt.TryGetValue(target, out var failed) && time.GetElapsedTime(failed) < retryDelay;
 }

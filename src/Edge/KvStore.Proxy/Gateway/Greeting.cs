@@ -9,7 +9,12 @@ internal sealed class Greeting(Action onSilent, TimeSpan limit, TimeProvider tim
     private const byte TlsHandshake = 22;
 
     // A timer that is disposed cannot be started, so the order of question and answer does not matter.
-    private readonly ITimer _timer = time.CreateTimer(_ => onSilent(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    private readonly ITimer _timer = time.CreateTimer(
+        _ => onSilent(),
+        null,
+        Timeout.InfiniteTimeSpan,
+        Timeout.InfiniteTimeSpan
+    );
 
     public void OnAsked(ReadOnlyMemory<byte> first)
     {

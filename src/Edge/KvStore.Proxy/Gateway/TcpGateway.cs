@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Collections.Concurrent;
 using System.Net.Sockets;
-using KvStore.Grpc.Client;
 using KvStore.Grpc;
+using KvStore.Grpc.Client;
 using KvStore.Grpc.Server;
 
 namespace KvStore.Proxy;
@@ -87,9 +87,15 @@ public sealed class TcpGateway(TcpGatewayOptions options)
             using var greeting = new Greeting(() => OnFailed(target, "no answer"), _greetingTimeMax, options.Time);
             using (member)
             {
-                await StreamTasks.RunAsync(
-                    [ending => CopyAsync(client, member, greeting.OnAsked, ending), ending => CopyAsync(member, client, greeting.OnAnswered, ending)],
-                    closing).ConfigureAwait(false);
+                await StreamTasks
+                    .RunAsync(
+                        [
+                            ending => CopyAsync(client, member, greeting.OnAsked, ending),
+                            ending => CopyAsync(member, client, greeting.OnAnswered, ending),
+                        ],
+                        closing
+                    )
+                    .ConfigureAwait(false);
             }
         }
         catch (Exception ended) when (ended is SocketException or OperationCanceledException)
@@ -110,7 +116,13 @@ public sealed class TcpGateway(TcpGatewayOptions options)
             using var ending = CancellationTokenSource.CreateLinkedTokenSource(late.Token, closing);
             try
             {
-                var socket = await AddressRace.ConnectAsync(target.Endpoint.ToDial(), static () => new Socket(SocketType.Stream, ProtocolType.Tcp), options.Time, ending.Token)
+                var socket = await AddressRace
+                    .ConnectAsync(
+                        target.Endpoint.ToDial(),
+                        static () => new Socket(SocketType.Stream, ProtocolType.Tcp),
+                        options.Time,
+                        ending.Token
+                    )
                     .ConfigureAwait(false);
                 if (_targets.OnConnected(target))
                     options.OnActivated(target);
@@ -133,13 +145,18 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     }
 
     /// <summary>Passes on the end of the data too; the other direction stays open.</summary>
-    private static async Task CopyAsync(Socket from, Socket to, Action<ReadOnlyMemory<byte>> onFirstBytes, CancellationToken ending)
+    private static async Task CopyAsync(
+        Socket from,
+        Socket to,
+        Action<ReadOnlyMemory<byte>> onFirstBytes,
+        CancellationToken ending
+    )
     {
         // A direction that always has data must not keep the other one from starting.
         await Task.Yield();
         to.NoDelay = true;
         SilentConnections.Probe(from, _probeAfter);
-        for (var length = -1; length != 0;)
+        for (var length = -1; length != 0; )
         {
             // An idle connection holds no buffer.
             await from.ReceiveAsync(Memory<byte>.Empty, ending).ConfigureAwait(false);
@@ -148,7 +165,7 @@ public sealed class TcpGateway(TcpGatewayOptions options)
             length = await from.ReceiveAsync(buffer.Memory, ending).ConfigureAwait(false);
             if (isFirst)
                 onFirstBytes(buffer.Memory[..length]);
-            for (var sent = 0; sent < length;)
+            for (var sent = 0; sent < length; )
                 sent += await to.SendAsync(buffer.Memory[sent..length], ending).ConfigureAwait(false);
         }
 

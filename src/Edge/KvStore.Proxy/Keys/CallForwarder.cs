@@ -11,7 +11,8 @@ namespace KvStore.Proxy;
 internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeCache cache, GrpcProxyOptions options)
 {
     /// <summary>Every answer has its header in field 1, and this message has no other field.</summary>
-    private static readonly MessageParser<CompactionResponse> _headers = CompactionResponse.Parser.WithDiscardUnknownFields(true);
+    private static readonly MessageParser<CompactionResponse> _headers =
+        CompactionResponse.Parser.WithDiscardUnknownFields(true);
 
     private readonly Lock _lock = new();
 
@@ -21,14 +22,27 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     public async Task<byte[]> ForwardAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
     {
         var changed = KeySpan.ChangedBy(call.Method, request);
-        if (call.Method.Path is Paths.Txn or Paths.DeleteRange && !await call.UntilCommandFitsAsync(options.AnswerTimeMax).ConfigureAwait(false))
+        if (
+            call.Method.Path is Paths.Txn or Paths.DeleteRange
+            && !await call.UntilCommandFitsAsync(options.AnswerTimeMax).ConfigureAwait(false)
+        )
             throw EtcdErrors.TooManyRequests.ToException();
         try
         {
-            var answer = options.OrdersReads && call.Method.Path == Paths.Txn && TxnRequest.Parser.ParseFrom(request) is { Success: [], Failure: [] } txn
-                ? await CompareInOrderAsync(call, txn, cancellationToken).ConfigureAwait(false)
-                : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken).ConfigureAwait(false);
-            if (call.Method.Service is "etcdserverpb.KV" or "etcdserverpb.Lease" or "v3lockpb.Lock" or "v3electionpb.Election")
+            var answer =
+                options.OrdersReads
+                && call.Method.Path == Paths.Txn
+                && TxnRequest.Parser.ParseFrom(request) is { Success: [], Failure: [] } txn
+                    ? await CompareInOrderAsync(call, txn, cancellationToken).ConfigureAwait(false)
+                    : await SendAsync(call, InOrder(call.Method.Path, request), cancellationToken)
+                        .ConfigureAwait(false);
+            if (
+                call.Method.Service
+                is "etcdserverpb.KV"
+                    or "etcdserverpb.Lease"
+                    or "v3lockpb.Lock"
+                    or "v3electionpb.Election"
+            )
                 OnRevision(RevisionOf(answer));
             return answer;
         }
@@ -48,7 +62,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     {
         while (true)
         {
-            var answer = await ReadAsync(call, RangeRequest.Parser.ParseFrom(request), cancellationToken).ConfigureAwait(false);
+            var answer = await ReadAsync(call, RangeRequest.Parser.ParseFrom(request), cancellationToken)
+                .ConfigureAwait(false);
             if (call.CanHoldAnswer(answer.Length))
                 return answer;
             if (!await call.UntilAnswerFitsAsync(answer.Length, options.AnswerTimeMax).ConfigureAwait(false))
@@ -56,11 +71,17 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         }
     }
 
-    public async Task StreamAsync(EncodedRequest request, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    public async Task StreamAsync(
+        EncodedRequest request,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         var entered = keys.Enter(call.Method.Path, InOrder(call.Method.Path, request.Bytes.ToArray()));
-        using var source = await upstream.OpenAsync(call.Method.Path, CallerHeaders.Of(call), call.CancellationToken).ConfigureAwait(false);
+        using var source = await upstream
+            .OpenAsync(call.Method.Path, CallerHeaders.Of(call), call.CancellationToken)
+            .ConfigureAwait(false);
         await source.SendAsync(entered, call.CancellationToken).ConfigureAwait(false);
         await source.Stream.CompleteAsync().ConfigureAwait(false);
         while (await source.Stream.MoveNextAsync(call.CancellationToken).ConfigureAwait(false))
@@ -68,7 +89,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
             var answer = source.Stream.Current.ToArray();
             if (options.OrdersReads && call.Method.Path is Paths.RangeStream or Paths.Observe)
                 OnRevision(call.Method.Path == Paths.Observe ? RevisionOf(answer) : RevisionOfChunk(answer));
-            await call.WriteFrameAsync(responses, new EncodedAnswer { Body = keys.Leave(call.Method.Path, answer) }).ConfigureAwait(false);
+            await call.WriteFrameAsync(responses, new EncodedAnswer { Body = keys.Leave(call.Method.Path, answer) })
+                .ConfigureAwait(false);
         }
     }
 
@@ -93,8 +115,15 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     {
         // The caller may read this key, or the comparison would be refused, too.
         if (txn.Compare.Count > 0)
-            txn.Success.Add(new RequestOp { RequestRange = new RangeRequest { Key = txn.Compare[0].Key, CountOnly = true } });
-        var response = TxnResponse.Parser.ParseFrom(await SendAsync(call, txn.ToByteArray(), cancellationToken).ConfigureAwait(false));
+            txn.Success.Add(
+                new RequestOp
+                {
+                    RequestRange = new RangeRequest { Key = txn.Compare[0].Key, CountOnly = true },
+                }
+            );
+        var response = TxnResponse.Parser.ParseFrom(
+            await SendAsync(call, txn.ToByteArray(), cancellationToken).ConfigureAwait(false)
+        );
         response.Responses.Clear();
         return response.ToByteArray();
     }
@@ -102,10 +131,24 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     private async Task<byte[]> ReadAsync(GrpcCall call, RangeRequest range, CancellationToken cancellationToken)
     {
         var caller = CallerHeaders.Of(call);
-        var question = new RangeCache.Question(caller.Token, new RangeRequest(range) { Serializable = true }.ToByteString());
+        var question = new RangeCache.Question(
+            caller.Token,
+            new RangeRequest(range) { Serializable = true }.ToByteString()
+        );
         // A proxy that has just started does not know what its clients have read before.
         var maySerialize = range.Serializable && !(options.OrdersReads && Volatile.Read(ref _revision) == 0);
-        if (maySerialize && await ReadSerializableAsync(call, caller, question, new KeySpan(range.Key, range.RangeEnd), cancellationToken).ConfigureAwait(false) is { } recent)
+        if (
+            maySerialize
+            && await ReadSerializableAsync(
+                    call,
+                    caller,
+                    question,
+                    new KeySpan(range.Key, range.RangeEnd),
+                    cancellationToken
+                )
+                .ConfigureAwait(false)
+                is { } recent
+        )
             return recent;
 
         range.Serializable = false;
@@ -118,11 +161,21 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     /// <summary>Null if reads must be in order and the member is behind.</summary>
-    private async Task<byte[]?> ReadSerializableAsync(GrpcCall call, CallerHeaders caller, RangeCache.Question question, KeySpan span, CancellationToken cancellationToken)
+    private async Task<byte[]?> ReadSerializableAsync(
+        GrpcCall call,
+        CallerHeaders caller,
+        RangeCache.Question question,
+        KeySpan span,
+        CancellationToken cancellationToken
+    )
     {
         RangeCache.Entry? entry = null;
         // Only a member knows whether it has a leader.
-        if (!caller.RequiresLeader && cache.FindOrReserve(question, span, options.OrdersReads ? Volatile.Read(ref _revision) : 0, out entry) is { } cached)
+        if (
+            !caller.RequiresLeader
+            && cache.FindOrReserve(question, span, options.OrdersReads ? Volatile.Read(ref _revision) : 0, out entry)
+                is { } cached
+        )
             return cached;
         // Read after the reservation: a write has either raised this revision already, or will still remove the entry.
         var before = Volatile.Read(ref _revision);
@@ -141,12 +194,18 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         var path = call.Method.Path;
         var entered = keys.Enter(path, request);
         call.MayHaveEffect = path != Paths.Range;
-        return keys.Leave(path, await upstream.CallAsync(path, entered, CallerHeaders.Of(call), call.RemainingTime, cancellationToken).ConfigureAwait(false));
+        return keys.Leave(
+            path,
+            await upstream
+                .CallAsync(path, entered, CallerHeaders.Of(call), call.RemainingTime, cancellationToken)
+                .ConfigureAwait(false)
+        );
     }
 
     private static long RevisionOf(byte[] answer) => _headers.ParseFrom(answer).Header?.Revision ?? 0;
 
-    private static long RevisionOfChunk(byte[] chunk) => RangeStreamResponse.Parser.ParseFrom(chunk).RangeResponse?.Header?.Revision ?? 0;
+    private static long RevisionOfChunk(byte[] chunk) =>
+        RangeStreamResponse.Parser.ParseFrom(chunk).RangeResponse?.Header?.Revision ?? 0;
 
     private void OnRevision(long revision, bool wasRestored = false)
     {

@@ -10,19 +10,29 @@ internal readonly record struct KeySpan(ByteString Key, ByteString End)
     private static readonly KeySpan _all = new(ByteString.Empty, KeyNamespace.Zero);
 
     /// <summary>The keys whose reads may have another answer after this call.</summary>
-    public static List<KeySpan> ChangedBy(RpcMethod method, byte[] request) => method.Path switch
-    {
-        Paths.Put => [Of(PutRequest.Parser.ParseFrom(request))],
-        Paths.DeleteRange => [Of(DeleteRangeRequest.Parser.ParseFrom(request))],
-        Paths.Txn => AtMostFew([.. Of(TxnRequest.Parser.ParseFrom(request))]),
-        Paths.Compact or Paths.LeaseRevoke or Paths.Lock or Paths.Unlock or Paths.Campaign or Paths.Proclaim or Paths.Resign => [_all],
-        not Paths.Authenticate when method.Service == "etcdserverpb.Auth" => [_all],
-        _ => [],
-    };
+    public static List<KeySpan> ChangedBy(RpcMethod method, byte[] request) =>
+        method.Path switch
+        {
+            Paths.Put => [Of(PutRequest.Parser.ParseFrom(request))],
+            Paths.DeleteRange => [Of(DeleteRangeRequest.Parser.ParseFrom(request))],
+            Paths.Txn => AtMostFew([.. Of(TxnRequest.Parser.ParseFrom(request))]),
+            Paths.Compact
+            or Paths.LeaseRevoke
+            or Paths.Lock
+            or Paths.Unlock
+            or Paths.Campaign
+            or Paths.Proclaim
+            or Paths.Resign => [_all],
+            not Paths.Authenticate when method.Service == "etcdserverpb.Auth" => [_all],
+            _ => [],
+        };
 
     public bool Overlaps(KeySpan other) => Reaches(other.Key) && other.Reaches(Key);
 
-    private bool Reaches(ByteString key) => End.IsEmpty ? key.Span.SequenceCompareTo(Key.Span) <= 0 : End == KeyNamespace.Zero || key.Span.SequenceCompareTo(End.Span) < 0;
+    private bool Reaches(ByteString key) =>
+        End.IsEmpty
+            ? key.Span.SequenceCompareTo(Key.Span) <= 0
+            : End == KeyNamespace.Zero || key.Span.SequenceCompareTo(End.Span) < 0;
 
     /// <summary>Bounds the comparisons with the cache by etcd's default for the operations of a transaction.</summary>
     private static List<KeySpan> AtMostFew(List<KeySpan> spans) => spans.Count <= 128 ? spans : [_all];
@@ -31,11 +41,16 @@ internal readonly record struct KeySpan(ByteString Key, ByteString End)
 
     private static KeySpan Of(DeleteRangeRequest delete) => new(delete.Key, delete.RangeEnd);
 
-    private static IEnumerable<KeySpan> Of(TxnRequest txn) => txn.Success.Concat(txn.Failure).SelectMany(static operation => operation switch
-    {
-        { RequestPut: { } put } => [Of(put)],
-        { RequestDeleteRange: { } delete } => [Of(delete)],
-        { RequestTxn: { } inner } => Of(inner),
-        _ => [],
-    });
+    private static IEnumerable<KeySpan> Of(TxnRequest txn) =>
+        txn
+            .Success.Concat(txn.Failure)
+            .SelectMany(static operation =>
+                operation switch
+                {
+                    { RequestPut: { } put } => [Of(put)],
+                    { RequestDeleteRange: { } delete } => [Of(delete)],
+                    { RequestTxn: { } inner } => Of(inner),
+                    _ => [],
+                }
+            );
 }

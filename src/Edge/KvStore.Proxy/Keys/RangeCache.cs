@@ -28,7 +28,11 @@ internal sealed class RangeCache(GrpcProxyOptions options)
         lock (_lock)
         {
             Trim();
-            if (_entries.TryGetValue(question, out var node) && node.Value.Answer is not null && node.Value.Revision < revisionMin)
+            if (
+                _entries.TryGetValue(question, out var node)
+                && node.Value.Answer is not null
+                && node.Value.Revision < revisionMin
+            )
                 Remove(node);
             if (node?.List is null)
             {
@@ -50,7 +54,11 @@ internal sealed class RangeCache(GrpcProxyOptions options)
     {
         lock (_lock)
         {
-            if (_entries.GetValueOrDefault(entry.Question)?.Value != entry || entry.Answer is not null || answer.Length > options.CacheBytesMax / AnswerShare)
+            if (
+                _entries.GetValueOrDefault(entry.Question)?.Value != entry
+                || entry.Answer is not null
+                || answer.Length > options.CacheBytesMax / AnswerShare
+            )
                 return;
             (entry.Answer, entry.Revision) = (answer, revision);
             _bytes += answer.Length;
@@ -83,8 +91,14 @@ internal sealed class RangeCache(GrpcProxyOptions options)
 
     private void Trim()
     {
-        while (_byAge.First is { } oldest
-            && (_byAge.Count > options.CacheEntriesMax || _bytes > options.CacheBytesMax || options.Time.GetElapsedTime(oldest.Value.Reserved) >= options.CacheAgeMax))
+        while (
+            _byAge.First is { } oldest
+            && (
+                _byAge.Count > options.CacheEntriesMax
+                || _bytes > options.CacheBytesMax
+                || options.Time.GetElapsedTime(oldest.Value.Reserved) >= options.CacheAgeMax
+            )
+        )
         {
             Remove(oldest);
         }
@@ -111,6 +125,11 @@ internal sealed class RangeCache(GrpcProxyOptions options)
 
         public long Revision { get; set; }
 
-        public long Bytes => (sizeof(char) * (question.Token?.Length ?? 0L)) + question.Request.Length + keys.Key.Length + keys.End.Length + (Answer?.Length ?? 0);
+        public long Bytes =>
+            (sizeof(char) * (question.Token?.Length ?? 0L))
+            + question.Request.Length
+            + keys.Key.Length
+            + keys.End.Length
+            + (Answer?.Length ?? 0);
     }
 }

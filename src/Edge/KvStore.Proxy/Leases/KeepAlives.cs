@@ -17,7 +17,11 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
 
     public int Streams => _shared.Count;
 
-    public async Task ServeAsync(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    public async Task ServeAsync(
+        IAsyncStreamReader<EncodedRequest> requests,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         var caller = CallerHeaders.Of(call);
@@ -36,14 +40,26 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
         async Task ReadAsync(CancellationToken ending)
         {
             while (await requests.MoveNext(ending).ConfigureAwait(false))
-                await answers.Writer.WriteAsync(renewals.RenewAsync(LeaseKeepAliveRequest.Parser.ParseFrom(requests.Current.Bytes.Span).ID, ending), ending).ConfigureAwait(false);
+                await answers
+                    .Writer.WriteAsync(
+                        renewals.RenewAsync(
+                            LeaseKeepAliveRequest.Parser.ParseFrom(requests.Current.Bytes.Span).ID,
+                            ending
+                        ),
+                        ending
+                    )
+                    .ConfigureAwait(false);
             answers.Writer.Complete();
         }
 
         async Task WriteAsync(CancellationToken ending)
         {
             await foreach (var answer in answers.Reader.ReadAllAsync(ending).ConfigureAwait(false))
-                await call.WriteFrameAsync(responses, new EncodedAnswer { Body = (await answer.ConfigureAwait(false)).ToByteArray() }).ConfigureAwait(false);
+                await call.WriteFrameAsync(
+                        responses,
+                        new EncodedAnswer { Body = (await answer.ConfigureAwait(false)).ToByteArray() }
+                    )
+                    .ConfigureAwait(false);
         }
     }
 
@@ -51,7 +67,9 @@ internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
     {
         lock (_lock)
         {
-            var (renewals, clients) = _shared.TryGetValue(caller, out var shared) ? shared : (new Renewals(upstream, caller, options), 0);
+            var (renewals, clients) = _shared.TryGetValue(caller, out var shared)
+                ? shared
+                : (new Renewals(upstream, caller, options), 0);
             _shared[caller] = (renewals, clients + 1);
             return renewals;
         }

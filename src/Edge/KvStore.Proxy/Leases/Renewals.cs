@@ -65,7 +65,13 @@ internal sealed class Renewals : IAsyncDisposable
             try
             {
                 // The last attempt waits longer, because the whole cluster may be slow.
-                await SendAsync(leases, attemptsLeft > 1 && _upstream.Endpoints.Count > 1 ? _options.RenewalTimeMax : _options.AnswerTimeMax).ConfigureAwait(false);
+                await SendAsync(
+                        leases,
+                        attemptsLeft > 1 && _upstream.Endpoints.Count > 1
+                            ? _options.RenewalTimeMax
+                            : _options.AnswerTimeMax
+                    )
+                    .ConfigureAwait(false);
             }
             catch (Exception failure) when (!_closing.IsCancellationRequested)
             {
@@ -86,9 +92,15 @@ internal sealed class Renewals : IAsyncDisposable
     private async Task SendAsync(Queue<IGrouping<long, Request>> leases, TimeSpan limit)
     {
         _call ??= await _upstream.OpenAsync(Paths.LeaseKeepAlive, _caller, _closing.Token).ConfigureAwait(false);
-        for (var unsent = leases.Select(static lease => new LeaseKeepAliveRequest { ID = lease.Key }); leases.Count > 0; unsent = [])
+        for (
+            var unsent = leases.Select(static lease => new LeaseKeepAliveRequest { ID = lease.Key });
+            leases.Count > 0;
+            unsent = []
+        )
         {
-            var answer = await _call.ExchangeAsync(unsent, LeaseKeepAliveResponse.Parser, limit, _closing.Token).ConfigureAwait(false);
+            var answer = await _call
+                .ExchangeAsync(unsent, LeaseKeepAliveResponse.Parser, limit, _closing.Token)
+                .ConfigureAwait(false);
             if (answer.ID != leases.Peek().Key)
                 throw Failures.NoAnswer();
             foreach (var request in leases.Dequeue())

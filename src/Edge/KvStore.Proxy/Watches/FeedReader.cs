@@ -23,7 +23,12 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     /// Tries the members until one answers, and returns its answer. If it has accepted the watch, <paramref name="begin"/> returns the feed,
     /// which is then read until it has no watchers.
     /// </summary>
-    public async Task<WatchResponse> OpenAsync(WatchRequest request, CallerHeaders caller, Func<ResponseHeader, Feed?> begin, CancellationToken cancellationToken)
+    public async Task<WatchResponse> OpenAsync(
+        WatchRequest request,
+        CallerHeaders caller,
+        Func<ResponseHeader, Feed?> begin,
+        CancellationToken cancellationToken
+    )
     {
         var started = options.Time.GetTimestamp();
         for (var pause = _retryPauseMin; ; pause = 2 * pause < _retryPauseMax ? 2 * pause : _retryPauseMax)
@@ -31,7 +36,13 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
             var call = await upstream.OpenAsync(Paths.Watch, caller, cancellationToken).ConfigureAwait(false);
             try
             {
-                var answer = await call.ExchangeAsync([request], WatchResponse.Parser, options.AnswerTimeMax, cancellationToken).ConfigureAwait(false);
+                var answer = await call.ExchangeAsync(
+                        [request],
+                        WatchResponse.Parser,
+                        options.AnswerTimeMax,
+                        cancellationToken
+                    )
+                    .ConfigureAwait(false);
                 if (!answer.Canceled && begin(answer.Header) is { } feed)
                 {
                     _ = RunAsync(feed, call);
@@ -57,14 +68,26 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     }
 
     /// <summary>The header of a linearizable read of a watched key. It waits for the end of an outage. Null if the read is refused.</summary>
-    public async Task<ResponseHeader?> CurrentAsync(WatchCreateRequest watched, CallerHeaders caller, CancellationToken cancellationToken)
+    public async Task<ResponseHeader?> CurrentAsync(
+        WatchCreateRequest watched,
+        CallerHeaders caller,
+        CancellationToken cancellationToken
+    )
     {
-        var request = new RangeRequest { Key = watched.Key.IsEmpty ? KeyNamespace.Zero : watched.Key, CountOnly = true };
+        var request = new RangeRequest
+        {
+            Key = watched.Key.IsEmpty ? KeyNamespace.Zero : watched.Key,
+            CountOnly = true,
+        };
         while (true)
         {
             try
             {
-                return (await upstream.AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken).ConfigureAwait(false)).Header;
+                return (
+                    await upstream
+                        .AskAsync(Paths.Range, request, RangeResponse.Parser, caller, cancellationToken)
+                        .ConfigureAwait(false)
+                ).Header;
             }
             catch (GrpcException failure)
             {
@@ -83,9 +106,16 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     {
         try
         {
-            await StreamTasks.RunAsync(
-                [ending => UntilUnusedAsync(feed, ending), ending => ReadAsync(feed, call, ending), ending => AskForProgressAsync(feed, call, ending)],
-                CancellationToken.None).ConfigureAwait(false);
+            await StreamTasks
+                .RunAsync(
+                    [
+                        ending => UntilUnusedAsync(feed, ending),
+                        ending => ReadAsync(feed, call, ending),
+                        ending => AskForProgressAsync(feed, call, ending),
+                    ],
+                    CancellationToken.None
+                )
+                .ConfigureAwait(false);
         }
         catch (Exception failure)
         {
@@ -129,7 +159,12 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
 
     private async Task AskForProgressAsync(Feed feed, UpstreamCall call, CancellationToken ending)
     {
-        using var repeat = options.Time.CreateTimer(_ => feed.ProgressWanted.Set(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        using var repeat = options.Time.CreateTimer(
+            _ => feed.ProgressWanted.Set(),
+            null,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
         while (true)
         {
             await feed.ProgressWanted.WaitAsync(ending).ConfigureAwait(false);

@@ -27,7 +27,8 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
 
     public bool IsFull => Volatile.Read(ref _bytes) >= BytesMax;
 
-    private long BytesMax => Volatile.Read(ref allBytes.Value) < options.WatchBytesMax ? options.WatchStreamBytesMax : ScarceBytesMax;
+    private long BytesMax =>
+        Volatile.Read(ref allBytes.Value) < options.WatchBytesMax ? options.WatchStreamBytesMax : ScarceBytesMax;
 
     private bool HasRoom => _bytes <= BytesMax / 2;
 
@@ -44,7 +45,9 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
     public Task UntilRoomAsync(CancellationToken cancellationToken)
     {
         lock (_lock)
-            return HasRoom ? Task.CompletedTask : (_room ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task.WaitAsync(cancellationToken);
+            return HasRoom
+                ? Task.CompletedTask
+                : (_room ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>Call it when nothing adds or sends any more.</summary>

@@ -91,5 +91,12 @@ internal sealed class WatchClient(ResponseQueue queue)
             SendProgress(NoWatcher, reached);
     }
 
-    private void SendProgress(long id, long revision) => queue.Add(new WatchResponse { Header = new ResponseHeader(Header) { Revision = revision }, WatchId = id });
+    private void SendProgress(long id, long revision) =>
+        queue.Add(
+            new WatchResponse
+            {
+                Header = new ResponseHeader(Header) { Revision = revision },
+                WatchId = id,
+            }
+        );
 }

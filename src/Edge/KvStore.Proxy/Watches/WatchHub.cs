@@ -35,7 +35,13 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         get
         {
             lock (_lock)
-                return new WatchFigures(_watchers, _watchers - _fedWatchers, _fedWatchers - _feeds, _eventsSaved, Volatile.Read(ref _waitingBytes.Value));
+                return new WatchFigures(
+                    _watchers,
+                    _watchers - _fedWatchers,
+                    _fedWatchers - _feeds,
+                    _eventsSaved,
+                    Volatile.Read(ref _waitingBytes.Value)
+                );
         }
     }
 
@@ -48,7 +54,16 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         {
             if (RefusalOf(client, request, topic) is { } reason)
             {
-                client.Queue.Add(new WatchResponse { Header = created, WatchId = WatchClient.NoWatcher, Created = true, Canceled = true, CancelReason = reason });
+                client.Queue.Add(
+                    new WatchResponse
+                    {
+                        Header = created,
+                        WatchId = WatchClient.NoWatcher,
+                        Created = true,
+                        Canceled = true,
+                        CancelReason = reason,
+                    }
+                );
                 return null;
             }
 
@@ -61,7 +76,14 @@ internal sealed class WatchHub(GrpcProxyOptions options)
             _watchers++;
             _keyBytes += topic.Request.Length;
             client.Add(watcher);
-            client.Queue.Add(new WatchResponse { Header = created, WatchId = watcher.Id, Created = true });
+            client.Queue.Add(
+                new WatchResponse
+                {
+                    Header = created,
+                    WatchId = watcher.Id,
+                    Created = true,
+                }
+            );
             return Begin(watcher, created);
         }
     }
@@ -161,7 +183,11 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         {
             foreach (var watcher in feed.Watchers.ToList())
             {
-                if (canceled.CompactRevision > 0 && watcher.Next >= canceled.CompactRevision && watcher.Next > feed.Next)
+                if (
+                    canceled.CompactRevision > 0
+                    && watcher.Next >= canceled.CompactRevision
+                    && watcher.Next > feed.Next
+                )
                     Pause(watcher);
                 else
                     End(watcher, canceled);
@@ -187,7 +213,9 @@ internal sealed class WatchHub(GrpcProxyOptions options)
     {
         if (request.WatchId != 0 && client.Watchers.ContainsKey(request.WatchId))
             return DuplicateId;
-        return _watchers >= options.WatchersMax || _keyBytes + topic.Request.Length > options.WatchKeyBytesMax ? EtcdErrors.TooManyRequests.Text : null;
+        return _watchers >= options.WatchersMax || _keyBytes + topic.Request.Length > options.WatchKeyBytesMax
+            ? EtcdErrors.TooManyRequests.Text
+            : null;
     }
 
     private Feed? Begin(ProxyWatcher watcher, ResponseHeader created)
@@ -285,4 +313,10 @@ internal sealed class WatchHub(GrpcProxyOptions options)
 /// <param name="WatchesSaved">How many more watches the members would have without sharing.</param>
 /// <param name="EventsSaved">How many more events the members would have sent without sharing.</param>
 /// <param name="WaitingBytes">In all queues.</param>
-internal readonly record struct WatchFigures(int Watchers, int Paused, int WatchesSaved, long EventsSaved, long WaitingBytes);
+internal readonly record struct WatchFigures(
+    int Watchers,
+    int Paused,
+    int WatchesSaved,
+    long EventsSaved,
+    long WaitingBytes
+);

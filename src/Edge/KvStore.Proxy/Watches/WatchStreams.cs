@@ -11,7 +11,11 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     /// <summary>Bounds the rate of new watches if a member ends each one at once.</summary>
     private static readonly TimeSpan _resumePause = TimeSpan.FromMilliseconds(10);
 
-    public async Task ServeAsync(IAsyncStreamReader<EncodedRequest> requests, IServerStreamWriter<EncodedAnswer> responses, ServerCallContext context)
+    public async Task ServeAsync(
+        IAsyncStreamReader<EncodedRequest> requests,
+        IServerStreamWriter<EncodedAnswer> responses,
+        ServerCallContext context
+    )
     {
         var call = GrpcCall.Of(context);
         var caller = CallerHeaders.Of(call);
@@ -19,8 +23,15 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         var client = hub.Open();
         try
         {
-            await StreamTasks.RunAsync(
-                [ending => WatchAsync(client, caller, requests, ending), ending => WriteAsync(client.Queue, call, responses, ending)], call.CancellationToken).ConfigureAwait(false);
+            await StreamTasks
+                .RunAsync(
+                    [
+                        ending => WatchAsync(client, caller, requests, ending),
+                        ending => WriteAsync(client.Queue, call, responses, ending),
+                    ],
+                    call.CancellationToken
+                )
+                .ConfigureAwait(false);
         }
         finally
         {
@@ -29,12 +40,25 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     }
 
     /// <summary>The watchers end after the tasks that create them, and without waiting for a write to a client that does not read.</summary>
-    private async Task WatchAsync(WatchClient client, CallerHeaders caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken cancellationToken)
+    private async Task WatchAsync(
+        WatchClient client,
+        CallerHeaders caller,
+        IAsyncStreamReader<EncodedRequest> requests,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
-            await StreamTasks.RunAsync(
-                [client.Failure.Task.WaitAsync, ending => ResumeAsync(client, caller, ending), ending => ReadAsync(client, caller, requests, ending)], cancellationToken).ConfigureAwait(false);
+            await StreamTasks
+                .RunAsync(
+                    [
+                        client.Failure.Task.WaitAsync,
+                        ending => ResumeAsync(client, caller, ending),
+                        ending => ReadAsync(client, caller, requests, ending),
+                    ],
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
         }
         finally
         {
@@ -43,7 +67,12 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     }
 
     // One request at a time, because clients match the answers by their order. As in a member, unknown requests are ignored.
-    private async Task ReadAsync(WatchClient client, CallerHeaders caller, IAsyncStreamReader<EncodedRequest> requests, CancellationToken ending)
+    private async Task ReadAsync(
+        WatchClient client,
+        CallerHeaders caller,
+        IAsyncStreamReader<EncodedRequest> requests,
+        CancellationToken ending
+    )
     {
         while (await requests.MoveNext(ending).ConfigureAwait(false))
         {
@@ -63,11 +92,23 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         }
     }
 
-    private async Task CreateAsync(WatchClient client, CallerHeaders caller, WatchCreateRequest request, CancellationToken ending)
+    private async Task CreateAsync(
+        WatchClient client,
+        CallerHeaders caller,
+        WatchCreateRequest request,
+        CancellationToken ending
+    )
     {
         keys.Enter(request);
         var topic = Topic.Of(request, caller);
-        var answer = await feeds.OpenAsync(topic.From(request.StartRevision), caller, created => hub.Create(client, request, topic, created), ending).ConfigureAwait(false);
+        var answer = await feeds
+            .OpenAsync(
+                topic.From(request.StartRevision),
+                caller,
+                created => hub.Create(client, request, topic, created),
+                ending
+            )
+            .ConfigureAwait(false);
         if (answer.Canceled)
             client.Queue.Add(new WatchResponse(answer) { WatchId = WatchClient.NoWatcher });
     }
@@ -83,7 +124,10 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
                 var answer = await ResumeAsync(watcher, caller, ending).ConfigureAwait(false);
                 // Most likely the token has expired. After this status, clients log in and create their watches again.
                 if (answer.Canceled)
-                    throw new GrpcException(StatusCode.Unavailable, $"grpc-proxy: cannot resume a watch: {answer.CancelReason}");
+                    throw new GrpcException(
+                        StatusCode.Unavailable,
+                        $"grpc-proxy: cannot resume a watch: {answer.CancelReason}"
+                    );
             }
 
             await Task.Delay(_resumePause, options.Time, ending).ConfigureAwait(false);
@@ -94,16 +138,33 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     private async Task<WatchResponse> ResumeAsync(ProxyWatcher watcher, CallerHeaders caller, CancellationToken ending)
     {
         var (request, seen) = (watcher.Topic.From(watcher.Next), watcher.Seen);
-        var answer = await feeds.OpenAsync(request, caller, created => created.Revision < seen ? null : hub.Resume(watcher, created), ending).ConfigureAwait(false);
+        var answer = await feeds
+            .OpenAsync(
+                request,
+                caller,
+                created => created.Revision < seen ? null : hub.Resume(watcher, created),
+                ending
+            )
+            .ConfigureAwait(false);
         if (answer.Canceled || answer.Header.Revision >= seen)
             return answer;
-        if (await feeds.CurrentAsync(request.CreateRequest, caller, ending).ConfigureAwait(false) is not { } current || current.Revision >= seen)
-            return await feeds.OpenAsync(request, caller, created => hub.Resume(watcher, created), ending).ConfigureAwait(false);
+        if (
+            await feeds.CurrentAsync(request.CreateRequest, caller, ending).ConfigureAwait(false) is not { } current
+            || current.Revision >= seen
+        )
+            return await feeds
+                .OpenAsync(request, caller, created => hub.Resume(watcher, created), ending)
+                .ConfigureAwait(false);
         hub.OnReplaced(watcher, current);
         return answer;
     }
 
-    private static async Task WriteAsync(ResponseQueue queue, GrpcCall call, IServerStreamWriter<EncodedAnswer> responses, CancellationToken ending)
+    private static async Task WriteAsync(
+        ResponseQueue queue,
+        GrpcCall call,
+        IServerStreamWriter<EncodedAnswer> responses,
+        CancellationToken ending
+    )
     {
         var followsAnswer = false;
         await foreach (var response in queue.Responses.ReadAllAsync(ending).ConfigureAwait(false))

@@ -79,7 +79,10 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
         var errors = Property("rocksdb.background-errors\0"u8);
         RocksDbNative.rocksdb_compact_range_opt(this, options, null, 0, null, 0);
         if (Property("rocksdb.background-errors\0"u8) > errors)
-            throw new StorageException(StorageFailure.Io, "rocksdb: merging the files failed; see the file LOG in the store's directory");
+            throw new StorageException(
+                StorageFailure.Io,
+                "rocksdb: merging the files failed; see the file LOG in the store's directory"
+            );
     }
 
     /// <summary>Ends a running <see cref="Merge"/> and prevents new ones.</summary>
@@ -100,7 +103,12 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     {
         nint error = 0;
         RocksDbNative.rocksdb_set_options(
-            this, options.Length, [.. options.Select(static option => option.Name)], [.. options.Select(static option => option.Value)], ref error);
+            this,
+            options.Length,
+            [.. options.Select(static option => option.Name)],
+            [.. options.Select(static option => option.Value)],
+            ref error
+        );
         ErrorString.ThrowIfSet(error);
     }
 

@@ -31,7 +31,11 @@ internal static class ErrorString
     /// </summary>
     internal static StorageFailure Classify(string text)
     {
-        if (Has(text, "No space left on device") || Has(text, "Disk quota exceeded") || Has(text, "Space limit reached"))
+        if (
+            Has(text, "No space left on device")
+            || Has(text, "Disk quota exceeded")
+            || Has(text, "Space limit reached")
+        )
             return StorageFailure.NoSpace;
         if (Has(text, "lock hold by current process") || Has(text, "While lock file"))
             return StorageFailure.Locked;

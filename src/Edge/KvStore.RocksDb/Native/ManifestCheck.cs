@@ -23,17 +23,30 @@ internal static class ManifestCheck
 
     public static void Run(string path)
     {
-        using var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+        using var file = new FileStream(
+            path,
+            FileMode.Open,
+            FileAccess.Read,
+            FileShare.ReadWrite | FileShare.Delete,
+            bufferSize: 0
+        );
         var block = new byte[BlockBytes];
         while (file.ReadAtLeast(block, BlockBytes, throwOnEndOfStream: false) is > 0 and var read)
         {
-            for (var at = 0; at + HeaderBytes <= read; at += HeaderBytes + BinaryPrimitives.ReadUInt16LittleEndian(block.AsSpan(at + LengthAt)))
+            for (
+                var at = 0;
+                at + HeaderBytes <= read;
+                at += HeaderBytes + BinaryPrimitives.ReadUInt16LittleEndian(block.AsSpan(at + LengthAt))
+            )
             {
                 // A loss of power can leave zeros before later bytes. RocksDB skips the rest of such a block.
                 if (block.AsSpan(at + LengthAt, HeaderBytes - LengthAt).IndexOfAnyExcept((byte)0) < 0)
                     break;
                 if (block[at + TypeAt] > TypeMax)
-                    throw new StorageException(StorageFailure.Corrupt, $"{path} is damaged: invalid record at offset {file.Position - read + at}");
+                    throw new StorageException(
+                        StorageFailure.Corrupt,
+                        $"{path} is damaged: invalid record at offset {file.Position - read + at}"
+                    );
             }
         }
     }

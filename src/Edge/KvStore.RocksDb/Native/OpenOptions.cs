@@ -5,9 +5,9 @@ namespace KvStore.RocksDb;
 /// <summary>Creates RocksDB's options from ours, with the settings that are fixed in this project.</summary>
 internal static class OpenOptions
 {
-    private const int TableFormatVersion = 5;       // every RocksDB since 6.6 can read it; a filter look-up needs one cache line
-    private const int BinarySearchAndHash = 1;      // rocksdb_block_based_table_data_block_index_type_binary_search_and_hash
-    private const ulong SyncEveryBytes = 1 << 20;   // writes tables to disk gradually, so that an fdatasync of the log does not wait for 64 MiB
+    private const int TableFormatVersion = 5; // every RocksDB since 6.6 can read it; a filter look-up needs one cache line
+    private const int BinarySearchAndHash = 1; // rocksdb_block_based_table_data_block_index_type_binary_search_and_hash
+    private const ulong SyncEveryBytes = 1 << 20; // writes tables to disk gradually, so that an fdatasync of the log does not wait for 64 MiB
 
     /// <summary>RocksDB's default.</summary>
     public const int OpeningThreadsMax = 16;

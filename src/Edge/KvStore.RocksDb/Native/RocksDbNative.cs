@@ -25,7 +25,12 @@ internal static unsafe partial class RocksDbNative
     internal static partial nint rocksdb_checkpoint_object_create(DatabaseHandle db, ref nint errptr);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_checkpoint_create(CheckpointHandle checkpoint, byte* checkpoint_dir, ulong log_size_for_flush, ref nint errptr);
+    internal static partial void rocksdb_checkpoint_create(
+        CheckpointHandle checkpoint,
+        byte* checkpoint_dir,
+        ulong log_size_for_flush,
+        ref nint errptr
+    );
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_checkpoint_object_destroy(nint checkpoint);
@@ -34,7 +39,12 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_close(nint db);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_write(DatabaseHandle db, WriteOptionsHandle options, WriteBatchHandle batch, ref nint errptr);
+    internal static partial void rocksdb_write(
+        DatabaseHandle db,
+        WriteOptionsHandle options,
+        WriteBatchHandle batch,
+        ref nint errptr
+    );
 
     [LibraryImport(Library)]
     internal static partial nint rocksdb_create_iterator(DatabaseHandle db, ReadOptionsHandle options);
@@ -46,10 +56,23 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_flush(DatabaseHandle db, FlushOptionsHandle options, ref nint errptr);
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    internal static partial void rocksdb_set_options(DatabaseHandle database, int count, [In] string[] names, [In] string[] values, ref nint error);
+    internal static partial void rocksdb_set_options(
+        DatabaseHandle database,
+        int count,
+        [In] string[] names,
+        [In] string[] values,
+        ref nint error
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_compact_range_opt(DatabaseHandle db, CompactOptionsHandle opt, byte* start_key, nuint start_key_len, byte* limit_key, nuint limit_key_len);
+    internal static partial void rocksdb_compact_range_opt(
+        DatabaseHandle db,
+        CompactOptionsHandle opt,
+        byte* start_key,
+        nuint start_key_len,
+        byte* limit_key,
+        nuint limit_key_len
+    );
 
     /* Management operations */
 
@@ -99,32 +122,59 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_block_based_options_destroy(nint options);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_block_size(TableOptionsHandle options, nuint block_size);
+    internal static partial void rocksdb_block_based_options_set_block_size(
+        TableOptionsHandle options,
+        nuint block_size
+    );
 
     /// <summary>The table options own the policy from then on and destroy it.</summary>
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_filter_policy(TableOptionsHandle options, nint filter_policy);
+    internal static partial void rocksdb_block_based_options_set_filter_policy(
+        TableOptionsHandle options,
+        nint filter_policy
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_block_cache(TableOptionsHandle options, CacheHandle block_cache);
+    internal static partial void rocksdb_block_based_options_set_block_cache(
+        TableOptionsHandle options,
+        CacheHandle block_cache
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_format_version(TableOptionsHandle options, int version);
+    internal static partial void rocksdb_block_based_options_set_format_version(
+        TableOptionsHandle options,
+        int version
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_data_block_index_type(TableOptionsHandle options, int type);
+    internal static partial void rocksdb_block_based_options_set_data_block_index_type(
+        TableOptionsHandle options,
+        int type
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_cache_index_and_filter_blocks(TableOptionsHandle options, byte value);
+    internal static partial void rocksdb_block_based_options_set_cache_index_and_filter_blocks(
+        TableOptionsHandle options,
+        byte value
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(TableOptionsHandle options, byte value);
+    internal static partial void rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(
+        TableOptionsHandle options,
+        byte value
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(TableOptionsHandle options, byte value);
+    internal static partial void rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(
+        TableOptionsHandle options,
+        byte value
+    );
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_block_based_table_factory(OptionsHandle options, TableOptionsHandle table_options);
+    internal static partial void rocksdb_options_set_block_based_table_factory(
+        OptionsHandle options,
+        TableOptionsHandle table_options
+    );
 
     /* Options */
 
@@ -135,7 +185,12 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_options_destroy(nint options);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_get_options_from_string(OptionsHandle base_options, byte* opts_str, OptionsHandle new_options, ref nint errptr);
+    internal static partial void rocksdb_get_options_from_string(
+        OptionsHandle base_options,
+        byte* opts_str,
+        OptionsHandle new_options,
+        ref nint errptr
+    );
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_create_if_missing(OptionsHandle options, byte value);
@@ -159,7 +214,10 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_options_set_max_bytes_for_level_base(OptionsHandle options, ulong value);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_level_compaction_dynamic_level_bytes(OptionsHandle options, byte value);
+    internal static partial void rocksdb_options_set_level_compaction_dynamic_level_bytes(
+        OptionsHandle options,
+        byte value
+    );
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_max_write_buffer_number(OptionsHandle options, int value);
@@ -168,7 +226,10 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_options_set_max_background_jobs(OptionsHandle options, int value);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_level0_file_num_compaction_trigger(OptionsHandle options, int value);
+    internal static partial void rocksdb_options_set_level0_file_num_compaction_trigger(
+        OptionsHandle options,
+        int value
+    );
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_level0_slowdown_writes_trigger(OptionsHandle options, int value);
@@ -195,7 +256,10 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_options_set_allow_concurrent_memtable_write(OptionsHandle options, byte value);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_options_set_enable_write_thread_adaptive_yield(OptionsHandle options, byte value);
+    internal static partial void rocksdb_options_set_enable_write_thread_adaptive_yield(
+        OptionsHandle options,
+        byte value
+    );
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_options_set_optimize_filters_for_hits(OptionsHandle options, int value);
@@ -229,7 +293,11 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_readoptions_set_fill_cache(ReadOptionsHandle options, byte value);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_readoptions_set_iterate_upper_bound(ReadOptionsHandle options, byte* key, nuint keylen);
+    internal static partial void rocksdb_readoptions_set_iterate_upper_bound(
+        ReadOptionsHandle options,
+        byte* key,
+        nuint keylen
+    );
 
     /* Write options */
 
@@ -251,7 +319,10 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_compactoptions_destroy(nint options);
 
     [LibraryImport(Library)]
-    internal static partial void rocksdb_compactoptions_set_exclusive_manual_compaction(CompactOptionsHandle options, byte value);
+    internal static partial void rocksdb_compactoptions_set_exclusive_manual_compaction(
+        CompactOptionsHandle options,
+        byte value
+    );
 
     /* Flush options */
 
@@ -284,7 +355,13 @@ internal static unsafe partial class RocksDbNative
     internal static partial void rocksdb_free(nint pointer);
 
     [LibraryImport(Library)]
-    internal static partial nint rocksdb_get_pinned(DatabaseHandle db, ReadOptionsHandle options, byte* key, nuint keylen, ref nint errptr);
+    internal static partial nint rocksdb_get_pinned(
+        DatabaseHandle db,
+        ReadOptionsHandle options,
+        byte* key,
+        nuint keylen,
+        ref nint errptr
+    );
 
     [LibraryImport(Library)]
     internal static partial void rocksdb_pinnableslice_destroy(nint slice);

@@ -8,9 +8,7 @@ internal abstract class RocksHandle : SafeHandle
     private static long _live;
 
     protected RocksHandle()
-        : base(0, ownsHandle: true)
-    {
-    }
+        : base(0, ownsHandle: true) { }
 
     public static long Live => Volatile.Read(ref _live);
 

@@ -16,12 +16,22 @@ internal static class StoreDirectory
             if (OperatingSystem.IsWindows())
                 Directory.CreateDirectory(directory);
             else
-                Directory.CreateDirectory(directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+                Directory.CreateDirectory(
+                    directory,
+                    UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
+                );
             var current = Path.Combine(directory, "CURRENT");
             if (!File.Exists(current) && Directory.EnumerateFiles(directory, "*.sst").Any())
-                throw new StorageException(StorageFailure.Corrupt, $"{current} is missing, but its directory contains tables");
+                throw new StorageException(
+                    StorageFailure.Corrupt,
+                    $"{current} is missing, but its directory contains tables"
+                );
             // If CURRENT names no file, RocksDB reports that.
-            if (File.Exists(current) && Path.Combine(directory, File.ReadAllText(current).TrimEnd()) is var manifest && File.Exists(manifest))
+            if (
+                File.Exists(current)
+                && Path.Combine(directory, File.ReadAllText(current).TrimEnd()) is var manifest
+                && File.Exists(manifest)
+            )
                 ManifestCheck.Run(manifest);
         });
 

@@ -45,7 +45,10 @@ internal sealed class ChainCase
     private void BuildAny(Prng prng)
     {
         var depth = 1 + prng.Below(4);
-        var faults = Enumerable.Range(0, prng.Below(4)).Select(_ => (prng.Below(depth), Faults.All[prng.Below(Faults.All.Count)])).ToArray();
+        var faults = Enumerable
+            .Range(0, prng.Below(4))
+            .Select(_ => (prng.Below(depth), Faults.All[prng.Below(Faults.All.Count)]))
+            .ToArray();
         string[] trusts = ["root", "root", "root", "issuer", "issuer", "client", "stranger", "root and issuer"];
         Build(depth, trusts[prng.Below(trusts.Length)], faults);
         switch (prng.Below(8))
@@ -65,16 +68,32 @@ internal sealed class ChainCase
         }
     }
 
-    private void Build(int depth, string trusts, params (int Place, (string Name, Action<Blueprint> Apply) Fault)[] faults)
+    private void Build(
+        int depth,
+        string trusts,
+        params (int Place, (string Name, Action<Blueprint> Apply) Fault)[] faults
+    )
     {
         _story.Add($"{depth} deep, trusts {trusts}");
         for (var i = 0; i < depth; i++)
             _prints.Add(Sound(i, isClient: i == depth - 1));
-        string[] places = [.. Enumerable.Range(0, depth).Select(i => i == depth - 1 ? "client" : i == 0 ? "root" : $"CA {i}")];
+        string[] places =
+        [
+            .. Enumerable
+                .Range(0, depth)
+                .Select(i =>
+                    i == depth - 1 ? "client"
+                    : i == 0 ? "root"
+                    : $"CA {i}"
+                ),
+        ];
         foreach (var (place, (name, apply)) in faults)
         {
             // A trusted certificate that Go cannot read keeps its server from starting. The name of its issuer is a part of it.
-            if (name.StartsWith("unreadable", StringComparison.Ordinal) && (IsTrusted(place, depth, trusts) || IsTrusted(place + 1, depth, trusts)))
+            if (
+                name.StartsWith("unreadable", StringComparison.Ordinal)
+                && (IsTrusted(place, depth, trusts) || IsTrusted(place + 1, depth, trusts))
+            )
                 continue;
             apply(_prints[place]);
             _story.Add($"{places[place]}: {name}");
@@ -83,24 +102,27 @@ internal sealed class ChainCase
         var signed = _prints.Select((print, i) => print.Sign(_prints[Math.Max(i - 1, 0)])).ToList();
         Sent.AddRange(signed.Skip(depth == 1 ? 0 : 1).Reverse());
         var issuer = signed[Math.Max(depth - 2, 0)];
-        Trusted.AddRange(trusts switch
-        {
-            "root" => [signed[0]],
-            "issuer" => [issuer],
-            "client" => [signed[^1]],
-            "stranger" => [Stranger()],
-            _ => [signed[0], issuer],
-        });
+        Trusted.AddRange(
+            trusts switch
+            {
+                "root" => [signed[0]],
+                "issuer" => [issuer],
+                "client" => [signed[^1]],
+                "stranger" => [Stranger()],
+                _ => [signed[0], issuer],
+            }
+        );
     }
 
-    private static bool IsTrusted(int place, int depth, string trusts) => trusts switch
-    {
-        "root" => place == 0,
-        "issuer" => place == Math.Max(depth - 2, 0),
-        "client" => place == depth - 1,
-        "stranger" => false,
-        _ => place == 0 || place == Math.Max(depth - 2, 0),
-    };
+    private static bool IsTrusted(int place, int depth, string trusts) =>
+        trusts switch
+        {
+            "root" => place == 0,
+            "issuer" => place == Math.Max(depth - 2, 0),
+            "client" => place == depth - 1,
+            "stranger" => false,
+            _ => place == 0 || place == Math.Max(depth - 2, 0),
+        };
 
     private byte[] Stranger()
     {
@@ -121,7 +143,14 @@ internal sealed class ChainCase
         if (isClient)
             print.Set("2.5.29.17", false, TestNames.Alternative("dns:a.example.com", "ip:10.1.2.3"));
         else
-            print.Set(new System.Security.Cryptography.X509Certificates.X509BasicConstraintsExtension(true, false, 0, critical: true));
+            print.Set(
+                new System.Security.Cryptography.X509Certificates.X509BasicConstraintsExtension(
+                    true,
+                    false,
+                    0,
+                    critical: true
+                )
+            );
         return print;
     }
 }

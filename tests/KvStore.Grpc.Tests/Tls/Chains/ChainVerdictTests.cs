@@ -18,8 +18,19 @@ public sealed class ChainVerdictTests
         var path = Path.Combine(Checkout.Root, Table);
         if (Environment.GetEnvironmentVariable("KVSTORE_REWRITE") == "1")
             await File.WriteAllLinesAsync(path, await EtcdVerdicts.AskAsync(cases));
-        var wrong = cases.Zip(await File.ReadAllLinesAsync(path)).Where(pair => Line(pair.First) != pair.Second.Split(" | ")[0]).ToList();
-        wrong.Count.Should().Be(0, string.Join('\n', wrong.Take(40).Select(pair => $"{pair.First.Number}: {Refusal(pair.First)}\n  Go: {pair.Second}")));
+        var wrong = cases
+            .Zip(await File.ReadAllLinesAsync(path))
+            .Where(pair => Line(pair.First) != pair.Second.Split(" | ")[0])
+            .ToList();
+        wrong
+            .Count.Should()
+            .Be(
+                0,
+                string.Join(
+                    '\n',
+                    wrong.Take(40).Select(pair => $"{pair.First.Number}: {Refusal(pair.First)}\n  Go: {pair.Second}")
+                )
+            );
     }
 
     [Fact]
@@ -50,7 +61,15 @@ public sealed class ChainVerdictTests
         {
             var sent = made.Sent.Select(der => CertificateFacts.Read(der)).ToList();
             var trusted = new TrustedCertificates(made.Trusted.Select(der => CertificateFacts.Read(der)));
-            return CertificateCheck.Refusal(sent[0], sent[1..], trusted, revoked: null, CertificateRole.Client, host: null, DateTimeOffset.UtcNow);
+            return CertificateCheck.Refusal(
+                sent[0],
+                sent[1..],
+                trusted,
+                revoked: null,
+                CertificateRole.Client,
+                host: null,
+                DateTimeOffset.UtcNow
+            );
         }
         catch (InvalidDataException unreadable)
         {

@@ -15,16 +15,43 @@ internal static class EtcdVerdicts
         using var folder = new TestFolder();
         using var own = new CertificateFolder();
         own.Sign("server", forClient: false);
-        await File.WriteAllTextAsync(folder.Combine("ca.pem"), string.Concat(cases.SelectMany(made => made.Trusted).Select(Pem)));
+        await File.WriteAllTextAsync(
+            folder.Combine("ca.pem"),
+            string.Concat(cases.SelectMany(made => made.Trusted).Select(Pem))
+        );
         var port = FreePorts.Take(2);
-        using var etcd = ChildProcess.Start(Checkout.Etcd,
-        [
-            "--data-dir", folder.Combine("data"), "--listen-client-urls", $"https://127.0.0.1:{port[0]}", "--advertise-client-urls", $"https://127.0.0.1:{port[0]}",
-            "--listen-peer-urls", $"http://127.0.0.1:{port[1]}", "--initial-advertise-peer-urls", $"http://127.0.0.1:{port[1]}",
-            "--initial-cluster", $"default=http://127.0.0.1:{port[1]}", "--cert-file", own.PathOf("server.pem"), "--key-file", own.PathOf("server.key"),
-            "--client-cert-auth", "--trusted-ca-file", folder.Combine("ca.pem"),
-        ]);
-        SpinWait.SpinUntil(() => etcd.HasExited || etcd.Errors.Contains("ready to serve client requests", StringComparison.Ordinal), TimeSpan.FromSeconds(60)).Should().BeTrue();
+        using var etcd = ChildProcess.Start(
+            Checkout.Etcd,
+            [
+                "--data-dir",
+                folder.Combine("data"),
+                "--listen-client-urls",
+                $"https://127.0.0.1:{port[0]}",
+                "--advertise-client-urls",
+                $"https://127.0.0.1:{port[0]}",
+                "--listen-peer-urls",
+                $"http://127.0.0.1:{port[1]}",
+                "--initial-advertise-peer-urls",
+                $"http://127.0.0.1:{port[1]}",
+                "--initial-cluster",
+                $"default=http://127.0.0.1:{port[1]}",
+                "--cert-file",
+                own.PathOf("server.pem"),
+                "--key-file",
+                own.PathOf("server.key"),
+                "--client-cert-auth",
+                "--trusted-ca-file",
+                folder.Combine("ca.pem"),
+            ]
+        );
+        SpinWait
+            .SpinUntil(
+                () =>
+                    etcd.HasExited || etcd.Errors.Contains("ready to serve client requests", StringComparison.Ordinal),
+                TimeSpan.FromSeconds(60)
+            )
+            .Should()
+            .BeTrue();
         if (etcd.HasExited)
         {
             await etcd.WaitForExitAsync(TimeSpan.FromSeconds(5)); // for the rest of its output
@@ -49,10 +76,22 @@ internal static class EtcdVerdicts
         string[] chain = made.Sent.Count > 1 ? ["-cert_chain", folder.Combine("chain.pem")] : [];
         var before = Reasons(etcd).Count;
         // With TLS 1.2 the client hears the verdict before its handshake ends.
-        var result = await ChildProcess.RunAsync("openssl",
-        [
-            "s_client", "-connect", $"127.0.0.1:{port}", "-tls1_2", "-cipher", "DEFAULT@SECLEVEL=0", "-cert", folder.Combine("client.pem"), "-key", folder.Combine("client.key"), .. chain,
-        ]);
+        var result = await ChildProcess.RunAsync(
+            "openssl",
+            [
+                "s_client",
+                "-connect",
+                $"127.0.0.1:{port}",
+                "-tls1_2",
+                "-cipher",
+                "DEFAULT@SECLEVEL=0",
+                "-cert",
+                folder.Combine("client.pem"),
+                "-key",
+                folder.Combine("client.key"),
+                .. chain,
+            ]
+        );
         if (result.ExitCode == 0)
             return $"accepted: {made.Story}";
         SpinWait.SpinUntil(() => Reasons(etcd).Count > before, TimeSpan.FromSeconds(1));
@@ -60,10 +99,12 @@ internal static class EtcdVerdicts
     }
 
     private static List<string> Reasons(ChildProcess etcd) =>
-    [
-        .. etcd.Errors.Split('\n').Where(line => line.Contains(Rejection, StringComparison.Ordinal))
-            .Select(line => JsonDocument.Parse(line).RootElement.GetProperty("error").GetString()!),
-    ];
+        [
+            .. etcd
+                .Errors.Split('\n')
+                .Where(line => line.Contains(Rejection, StringComparison.Ordinal))
+                .Select(line => JsonDocument.Parse(line).RootElement.GetProperty("error").GetString()!),
+        ];
 
     private static string Pem(byte[] der) => PemEncoding.WriteString("CERTIFICATE", der) + "\n";
 }

@@ -40,7 +40,9 @@ internal sealed class TestKey
     public static TestKey Of(string name)
     {
         lock (_known)
-            return _known.TryGetValue(name, out var known) ? known : _known[name] = new TestKey(Make(name.Split('-')[0]));
+            return _known.TryGetValue(name, out var known)
+                ? known
+                : _known[name] = new TestKey(Make(name.Split('-')[0]));
     }
 
     /// <summary>How this key signs with that hash, encoded as certificates have it.</summary>
@@ -60,12 +62,17 @@ internal sealed class TestKey
         return writer.Encode();
     }
 
-    public byte[] Sign(byte[] data, string hash) => _key switch
-    {
-        RSA rsa => rsa.SignData(data, _algorithms[Kind + hash].Hash, hash.StartsWith("pss", StringComparison.Ordinal) ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1),
-        ECDsa ec => ec.SignData(data, _algorithms[Kind + hash].Hash, DSASignatureFormat.Rfc3279DerSequence),
-        _ => throw new InvalidOperationException("a key that does not sign"),
-    };
+    public byte[] Sign(byte[] data, string hash) =>
+        _key switch
+        {
+            RSA rsa => rsa.SignData(
+                data,
+                _algorithms[Kind + hash].Hash,
+                hash.StartsWith("pss", StringComparison.Ordinal) ? RSASignaturePadding.Pss : RSASignaturePadding.Pkcs1
+            ),
+            ECDsa ec => ec.SignData(data, _algorithms[Kind + hash].Hash, DSASignatureFormat.Rfc3279DerSequence),
+            _ => throw new InvalidOperationException("a key that does not sign"),
+        };
 
     private string Kind => _key is RSA ? "rsa-" : "ec-";
 
@@ -96,14 +103,15 @@ internal sealed class TestKey
         }
     }
 
-    private static AsymmetricAlgorithm Make(string kind) => kind switch
-    {
-        "p256" => ECDsa.Create(ECCurve.NamedCurves.nistP256),
-        "p384" => ECDsa.Create(ECCurve.NamedCurves.nistP384),
-        "p521" => ECDsa.Create(ECCurve.NamedCurves.nistP521),
-        "brainpool" => ECDsa.Create(ECCurve.NamedCurves.brainpoolP256r1),
-        "rsa1024" => RSA.Create(1024),
-        "rsa2048" => RSA.Create(2048),
-        _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "not a kind of key"),
-    };
+    private static AsymmetricAlgorithm Make(string kind) =>
+        kind switch
+        {
+            "p256" => ECDsa.Create(ECCurve.NamedCurves.nistP256),
+            "p384" => ECDsa.Create(ECCurve.NamedCurves.nistP384),
+            "p521" => ECDsa.Create(ECCurve.NamedCurves.nistP521),
+            "brainpool" => ECDsa.Create(ECCurve.NamedCurves.brainpoolP256r1),
+            "rsa1024" => RSA.Create(1024),
+            "rsa2048" => RSA.Create(2048),
+            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "not a kind of key"),
+        };
 }

@@ -13,7 +13,11 @@ internal static class TestNames
 
     /// <summary>A subject with one value in each of its sets.</summary>
     public static byte[] Subject(params (string Oid, string Value)[] values) =>
-        Sets([.. values.Select(value => new[] { (value.Oid, UniversalTagNumber.UTF8String, Encoding.UTF8.GetBytes(value.Value)) })]);
+        Sets([
+            .. values.Select(value =>
+                new[] { (value.Oid, UniversalTagNumber.UTF8String, Encoding.UTF8.GetBytes(value.Value)) }
+            ),
+        ]);
 
     public static byte[] Sets(params (string Oid, UniversalTagNumber Type, byte[] Value)[][] sets)
     {
@@ -78,20 +82,27 @@ internal static class TestNames
 
     private static byte[] General(string name)
     {
-        var (kind, value) = (name[..name.IndexOf(':', StringComparison.Ordinal)], name[(name.IndexOf(':', StringComparison.Ordinal) + 1)..]);
+        var (kind, value) = (
+            name[..name.IndexOf(':', StringComparison.Ordinal)],
+            name[(name.IndexOf(':', StringComparison.Ordinal) + 1)..]
+        );
         return kind switch
         {
             "mail" => Tagged(0x81, Encoding.Latin1.GetBytes(value)),
             "dns" => Tagged(0x82, Encoding.Latin1.GetBytes(value)),
             "dir" => Tagged(0xA4, Subject((CommonName, value))),
             "uri" => Tagged(0x86, Encoding.Latin1.GetBytes(value)),
-            "ip" => Tagged(0x87, [.. value.Split('/').SelectMany(static address => IPAddress.Parse(address).GetAddressBytes())]),
+            "ip" => Tagged(
+                0x87,
+                [.. value.Split('/').SelectMany(static address => IPAddress.Parse(address).GetAddressBytes())]
+            ),
             "hex" => Tagged(0x87, Convert.FromHexString(value)),
             _ => throw new ArgumentOutOfRangeException(nameof(name), name, "not a kind of name"),
         };
     }
 
-    private static byte[] Tagged(byte tag, byte[] value) => value.Length < 128
-        ? [tag, (byte)value.Length, .. value]
-        : [tag, 0x82, (byte)(value.Length >> 8), (byte)value.Length, .. value];
+    private static byte[] Tagged(byte tag, byte[] value) =>
+        value.Length < 128
+            ? [tag, (byte)value.Length, .. value]
+            : [tag, 0x82, (byte)(value.Length >> 8), (byte)value.Length, .. value];
 }

@@ -34,7 +34,8 @@ public sealed class MembersDifferentialTests(ITestOutputHelper output)
         output.WriteLine($"seed {seed}, {steps} steps: {mix.Summary}");
         mix.Comparison.Differences.AssertNone();
         // C18: a run in which nothing was granted, or nothing refused, compares nothing.
-        mix.Comparison.Answered.Should().BeGreaterThan(steps / 4, $"{mix.Comparison.Answered} of {steps} were granted");
+        mix.Comparison.Answered.Should()
+            .BeGreaterThan(steps / 4, $"{mix.Comparison.Answered} of {steps} were granted");
         mix.Comparison.Refused.Should().BeGreaterThan(steps / 10, $"{mix.Comparison.Refused} of {steps} were refused");
         mix.Scenes.Should().HaveCount(6);
     }

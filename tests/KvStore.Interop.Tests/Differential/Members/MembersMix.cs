@@ -45,7 +45,8 @@ internal sealed class MembersMix
 
     public TwinComparison Comparison { get; }
 
-    public string Summary => $"{Comparison.Summary}; {string.Join(", ", _scenes.Select(scene => $"{scene.Key} {scene.Value}"))}; aligned {_clusters.Alignments}";
+    public string Summary =>
+        $"{Comparison.Summary}; {string.Join(", ", _scenes.Select(scene => $"{scene.Key} {scene.Value}"))}; aligned {_clusters.Alignments}";
 
     public IReadOnlyDictionary<string, int> Scenes => _scenes;
 
@@ -53,8 +54,24 @@ internal sealed class MembersMix
     {
         const string service = "/etcdserverpb.Auth/";
         foreach (var user in new[] { Root, Powerless })
-            await AskAsync(_clusters.Leader, "", new(service + "UserAdd", new AuthUserAddRequest { Name = user, Password = PasswordOfAll }, AuthUserAddResponse.Parser));
-        await AskAsync(_clusters.Leader, "", new(service + "UserGrantRole", new AuthUserGrantRoleRequest { User = Root, Role = Root }, AuthUserGrantRoleResponse.Parser));
+            await AskAsync(
+                _clusters.Leader,
+                "",
+                new(
+                    service + "UserAdd",
+                    new AuthUserAddRequest { Name = user, Password = PasswordOfAll },
+                    AuthUserAddResponse.Parser
+                )
+            );
+        await AskAsync(
+            _clusters.Leader,
+            "",
+            new(
+                service + "UserGrantRole",
+                new AuthUserGrantRoleRequest { User = Root, Role = Root },
+                AuthUserGrantRoleResponse.Parser
+            )
+        );
     }
 
     public async Task StepAsync(int number)
@@ -68,13 +85,14 @@ internal sealed class MembersMix
             await AskAsync(_requests.AnyMember(), Caller(), _requests.Next());
     }
 
-    private string Caller() => _random.Below(10) switch
-    {
-        0 => AuthRequestGenerator.Stranger,
-        1 or 2 => AuthRequestGenerator.Nobody,
-        3 or 4 => Powerless,
-        _ => Root,
-    };
+    private string Caller() =>
+        _random.Below(10) switch
+        {
+            0 => AuthRequestGenerator.Stranger,
+            1 or 2 => AuthRequestGenerator.Nobody,
+            3 or 4 => Powerless,
+            _ => Root,
+        };
 
     private async Task<TwinAnswer> AskAsync(TwinMember member, string caller, RandomRequest request)
     {
@@ -85,7 +103,8 @@ internal sealed class MembersMix
         await _clusters.SettleAsync();
         Comparison.IsAVoterDown = IsAVoterDown;
         var answer = await Comparison.AskAsync(member, caller, request, _where);
-        _clusters.LastAsked = $"{_where}, {member.Name} by '{caller}': {request.Path} {request.Message}, answered '{answer.Errors[0]}' and '{answer.Errors[1]}'";
+        _clusters.LastAsked =
+            $"{_where}, {member.Name} by '{caller}': {request.Path} {request.Message}, answered '{answer.Errors[0]}' and '{answer.Errors[1]}'";
         if (answer.IsGranted)
             _requests.OnGranted(request.Message, answer);
         else if (request.Message is MemberAddRequest && answer.Responses[1] is MemberAddResponse added && IsAVoterDown)
@@ -106,7 +125,12 @@ internal sealed class MembersMix
         if (!_isAuthOn)
             return;
         foreach (var user in new[] { Root, Powerless })
-            await Comparison.AskAsync(_clusters.Leader, AuthRequestGenerator.Nobody, AuthRequestGenerator.LogIn(user, PasswordOfAll), _where);
+            await Comparison.AskAsync(
+                _clusters.Leader,
+                AuthRequestGenerator.Nobody,
+                AuthRequestGenerator.LogIn(user, PasswordOfAll),
+                _where
+            );
     }
 
     /// <summary>
@@ -117,7 +141,13 @@ internal sealed class MembersMix
     {
         if (_coming.Count == 0)
         {
-            var rest = new (string, Func<Task>)[] { ("learner", JoinLearnerAsync), ("voter", JoinVoterAsync), ("promote", PromoteAsync), ("remove", RemoveAsync) };
+            var rest = new (string, Func<Task>)[]
+            {
+                ("learner", JoinLearnerAsync),
+                ("voter", JoinVoterAsync),
+                ("promote", PromoteAsync),
+                ("remove", RemoveAsync),
+            };
             _coming = [("kill", KillAsync), ("auth", ToggleAuthAsync), .. rest.OrderBy(_ => _random.NextUInt64())];
             if (_scenes.Count > 0)
                 _coming = [.. _coming.OrderBy(_ => _random.NextUInt64())];
@@ -140,7 +170,11 @@ internal sealed class MembersMix
         foreach (var ghost in _requests.Ghosts.ToArray())
             await AskAsync(_requests.AnyVoter(), Root, MembersRequests.Remove(ghost.Number));
         var prepared = _clusters.Prepare();
-        var added = await AskAsync(_requests.AnyVoter(), Root, MembersRequests.Add([TwinAnswers.PeerOf(prepared[0].Name)], isLearner: true));
+        var added = await AskAsync(
+            _requests.AnyVoter(),
+            Root,
+            MembersRequests.Add([TwinAnswers.PeerOf(prepared[0].Name)], isLearner: true)
+        );
         if (!added.IsGranted)
             return;
         var number = _requests.Ghosts[^1].Number;
@@ -159,7 +193,11 @@ internal sealed class MembersMix
         if (Voters >= VotersMax)
             await RemoveAsync();
         var prepared = _clusters.Prepare();
-        var added = await AskAsync(_requests.AnyVoter(), Root, MembersRequests.Add([TwinAnswers.PeerOf(prepared[0].Name)], isLearner: false));
+        var added = await AskAsync(
+            _requests.AnyVoter(),
+            Root,
+            MembersRequests.Add([TwinAnswers.PeerOf(prepared[0].Name)], isLearner: false)
+        );
         if (!added.IsGranted)
             return;
         await StartAsync(_requests.Ghosts[^1].Number, prepared);
@@ -210,7 +248,11 @@ internal sealed class MembersMix
             return;
         var codes = await _clusters.LeaveAsync(member);
         if (codes[0] != codes[1])
-            Comparison.Differences.Add($"{_where}: {member.Name} ended", $"exit code {codes[0]}", $"exit code {codes[1]}");
+            Comparison.Differences.Add(
+                $"{_where}: {member.Name} ended",
+                $"exit code {codes[0]}",
+                $"exit code {codes[1]}"
+            );
         await _clusters.SettleAsync();
     }
 
@@ -253,7 +295,8 @@ internal sealed class MembersMix
         await LogInAsync();
     }
 
-    private bool IsAVoterDown => _requests.Ghosts.Any(ghost => !ghost.IsLearner) || _clusters.Members.Any(member => !member.IsUp);
+    private bool IsAVoterDown =>
+        _requests.Ghosts.Any(ghost => !ghost.IsLearner) || _clusters.Members.Any(member => !member.IsUp);
 
     private int Voters => _clusters.Members.Count - (_clusters.Learner is null ? 0 : 1);
 
@@ -279,7 +322,19 @@ internal sealed class MembersMix
         {
             for (var side = 0; side < 2; side++)
             {
-                while (!(await member.Asked.Grpc[side].AskAsync(probe with { Message = _clusters.Answers.ForSide(side, probe.Message) }, _clusters.RootToken(side))).Error.EndsWith(text, StringComparison.Ordinal))
+                while (
+                    !(
+                        await member
+                            .Asked.Grpc[side]
+                            .AskAsync(
+                                probe with
+                                {
+                                    Message = _clusters.Answers.ForSide(side, probe.Message),
+                                },
+                                _clusters.RootToken(side)
+                            )
+                    ).Error.EndsWith(text, StringComparison.Ordinal)
+                )
                     await poll.WaitForNextTickAsync(timeout.Token);
             }
         }

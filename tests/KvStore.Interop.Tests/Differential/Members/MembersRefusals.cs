@@ -11,7 +11,10 @@ internal static class MembersRefusals
 
     /// <summary>Refusals from checks that run only after the cluster's health check has passed.</summary>
     private static readonly string[] LaterRefusals =
-        ["FailedPrecondition: etcdserver: too many learner members in cluster", "FailedPrecondition: etcdserver: Peer URLs already exists"];
+    [
+        "FailedPrecondition: etcdserver: too many learner members in cluster",
+        "FailedPrecondition: etcdserver: Peer URLs already exists",
+    ];
 
     private const string NotForLearners = "etcdserver: rpc not supported for learner";
 
@@ -20,7 +23,12 @@ internal static class MembersRefusals
     {
         if (expected == "Unavailable: " + NotForLearners && actual == "FailedPrecondition: " + NotForLearners)
             return 31;
-        if (request is MemberAddRequest && isAVoterDown && expected == "Unavailable: etcdserver: unhealthy cluster" && (actual.Length == 0 || LaterRefusals.Contains(actual)))
+        if (
+            request is MemberAddRequest
+            && isAVoterDown
+            && expected == "Unavailable: etcdserver: unhealthy cluster"
+            && (actual.Length == 0 || LaterRefusals.Contains(actual))
+        )
             return GrowsWithAMemberDown;
         return RefusalComparison.Explanation(request, expected, actual);
     }

@@ -24,21 +24,32 @@ internal sealed class TwinAnswers(MemberIds ids)
 
     public static string Url(int port) => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{port}");
 
-    public IMessage ForSide(int side, IMessage message) => message switch
-    {
-        MemberAddRequest add => new MemberAddRequest { IsLearner = add.IsLearner, PeerURLs = { add.PeerURLs.Select(url => Sent(side, url)) } },
-        MemberUpdateRequest update => new MemberUpdateRequest { ID = ids.IdOf(side, update.ID), PeerURLs = { update.PeerURLs.Select(url => Sent(side, url)) } },
-        MemberRemoveRequest remove => new MemberRemoveRequest { ID = ids.IdOf(side, remove.ID) },
-        MemberPromoteRequest promote => new MemberPromoteRequest { ID = ids.IdOf(side, promote.ID) },
-        MoveLeaderRequest move => new MoveLeaderRequest { TargetID = ids.IdOf(side, move.TargetID) },
-        _ => message,
-    };
+    public IMessage ForSide(int side, IMessage message) =>
+        message switch
+        {
+            MemberAddRequest add => new MemberAddRequest
+            {
+                IsLearner = add.IsLearner,
+                PeerURLs = { add.PeerURLs.Select(url => Sent(side, url)) },
+            },
+            MemberUpdateRequest update => new MemberUpdateRequest
+            {
+                ID = ids.IdOf(side, update.ID),
+                PeerURLs = { update.PeerURLs.Select(url => Sent(side, url)) },
+            },
+            MemberRemoveRequest remove => new MemberRemoveRequest { ID = ids.IdOf(side, remove.ID) },
+            MemberPromoteRequest promote => new MemberPromoteRequest { ID = ids.IdOf(side, promote.ID) },
+            MoveLeaderRequest move => new MoveLeaderRequest { TargetID = ids.IdOf(side, move.TargetID) },
+            _ => message,
+        };
 
     /// <summary>The answer as text that is the same on both sides.</summary>
     public string Show(int side, IMessage request, IMessage answer)
     {
         var header = answer.Descriptor.FindFieldByName("header")?.Accessor.GetValue(answer) as ResponseHeader;
-        var by = header is null ? "no header" : $"revision {header.Revision} by {Number(side, header.MemberId)}{(header.ClusterId == 0 ? " of no cluster" : "")}{(header.RaftTerm == 0 ? " in no term" : "")}";
+        var by = header is null
+            ? "no header"
+            : $"revision {header.Revision} by {Number(side, header.MemberId)}{(header.ClusterId == 0 ? " of no cluster" : "")}{(header.RaftTerm == 0 ? " in no term" : "")}";
         return $"{by}: {answer switch
         {
             MemberAddResponse add => $"added {Show(side, add.Member)} to {Show(side, add.Members)}",
@@ -59,11 +70,13 @@ internal sealed class TwinAnswers(MemberIds ids)
         return answer;
     }
 
-    private string Sent(int side, string url) => _addresses.Find(address => address.Word == url).Urls is { } urls ? urls[side] : url;
+    private string Sent(int side, string url) =>
+        _addresses.Find(address => address.Word == url).Urls is { } urls ? urls[side] : url;
 
     private string Shown(int side, string url) => _addresses.Find(address => address.Urls[side] == url).Word ?? url;
 
-    private string Number(int side, ulong id) => id == 0 ? "none" : ids.NumberOf(side, id).ToString(CultureInfo.InvariantCulture);
+    private string Number(int side, ulong id) =>
+        id == 0 ? "none" : ids.NumberOf(side, id).ToString(CultureInfo.InvariantCulture);
 
     /// <summary>The members are listed by id, which is each side's own: here by number, and whether they were in order.</summary>
     private string Show(int side, IReadOnlyList<Member> members)

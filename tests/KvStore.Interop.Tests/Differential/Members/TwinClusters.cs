@@ -14,10 +14,26 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     /// <summary>Elections of a busy machine are chance: the members are patient.</summary>
-    private static readonly string[] Flags = ["--heartbeat-interval", "200", "--election-timeout", "2000", "--bcrypt-cost", "4"];
+    private static readonly string[] Flags =
+    [
+        "--heartbeat-interval",
+        "200",
+        "--election-timeout",
+        "2000",
+        "--bcrypt-cost",
+        "4",
+    ];
 
-    private static readonly RandomRequest Status = new("/etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser);
-    private static readonly RandomRequest List = new("/etcdserverpb.Cluster/MemberList", new MemberListRequest { Linearizable = true }, MemberListResponse.Parser);
+    private static readonly RandomRequest Status = new(
+        "/etcdserverpb.Maintenance/Status",
+        new StatusRequest(),
+        StatusResponse.Parser
+    );
+    private static readonly RandomRequest List = new(
+        "/etcdserverpb.Cluster/MemberList",
+        new MemberListRequest { Linearizable = true },
+        MemberListResponse.Parser
+    );
 
     private readonly List<TwinMember> _members = [];
     private readonly List<TwinMember> _gone = [];
@@ -48,7 +64,11 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
 
     public async Task StartAsync()
     {
-        var sides = new[] { 0, 1 }.Select(side => ServerProcess.Cluster(programs[side], Path.Combine(folder, $"side{side}"), Founders, "http", _ => Flags)).ToArray();
+        var sides = new[] { 0, 1 }
+            .Select(side =>
+                ServerProcess.Cluster(programs[side], Path.Combine(folder, $"side{side}"), Founders, "http", _ => Flags)
+            )
+            .ToArray();
         foreach (var process in sides.SelectMany(side => side))
             process.Start();
         await Task.WhenAll(sides.SelectMany(side => side).Select(process => process.UntilReadyAsync()));
@@ -72,17 +92,36 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
     public ServerProcess[] Prepare()
     {
         _named++;
-        ServerProcess[] prepared = [.. new[] { 0, 1 }.Select(side =>
-        {
-            var ports = FreePorts.Take(2);
-            return new ServerProcess(programs[side], $"m{_named}", ports[0], ports[1],
-            [
-                "--name", $"m{_named}", "--data-dir", Path.Combine(folder, $"side{side}", $"m{_named}"),
-                "--listen-client-urls", TwinAnswers.Url(ports[0]), "--advertise-client-urls", TwinAnswers.Url(ports[0]),
-                "--listen-peer-urls", TwinAnswers.Url(ports[1]), "--initial-advertise-peer-urls", TwinAnswers.Url(ports[1]),
-                "--initial-cluster-state", "existing", .. Flags,
-            ]);
-        })];
+        ServerProcess[] prepared =
+        [
+            .. new[] { 0, 1 }.Select(side =>
+            {
+                var ports = FreePorts.Take(2);
+                return new ServerProcess(
+                    programs[side],
+                    $"m{_named}",
+                    ports[0],
+                    ports[1],
+                    [
+                        "--name",
+                        $"m{_named}",
+                        "--data-dir",
+                        Path.Combine(folder, $"side{side}", $"m{_named}"),
+                        "--listen-client-urls",
+                        TwinAnswers.Url(ports[0]),
+                        "--advertise-client-urls",
+                        TwinAnswers.Url(ports[0]),
+                        "--listen-peer-urls",
+                        TwinAnswers.Url(ports[1]),
+                        "--initial-advertise-peer-urls",
+                        TwinAnswers.Url(ports[1]),
+                        "--initial-cluster-state",
+                        "existing",
+                        .. Flags,
+                    ]
+                );
+            }),
+        ];
         Answers.Know(prepared);
         return prepared;
     }
@@ -94,8 +133,18 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
         {
             var listed = (MemberListResponse)(await Leader.Asked.Grpc[side].AskAsync(List, RootToken(side))).Response!;
             var id = Ids.IdOf(side, number);
-            prepared[side] = prepared[side].With("--initial-cluster", string.Join(',', listed.Members.SelectMany(member =>
-                member.PeerURLs.Select(url => $"{(member.ID == id ? prepared[side].Name : member.Name.Length > 0 ? member.Name : $"ghost{member.ID}")}={url}"))));
+            prepared[side] = prepared[side]
+                .With(
+                    "--initial-cluster",
+                    string.Join(
+                        ',',
+                        listed.Members.SelectMany(member =>
+                            member.PeerURLs.Select(url =>
+                                $"{(member.ID == id ? prepared[side].Name : member.Name.Length > 0 ? member.Name : $"ghost{member.ID}")}={url}"
+                            )
+                        )
+                    )
+                );
         }
 
         var joined = new TwinMember(number, prepared);
@@ -129,7 +178,11 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
                     if (wanted == got)
                         return;
                     Alignments++;
-                    var move = new RandomRequest("/etcdserverpb.Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = Ids.IdOf(1, wanted.Number) }, MoveLeaderResponse.Parser);
+                    var move = new RandomRequest(
+                        "/etcdserverpb.Maintenance/MoveLeader",
+                        new MoveLeaderRequest { TargetID = Ids.IdOf(1, wanted.Number) },
+                        MoveLeaderResponse.Parser
+                    );
                     await got.Asked.Grpc[1].AskAsync(move, RootToken(1));
                 }
 
@@ -151,17 +204,36 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
     private static async Task<MemberListResponse> ListAsync(int side, string endpoint)
     {
         using var peer = new Peer(endpoint);
-        return (MemberListResponse)((await peer.AskAsync(List)).Response ?? throw new InvalidOperationException($"side {side} does not list its members"));
+        return (MemberListResponse)(
+            (await peer.AskAsync(List)).Response
+            ?? throw new InvalidOperationException($"side {side} does not list its members")
+        );
     }
 
     /// <summary>The leader of one side when all its members that are up follow it and have applied what it has.</summary>
     private async Task<(TwinMember? Leader, string Seen)> LeaderAsync(int side)
     {
-        var answers = await Task.WhenAll(_members.Where(member => member.IsUp).Select(member => member.Asked.Grpc[side].AskAsync(Status, RootToken(side))));
+        var answers = await Task.WhenAll(
+            _members
+                .Where(member => member.IsUp)
+                .Select(member => member.Asked.Grpc[side].AskAsync(Status, RootToken(side)))
+        );
         var seen = string.Join('\n', answers.Select(answer => $"{answer.Error}{answer.Response}"));
         var statuses = answers.Select(answer => answer.Response).OfType<StatusResponse>().ToArray();
-        var isAtRest = statuses.Length == answers.Length && statuses.All(status => status.Leader != 0 && status.Leader == statuses[0].Leader
-            && status.RaftAppliedIndex == statuses[0].RaftAppliedIndex && status.RaftAppliedIndex == status.RaftIndex && status.Header.Revision == statuses[0].Header.Revision);
-        return (isAtRest ? _members.Find(member => member.IsUp && Ids.IdOf(side, member.Number) == statuses[0].Leader) : null, seen);
+        var isAtRest =
+            statuses.Length == answers.Length
+            && statuses.All(status =>
+                status.Leader != 0
+                && status.Leader == statuses[0].Leader
+                && status.RaftAppliedIndex == statuses[0].RaftAppliedIndex
+                && status.RaftAppliedIndex == status.RaftIndex
+                && status.Header.Revision == statuses[0].Header.Revision
+            );
+        return (
+            isAtRest
+                ? _members.Find(member => member.IsUp && Ids.IdOf(side, member.Number) == statuses[0].Leader)
+                : null,
+            seen
+        );
     }
 }

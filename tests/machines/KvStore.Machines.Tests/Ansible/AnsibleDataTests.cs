@@ -21,7 +21,9 @@ public sealed class AnsibleDataTests(Releases releases)
     {
         await room.RefuseAsync("create", "the machine of member3 cannot be reached");
         await room.AddServerAsync(3);
-        await room.ShellAsync("mkdir host_vars; echo 'kvstore_settings: {ETCD_HEARTBEAT_INTERVAL: soon}' > host_vars/member3.yml");
+        await room.ShellAsync(
+            "mkdir host_vars; echo 'kvstore_settings: {ETCD_HEARTBEAT_INTERVAL: soon}' > host_vars/member3.yml"
+        );
         await room.RefuseAsync("create", "soon");
 
         await room.ShellAsync("rm -r host_vars");
@@ -44,12 +46,16 @@ public sealed class AnsibleDataTests(Releases releases)
         await room.ShellAsync("kvctl put after backup");
 
         await room.SetAsync(
-            "{kvstore_backup_keep: 1, kvstore_client: {cacert: cluster/ca.crt, cert: cluster/client.crt, key: cluster/client.key}}");
+            "{kvstore_backup_keep: 1, kvstore_client: {cacert: cluster/ca.crt, cert: cluster/client.crt, key: cluster/client.key}}"
+        );
         await room.FailAsync("backup", "etcdserver: permission denied");
 
         // This kvctl kills the playbook when it has a snapshot, but has not verified it.
         await room.SetAsync("kvstore_backup_keep: 1");
-        await room.SaveAsync("kvctl", "#!/bin/bash\n[ \"$1 $2\" != 'snapshot status' ] || kill -KILL -- -$GROUP\nexec /usr/bin/kvctl \"$@\"");
+        await room.SaveAsync(
+            "kvctl",
+            "#!/bin/bash\n[ \"$1 $2\" != 'snapshot status' ] || kill -KILL -- -$GROUP\nexec /usr/bin/kvctl \"$@\""
+        );
         await room.SaveAsync("play.sh", $"export PATH=$PWD:$PATH GROUP=$$\n{AnsibleManual.Block("backup")}");
         await room.ShellAsync("chmod +x kvctl; setsid --wait bash play.sh || ls backups/*.part");
         (await room.ShellAsync("ls backups/*.db")).Should().Be(first);

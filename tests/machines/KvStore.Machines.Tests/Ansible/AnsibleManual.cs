@@ -6,14 +6,16 @@ namespace KvStore.Machines.Tests;
 /// <summary>The blocks named <c>ansible-NAME</c> in the pages of the manual.</summary>
 internal static partial class AnsibleManual
 {
-    private static readonly ILookup<string, string> Blocks = Directory.EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories)
+    private static readonly ILookup<string, string> Blocks = Directory
+        .EnumerateFiles(Path.Combine(Checkout.Root, "docs"), "*.md", SearchOption.AllDirectories)
         .SelectMany(page => Fence().Matches(File.ReadAllText(page)))
         .ToLookup(block => block.Groups[1].Value, block => block.Groups[2].Value, StringComparer.Ordinal);
 
     /// <summary>Pages that repeat a block must have the same. The playbook takeover has none: it runs like create, as the manual says.</summary>
-    public static string Block(string name) => name == "takeover"
-        ? Block("create").Replace("create", name, StringComparison.Ordinal)
-        : Blocks[name].Distinct(StringComparer.Ordinal).Single();
+    public static string Block(string name) =>
+        name == "takeover"
+            ? Block("create").Replace("create", name, StringComparison.Ordinal)
+            : Blocks[name].Distinct(StringComparer.Ordinal).Single();
 
     [GeneratedRegex(@"^```\w+ ansible-([^\n]+)\n(.*?)\n```$", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Fence();

@@ -83,9 +83,12 @@ public sealed class AnsibleMemberTests(Releases releases)
         await room.ExpectMembersAsync(1, 2);
     }
 
-    private static Task<string> ExpectRetiredAsync(Machine server) => server.ShellAsync("""
-        [ -d /var/lib/kvstore/data-removed-*/member ]
-        [ ! -e /var/lib/kvstore/data/member ]
-        [ "$(systemctl is-enabled kvstore)" = disabled ]
-        """);
+    private static Task<string> ExpectRetiredAsync(Machine server) =>
+        server.ShellAsync(
+            """
+            [ -d /var/lib/kvstore/data-removed-*/member ]
+            [ ! -e /var/lib/kvstore/data/member ]
+            [ "$(systemctl is-enabled kvstore)" = disabled ]
+            """
+        );
 }

@@ -66,16 +66,26 @@ public sealed class AnsibleRollingTests(Releases releases)
 
         // This leaves a member down. The next run has other settings, and must begin with that member.
         await room.InterruptAsync("configure", "Change the member", result: "fatal");
-        await room.SetAsync($$"""
+        await room.SetAsync(
+            $$"""
             kvstore_client: {cacert: cluster/ca.crt, cert: cluster/client.crt, key: cluster/client.key, user: root, password: password-of-root}
             kvstore_settings:
               AWS_SECRET_ACCESS_KEY: |-
                 {{Secret}}
-            """);
+            """
+        );
         var output = await room.PlayAsync("configure", Verbose);
         await room.RepeatAsync("configure");
-        (await room.OnEachAsync($"sed -zn 's/^AWS_SECRET_ACCESS_KEY=//p' /proc/$({AnsibleRoom.Process})/environ | tr -d '\\0'")).Should().AllBe(Secret);
-        (await room.OnEachAsync(Settings)).Should().AllSatisfy(file => file.Should().NotContainAny("PLANTED", "ETCD_QUOTA_BACKEND_BYTES"));
+        (
+            await room.OnEachAsync(
+                $"sed -zn 's/^AWS_SECRET_ACCESS_KEY=//p' /proc/$({AnsibleRoom.Process})/environ | tr -d '\\0'"
+            )
+        )
+            .Should()
+            .AllBe(Secret);
+        (await room.OnEachAsync(Settings))
+            .Should()
+            .AllSatisfy(file => file.Should().NotContainAny("PLANTED", "ETCD_QUOTA_BACKEND_BYTES"));
         await ExpectHiddenAsync(room, output, "#hidden", "password-of-root");
         await room.ExpectMembersAsync(1, 2, 3);
     }
@@ -83,13 +93,15 @@ public sealed class AnsibleRollingTests(Releases releases)
     private static async Task UpgradeAsync(AnsibleRoom room)
     {
         // The program of broken.deb passes the check, and then does not start.
-        await room.ShellAsync("""
+        await room.ShellAsync(
+            """
             head -c 5000000 /releases/new.deb > cut.deb
             dpkg-deb --raw-extract /releases/new.deb broken
             printf '#!/bin/sh\n[ $# != 0 ]\n' > broken/usr/lib/kvstore/kvstore
             rm broken/usr/lib/kvstore/{kvctl,*.so}
             dpkg-deb --root-owner-group -Znone --build broken
-            """);
+            """
+        );
         await room.SetAsync();
         await room.RefuseAsync("upgrade", "dpkg-deb", "PACKAGE=cut.deb");
         await ExpectPutBackAsync(room, "upgrade", RunningRelease, "PACKAGE=broken.deb");
@@ -97,8 +109,13 @@ public sealed class AnsibleRollingTests(Releases releases)
         const string Package = "PACKAGE=/releases/new.deb";
         await room.OnEachAsync(CutInstallation);
         await room.FailAsync("upgrade", "UNREACHABLE", Package);
-        (await room.OnEachAsync("rm /etc/dpkg/dpkg.cfg.d/cut; dpkg-query --show --showformat='${db:Status-Status}' kvstore"))
-            .Should().BeEquivalentTo("unpacked", "installed", "installed");
+        (
+            await room.OnEachAsync(
+                "rm /etc/dpkg/dpkg.cfg.d/cut; dpkg-query --show --showformat='${db:Status-Status}' kvstore"
+            )
+        )
+            .Should()
+            .BeEquivalentTo("unpacked", "installed", "installed");
 
         await room.MoveLeaderAsync(1);
         (await room.PlayAsync("upgrade", Package)).Should().Contain("The backup is");
@@ -114,11 +131,15 @@ public sealed class AnsibleRollingTests(Releases releases)
         await room.OnEachAsync("install -m 600 /dev/null /etc/kvstore/certs/own.key");
         var (before, processes) = (await room.OnEachAsync(Certificates), await room.OnEachAsync(AnsibleRoom.Process));
         await room.ShellAsync("kvctl cluster create --dir foreign member1=10.0.0.1 member2=10.0.0.2 member3=10.0.0.3");
-        await room.SetAsync("{kvstore_dir: foreign, kvstore_client: {cacert: cluster/ca.crt, cert: cluster/root.crt, key: cluster/root.key}}");
+        await room.SetAsync(
+            "{kvstore_dir: foreign, kvstore_client: {cacert: cluster/ca.crt, cert: cluster/root.crt, key: cluster/root.key}}"
+        );
         await room.FailAsync("renew", "the file is of another cluster");
 
         // A client that does not accept the new certificate.
-        await room.SetAsync("{kvstore_timeout: 1, kvstore_client: {cacert: foreign/ca.crt, cert: cluster/root.crt, key: cluster/root.key}}");
+        await room.SetAsync(
+            "{kvstore_timeout: 1, kvstore_client: {cacert: foreign/ca.crt, cert: cluster/root.crt, key: cluster/root.key}}"
+        );
         await room.FailAsync("renew", "was put back");
         (await room.OnEachAsync(Certificates)).Should().Equal(before);
 
@@ -127,13 +148,17 @@ public sealed class AnsibleRollingTests(Releases releases)
         var output = await room.PlayAsync("renew", Verbose);
         await room.RepeatAsync("renew");
         (await room.OnEachAsync(AnsibleRoom.Process)).Should().Equal(processes);
-        await room.ShellAsync("""
+        await room.ShellAsync(
+            """
             for n in 1 2 3; do
               openssl s_client -connect 10.0.0.$n:2379 -alpn h2 -cert cluster/root.crt -key cluster/root.key < /dev/null > handshake
               openssl x509 -in handshake -checkend $((300 * 86400))
             done
-            """);
-        var secrets = await room.ShellAsync("sed -n 2p cluster/member2.key | tail -c 16; base64 -w0 cluster/member2.member | cut -c1-60");
+            """
+        );
+        var secrets = await room.ShellAsync(
+            "sed -n 2p cluster/member2.key | tail -c 16; base64 -w0 cluster/member2.member | cut -c1-60"
+        );
         await ExpectHiddenAsync(room, output, secrets.Split('\n', StringSplitOptions.RemoveEmptyEntries));
         await room.ExpectMembersAsync(1, 2, 3);
     }
@@ -144,26 +169,42 @@ public sealed class AnsibleRollingTests(Releases releases)
         var (before, processes) = (await room.OnEachAsync(state), await room.OnEachAsync(AnsibleRoom.Process));
         await room.FailAsync(playbook, "was put back", variables);
         (await room.OnEachAsync(state)).Should().Equal(before);
-        (await room.OnEachAsync(AnsibleRoom.Process)).Zip(processes).Where(pair => pair.First != pair.Second).Should().ContainSingle();
+        (await room.OnEachAsync(AnsibleRoom.Process))
+            .Zip(processes)
+            .Where(pair => pair.First != pair.Second)
+            .Should()
+            .ContainSingle();
         await room.ExpectMembersAsync(1, 2, 3);
     }
 
     /// <summary>Each of these members must have served again before the next stopped. The machines have one clock.</summary>
     private static async Task ExpectRestartsInTurnAsync(AnsibleRoom room, params int[] numbers)
     {
-        var times = await room.OnEachAsync("for event in Exit Enter; do systemctl show -P Active${event}TimestampMonotonic kvstore; done");
-        numbers.SelectMany(number => times[number - 1].Split('\n')).Select(time => long.Parse(time, CultureInfo.InvariantCulture))
-            .Should().BeInAscendingOrder();
+        var times = await room.OnEachAsync(
+            "for event in Exit Enter; do systemctl show -P Active${event}TimestampMonotonic kvstore; done"
+        );
+        numbers
+            .SelectMany(number => times[number - 1].Split('\n'))
+            .Select(time => long.Parse(time, CultureInfo.InvariantCulture))
+            .Should()
+            .BeInAscendingOrder();
     }
 
     /// <summary>The secrets must be in no output, no log, and no file on the servers that the user of ssh can read without sudo.</summary>
     private static async Task ExpectHiddenAsync(AnsibleRoom room, string output, params string[] secrets)
     {
         var patterns = string.Concat(secrets.Select(secret => $" -e '{secret}'"));
-        (await room.OnEachAsync("journalctl")).Append(output).Should().AllSatisfy(log => log.Should().NotContainAny(secrets));
-        (await room.OnEachAsync($"""
-            find /etc /home /run /tmp /var/lib/kvstore* /var/log /var/tmp -xdev -type f -print0 |
-              runuser -u admin -- xargs -0 grep -lsF {patterns} || true
-            """)).Should().AllBe("");
+        (await room.OnEachAsync("journalctl"))
+            .Append(output)
+            .Should()
+            .AllSatisfy(log => log.Should().NotContainAny(secrets));
+        (
+            await room.OnEachAsync(
+                $"""
+                find /etc /home /run /tmp /var/lib/kvstore* /var/log /var/tmp -xdev -type f -print0 |
+                  runuser -u admin -- xargs -0 grep -lsF {patterns} || true
+                """
+            )
+        ).Should().AllBe("");
     }
 }

@@ -55,18 +55,29 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         _administrator = await Machine.StartAsync(Image, $"--volume={await releases.FolderAsync()}:/releases:ro");
         // A bridge without a hardware address of its own takes that of a port, and changes it when servers come and go.
         await SetUpNetworkAsync(
-            Administrator, "link add room address 02:00:00:00:00:64 type bridge", "address add 10.0.0.100/24 dev room", "link set room up");
+            Administrator,
+            "link add room address 02:00:00:00:00:64 type bridge",
+            "address add 10.0.0.100/24 dev room",
+            "link set room up"
+        );
         using var folder = new TestFolder();
-        await Host.RunAsync(Path.Combine(Checkout.Root, "deploy/package/make-collection.sh"), "", Releases.OldVersion, folder.Path);
+        await Host.RunAsync(
+            Path.Combine(Checkout.Root, "deploy/package/make-collection.sh"),
+            "",
+            Releases.OldVersion,
+            folder.Path
+        );
         await Administrator.CopyAsync(folder.Path, "/release");
         await Administrator.ShellAsync("chmod -R a+rX /release; ln -s /releases/old.deb /release/kvstore_1_amd64.deb");
-        _publicKey = await ShellAsync("""
+        _publicKey = await ShellAsync(
+            """
             mkdir .ssh group_vars
             printf '%s\n' 'StrictHostKeyChecking no' 'UserKnownHostsFile /dev/null' 'LogLevel error' > .ssh/config
             ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
             touch acknowledged
             cat .ssh/id_ed25519.pub
-            """);
+            """
+        );
         await SaveAsync("ansible.cfg", Frugality);
         await ShellAsync($"RELEASE=/release\n{AnsibleManual.Block("install")}");
         await SaveAsync("inventory.yml", AnsibleManual.Block("inventory"));
@@ -79,7 +90,10 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         var server = _servers[number] = await Machine.StartAsync(Image);
         var link = "to" + server.ProcessId;
         await SetUpNetworkAsync(
-            Administrator, $"link add {link} type veth peer name eth0 netns {server.ProcessId}", $"link set {link} master room up");
+            Administrator,
+            $"link add {link} type veth peer name eth0 netns {server.ProcessId}",
+            $"link set {link} master room up"
+        );
         await SetUpNetworkAsync(server, $"address add 10.0.0.{number}/24 dev eth0", "link set eth0 up");
         await server.ShellAsync($"mkdir ~admin/.ssh; echo '{_publicKey}' > ~admin/.ssh/authorized_keys");
     }
@@ -92,10 +106,16 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         _servers.Remove(number);
     }
 
-    public Task SetHostsAsync(params int[] numbers) => ShellAsync($$"""
-        sed -i '/ansible_host/d' inventory.yml
-        for n in {{string.Join(' ', numbers)}}; do echo "    member$n: {ansible_host: 10.0.0.$n}"; done >> inventory.yml
-        """);
+    public Task SetHostsAsync(params int[] numbers) =>
+        ShellAsync(
+            $$"""
+            sed -i '/ansible_host/d' inventory.yml
+            for n in {{string.Join(
+                ' ',
+                numbers
+            )}}; do echo "    member$n: {ansible_host: 10.0.0.$n}"; done >> inventory.yml
+            """
+        );
 
     /// <summary>Sets variables of the group, in place of those of the last call.</summary>
     public Task SetAsync(string yaml = "{}") => SaveAsync("group_vars/kvstore.yml", yaml);
@@ -121,7 +141,9 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     {
         var result = await AttemptAsync($"{Command(name, variables)} {flags}");
         if (result.ExitCode == 0 || !result.Output.Contains(reason, StringComparison.Ordinal))
-            Assert.Fail($"{name} should fail with '{reason}', but its exit code is {result.ExitCode}:\n{result.Output}");
+            Assert.Fail(
+                $"{name} should fail with '{reason}', but its exit code is {result.ExitCode}:\n{result.Output}"
+            );
         return result.Output;
     }
 
@@ -137,14 +159,16 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     public async Task InterruptAsync(string name, string task, string variables = "", string result = "changed")
     {
         await SaveAsync("play.sh", Command(name, variables));
-        await ShellAsync($$"""
+        await ShellAsync(
+            $$"""
             rm -f output; mkfifo output
             ANSIBLE_FORKS=1 PYTHONUNBUFFERED=1 setsid bash play.sh > output < /dev/null &
             exec < output
             until [[ "${line:-}" = 'TASK [{{task}}]'* ]]; do read -r line; echo "$line"; done
             until [[ "$line" = {{result}}:* ]]; do read -r line; echo "$line"; [[ "$line" != TASK* ]]; done
             kill -KILL -- -$!
-            """);
+            """
+        );
     }
 
     public async Task StartWriterAsync()
@@ -165,27 +189,33 @@ internal sealed class AnsibleRoom : IAsyncDisposable
         await UntilAsync("now=$(wc -l < acknowledged); [ $now -ge ${goal:=$((now + 1))} ]");
         var listed = await ShellAsync("kvctl member list | cut -d, -f2,3,6 | sort");
         listed.Should().Be(string.Concat(numbers.Select(number => $" started, member{number}, false\n")));
-        var lost = await ShellAsync($$"""
+        var lost = await ShellAsync(
+            $$"""
             touch undone
             sort acknowledged | comm -23 - undone > expected
             for n in {{string.Join(' ', numbers)}}; do
               KVCTL_ENDPOINTS=https://10.0.0.$n:2379 kvctl get load/ --prefix --print-value-only | sort | comm -13 - expected
             done
-            """);
+            """
+        );
         lost.Should().BeEmpty();
     }
 
     public Task EnableAuthenticationAsync() =>
         ShellAsync("kvctl user add root:password-of-root; kvctl user grant-role root root; kvctl auth enable");
 
-    public Task MoveLeaderAsync(int number) => ShellAsync($"kvctl move-leader $(kvctl member list | grep member{number} | cut -d, -f1)");
+    public Task MoveLeaderAsync(int number) =>
+        ShellAsync($"kvctl move-leader $(kvctl member list | grep member{number} | cut -d, -f1)");
 
     /// <summary>A member with the setting PLANTED passes every check, and then does not start.</summary>
-    public Task PlantFailingStartAsync() => OnEachAsync("""
-        mkdir -p /etc/systemd/system/kvstore.service.d
-        printf '[Service]\nExecStartPre=/usr/bin/test -z "${PLANTED}"\n' > /etc/systemd/system/kvstore.service.d/planted.conf
-        systemctl daemon-reload
-        """);
+    public Task PlantFailingStartAsync() =>
+        OnEachAsync(
+            """
+            mkdir -p /etc/systemd/system/kvstore.service.d
+            printf '[Service]\nExecStartPre=/usr/bin/test -z "${PLANTED}"\n' > /etc/systemd/system/kvstore.service.d/planted.conf
+            systemctl daemon-reload
+            """
+        );
 
     /// <summary>The output of a command on each server, in the order of their numbers.</summary>
     public Task<string[]> OnEachAsync(string command) =>
@@ -195,14 +225,30 @@ internal sealed class AnsibleRoom : IAsyncDisposable
     public async Task<string> ShellAsync(string commands) => (await AttemptAsync(commands)).OutputOfSuccess(commands);
 
     public async ValueTask DisposeAsync() =>
-        await Task.WhenAll(_servers.Values.Append(_administrator).OfType<Machine>().Select(machine => machine.DisposeAsync().AsTask()));
+        await Task.WhenAll(
+            _servers.Values.Append(_administrator).OfType<Machine>().Select(machine => machine.DisposeAsync().AsTask())
+        );
 
-    private static string Command(string playbook, string variables) => $"exec 2>&1; set -a; {variables}\n{AnsibleManual.Block(playbook)}";
+    private static string Command(string playbook, string variables) =>
+        $"exec 2>&1; set -a; {variables}\n{AnsibleManual.Block(playbook)}";
 
-    private Task<string> UntilAsync(string condition) => ShellAsync($"until {condition}; do [ $SECONDS -lt 180 ]; sleep 0.2; done");
+    private Task<string> UntilAsync(string condition) =>
+        ShellAsync($"until {condition}; do [ $SECONDS -lt 180 ]; sleep 0.2; done");
 
     private Task<ProcessResult> AttemptAsync(string commands) =>
-        Podman.AttemptAsync("exec", Administrator.Name, "runuser", "-u", "admin", "--", "bash", "-euo", "pipefail", "-c", Session + commands);
+        Podman.AttemptAsync(
+            "exec",
+            Administrator.Name,
+            "runuser",
+            "-u",
+            "admin",
+            "--",
+            "bash",
+            "-euo",
+            "pipefail",
+            "-c",
+            Session + commands
+        );
 
     private static async Task SetUpNetworkAsync(Machine machine, params string[] commands)
     {

@@ -20,8 +20,13 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         await room.PlantFailingStartAsync();
         await room.SetAsync("kvstore_settings: {PLANTED: 1}");
         await room.FailAsync("takeover", "etcd was started again on this member");
-        (await room.OnEachAsync("until systemctl -q is-active etcd; do [ $SECONDS -lt 120 ]; sleep 0.2; done; systemctl is-enabled etcd"))
-            .Should().AllBe("enabled");
+        (
+            await room.OnEachAsync(
+                "until systemctl -q is-active etcd; do [ $SECONDS -lt 120 ]; sleep 0.2; done; systemctl is-enabled etcd"
+            )
+        )
+            .Should()
+            .AllBe("enabled");
         await room.ExpectMembersAsync(1, 2, 3);
 
         await room.SetAsync();
@@ -29,11 +34,14 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         await room.PlayAsync("takeover");
         await room.RepeatAsync("takeover");
         (await room.OnEachAsync("systemctl show -P ActiveState -P UnitFileState etcd kvstore | xargs"))
-            .Should().AllBe("inactive disabled active enabled");
+            .Should()
+            .AllBe("inactive disabled active enabled");
         await room.ExpectMembersAsync(1, 2, 3);
 
         await room.OnEachAsync("kvctl takeover finish --data-dir /var/lib/etcd/default");
-        await room.ShellAsync("mkdir host_vars; echo 'kvstore_settings: {ETCD_LOG_LEVEL: warn}' > host_vars/member2.yml");
+        await room.ShellAsync(
+            "mkdir host_vars; echo 'kvstore_settings: {ETCD_LOG_LEVEL: warn}' > host_vars/member2.yml"
+        );
         await room.PlayAsync("configure");
         await room.ExpectMembersAsync(1, 2, 3);
     }
@@ -48,16 +56,24 @@ public sealed class AnsibleTakeoverTests(Releases releases)
 
         // Root can read this file, but the unit hides its folder.
         await room[2].ShellAsync("cp /etc/ssl/etcd/ssl/ca.crt /root");
-        await room.SetAsync("kvstore_settings: {ETCD_TRUSTED_CA_FILE: \"{{ '/root' if inventory_hostname == 'member2' else '/etc/ssl/etcd/ssl' }}/ca.crt\"}");
+        await room.SetAsync(
+            "kvstore_settings: {ETCD_TRUSTED_CA_FILE: \"{{ '/root' if inventory_hostname == 'member2' else '/etc/ssl/etcd/ssl' }}/ca.crt\"}"
+        );
         var processes = await room.OnEachAsync("systemctl show -P MainPID etcd");
-        (await room.FailAsync("takeover", "fails under the conditions of the service kvstore")).Should().Contain("/root/ca.crt");
+        (await room.FailAsync("takeover", "fails under the conditions of the service kvstore"))
+            .Should()
+            .Contain("/root/ca.crt");
         (await room.OnEachAsync("systemctl show -P MainPID etcd")).Should().Equal(processes);
 
         await room.SetAsync();
         await room.PlayAsync("takeover");
         await room.ExpectMembersAsync(1, 2, 3);
-        (await room.OnEachAsync("systemctl show -P ActiveState -P UnitFileState etcd kvstore | xargs")).Should().AllBe("inactive disabled active enabled");
-        (await room.OnEachAsync($"grep CapEff /proc/$({AnsibleRoom.Process})/status")).Should().AllBe("CapEff:\t0000000000000002");
+        (await room.OnEachAsync("systemctl show -P ActiveState -P UnitFileState etcd kvstore | xargs"))
+            .Should()
+            .AllBe("inactive disabled active enabled");
+        (await room.OnEachAsync($"grep CapEff /proc/$({AnsibleRoom.Process})/status"))
+            .Should()
+            .AllBe("CapEff:\t0000000000000002");
         await room.OnEachAsync("kvctl takeover finish --data-dir /var/lib/etcd");
     }
 
@@ -69,43 +85,46 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         {
             await room.ShellAsync($"scp -q cluster/ca.crt cluster/member{n}.{{crt,key}} 10.0.0.{n}:");
             await room[n].CopyAsync(Checkout.Etcd, "/usr/local/bin/");
-            await room[n].ShellAsync($$"""
-                useradd --system etcd
-                install -d -o etcd -m 700 /var/lib/etcd /etc/ssl/etcd /etc/ssl/etcd/ssl
-                install -o etcd -m 700 ~admin/*.crt ~admin/*.key /etc/ssl/etcd/ssl
-                cat > /etc/etcd.env <<END
-                ETCD_NAME=member{{n}}
-                ETCD_DATA_DIR=/var/lib/etcd
-                ETCD_LISTEN_CLIENT_URLS=https://10.0.0.{{n}}:2379,https://127.0.0.1:2379
-                ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.{{n}}:2379
-                ETCD_LISTEN_PEER_URLS=https://10.0.0.{{n}}:2380
-                ETCD_INITIAL_ADVERTISE_PEER_URLS=https://10.0.0.{{n}}:2380
-                ETCD_INITIAL_CLUSTER=member1=https://10.0.0.1:2380,member2=https://10.0.0.2:2380,member3=https://10.0.0.3:2380
-                ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd
-                ETCD_PROXY=off
-                ETCD_ELECTION_TIMEOUT=5000
-                ETCD_HEARTBEAT_INTERVAL=250
-                ETCD_AUTO_COMPACTION_RETENTION=8
-                ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=True
-                END
-                for side in ETCD ETCD_PEER; do
-                  printf "${side}_%s\n" CLIENT_CERT_AUTH=True TRUSTED_CA_FILE=/etc/ssl/etcd/ssl/ca.crt
-                  printf "${side}_%s=/etc/ssl/etcd/ssl/member{{n}}.%s\n" CERT_FILE crt KEY_FILE key
-                done >> /etc/etcd.env
-                cat > /etc/systemd/system/etcd.service <<END
-                [Service]
-                Type=notify
-                User=root
-                EnvironmentFile=/etc/etcd.env
-                ExecStart=/usr/local/bin/etcd
-                Restart=always
-                RestartSec=10s
-                TimeoutStartSec=infinity
-                [Install]
-                WantedBy=multi-user.target
-                END
-                systemctl enable --now --no-block etcd
-                """);
+            await room[n]
+                .ShellAsync(
+                    $$"""
+                    useradd --system etcd
+                    install -d -o etcd -m 700 /var/lib/etcd /etc/ssl/etcd /etc/ssl/etcd/ssl
+                    install -o etcd -m 700 ~admin/*.crt ~admin/*.key /etc/ssl/etcd/ssl
+                    cat > /etc/etcd.env <<END
+                    ETCD_NAME=member{{n}}
+                    ETCD_DATA_DIR=/var/lib/etcd
+                    ETCD_LISTEN_CLIENT_URLS=https://10.0.0.{{n}}:2379,https://127.0.0.1:2379
+                    ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.{{n}}:2379
+                    ETCD_LISTEN_PEER_URLS=https://10.0.0.{{n}}:2380
+                    ETCD_INITIAL_ADVERTISE_PEER_URLS=https://10.0.0.{{n}}:2380
+                    ETCD_INITIAL_CLUSTER=member1=https://10.0.0.1:2380,member2=https://10.0.0.2:2380,member3=https://10.0.0.3:2380
+                    ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd
+                    ETCD_PROXY=off
+                    ETCD_ELECTION_TIMEOUT=5000
+                    ETCD_HEARTBEAT_INTERVAL=250
+                    ETCD_AUTO_COMPACTION_RETENTION=8
+                    ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=True
+                    END
+                    for side in ETCD ETCD_PEER; do
+                      printf "${side}_%s\n" CLIENT_CERT_AUTH=True TRUSTED_CA_FILE=/etc/ssl/etcd/ssl/ca.crt
+                      printf "${side}_%s=/etc/ssl/etcd/ssl/member{{n}}.%s\n" CERT_FILE crt KEY_FILE key
+                    done >> /etc/etcd.env
+                    cat > /etc/systemd/system/etcd.service <<END
+                    [Service]
+                    Type=notify
+                    User=root
+                    EnvironmentFile=/etc/etcd.env
+                    ExecStart=/usr/local/bin/etcd
+                    Restart=always
+                    RestartSec=10s
+                    TimeoutStartSec=infinity
+                    [Install]
+                    WantedBy=multi-user.target
+                    END
+                    systemctl enable --now --no-block etcd
+                    """
+                );
         }
 
         await room.OnEachAsync("systemctl start etcd");
@@ -121,21 +140,24 @@ public sealed class AnsibleTakeoverTests(Releases releases)
             await room.ShellAsync($"scp -q cluster/ca.crt cluster/member{n}.{{crt,key}} 10.0.0.{n}:");
             await room[n].CopyAsync(Checkout.Etcd, "/usr/bin/");
             await room[n].CopyAsync(unit, "/usr/lib/systemd/system/");
-            await room[n].ShellAsync($"""
-                useradd --system etcd
-                install -d -o etcd -g etcd -m 700 /var/lib/etcd /etc/etcd
-                install -o etcd -m 600 ~admin/*.crt ~admin/*.key /etc/etcd
-                cat > /etc/default/etcd <<END
-                ETCD_NAME=member{n}
-                ETCD_LISTEN_CLIENT_URLS=https://10.0.0.{n}:2379
-                ETCD_LISTEN_PEER_URLS=http://10.0.0.{n}:2380
-                ETCD_INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.{n}:2380
-                ETCD_INITIAL_CLUSTER=member1=http://10.0.0.1:2380,member2=http://10.0.0.2:2380,member3=http://10.0.0.3:2380
-                DAEMON_ARGS=--client-cert-auth --advertise-client-urls https://10.0.0.{n}:2379 -trusted-ca-file=etc/etcd/ca.crt \
-                  --cert-file /etc/etcd/member{n}.crt --key-file /etc/etcd/member{n}.key
-                END
-                systemctl enable --now --no-block etcd
-                """);
+            await room[n]
+                .ShellAsync(
+                    $"""
+                    useradd --system etcd
+                    install -d -o etcd -g etcd -m 700 /var/lib/etcd /etc/etcd
+                    install -o etcd -m 600 ~admin/*.crt ~admin/*.key /etc/etcd
+                    cat > /etc/default/etcd <<END
+                    ETCD_NAME=member{n}
+                    ETCD_LISTEN_CLIENT_URLS=https://10.0.0.{n}:2379
+                    ETCD_LISTEN_PEER_URLS=http://10.0.0.{n}:2380
+                    ETCD_INITIAL_ADVERTISE_PEER_URLS=http://10.0.0.{n}:2380
+                    ETCD_INITIAL_CLUSTER=member1=http://10.0.0.1:2380,member2=http://10.0.0.2:2380,member3=http://10.0.0.3:2380
+                    DAEMON_ARGS=--client-cert-auth --advertise-client-urls https://10.0.0.{n}:2379 -trusted-ca-file=etc/etcd/ca.crt \
+                      --cert-file /etc/etcd/member{n}.crt --key-file /etc/etcd/member{n}.key
+                    END
+                    systemctl enable --now --no-block etcd
+                    """
+                );
         }
 
         await room.OnEachAsync("systemctl start etcd");

@@ -19,7 +19,12 @@ public sealed class ComposeTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         await Release.LoadEtcdImageAsync();
-        await Host.RunAsync(Path.Combine(Checkout.Root, "tests/machines/image.sh"), EtcdImage, Checkout.Etcd, Checkout.Etcdctl);
+        await Host.RunAsync(
+            Path.Combine(Checkout.Root, "tests/machines/image.sh"),
+            EtcdImage,
+            Checkout.Etcd,
+            Checkout.Etcdctl
+        );
     }
 
     public async ValueTask DisposeAsync()
@@ -51,7 +56,13 @@ public sealed class ComposeTests : IAsyncLifetime
     public async Task BitnamisStyle_WithTheAddedSettings_KeepsTheDataAndThePassword()
     {
         const string variables = "MEMBERS=etcd1 DATA=/bitnami/etcd/data\n";
-        await Podman.CommandAsync("volume", "create", "--opt=o=uid=1001", "--label=io.podman.compose.project=" + _project, _project + "_etcd1");
+        await Podman.CommandAsync(
+            "volume",
+            "create",
+            "--opt=o=uid=1001",
+            "--label=io.podman.compose.project=" + _project,
+            _project + "_etcd1"
+        );
         await UpAsync(Blocks["bitnami"].Replace(OurImage, EtcdImage, StringComparison.Ordinal));
         await UntilAsync("on etcd1 etcdctl put a b");
         await BackUpAsync(variables);
@@ -71,11 +82,18 @@ public sealed class ComposeTests : IAsyncLifetime
         await UpAsync(WithBitnamisVariables(Regex.Replace(Blocks["bitnami"], " *user: .*\n", "")));
 
         await UntilAsync("on etcd1 etcdctl put a b");
-        (await ShellAsync("logs etcd1")).Should().Contain("unrecognized environment variable ETCD_ROOT_PASSWORD").And.NotContain("secret");
+        (await ShellAsync("logs etcd1"))
+            .Should()
+            .Contain("unrecognized environment variable ETCD_ROOT_PASSWORD")
+            .And.NotContain("secret");
     }
 
-    private static string WithBitnamisVariables(string file) => file.Replace(
-        "environment:\n", "environment:\n      ETCD_ROOT_PASSWORD: secret\n      ALLOW_NONE_AUTHENTICATION: 'no'\n", StringComparison.Ordinal);
+    private static string WithBitnamisVariables(string file) =>
+        file.Replace(
+            "environment:\n",
+            "environment:\n      ETCD_ROOT_PASSWORD: secret\n      ALLOW_NONE_AUTHENTICATION: 'no'\n",
+            StringComparison.Ordinal
+        );
 
     private async Task UpAsync(string file)
     {
@@ -84,7 +102,8 @@ public sealed class ComposeTests : IAsyncLifetime
     }
 
     // podman-compose ends with 0 even if a command fails, so only the output tells.
-    private async Task BackUpAsync(string variables) => (await ShellAsync(variables + Blocks["backup"])).Should().Contain("Snapshot saved");
+    private async Task BackUpAsync(string variables) =>
+        (await ShellAsync(variables + Blocks["backup"])).Should().Contain("Snapshot saved");
 
     /// <summary>Steps 2 and 3 of "Keep the data".</summary>
     private async Task ReplaceAsync(string variables, string file)
@@ -94,7 +113,9 @@ public sealed class ComposeTests : IAsyncLifetime
         var members = (await ShellAsync(variables + "echo $MEMBERS")).Trim().Split(' ');
         foreach (var member in members)
             await UntilAsync($"logs {member} | grep 'compared the state after the takeover'");
-        (await ShellAsync(variables + Blocks["finish"])).Should().Contain("removed etcd's files", Exactly.Times(members.Length));
+        (await ShellAsync(variables + Blocks["finish"]))
+            .Should()
+            .Contain("removed etcd's files", Exactly.Times(members.Length));
     }
 
     private Task<string> UntilAsync(string command) => ShellAsync(ShellText.Until(command));
@@ -103,13 +124,22 @@ public sealed class ComposeTests : IAsyncLifetime
 
     private Task<ProcessResult> AttemptAsync(string commands)
     {
-        var limits = string.Join(' ', Podman.Run.Where(option => option.StartsWith("--ulimit", StringComparison.Ordinal)));
-        return Host.AttemptAsync("bash", "-euo", "pipefail", "-c", $$"""
+        var limits = string.Join(
+            ' ',
+            Podman.Run.Where(option => option.StartsWith("--ulimit", StringComparison.Ordinal))
+        );
+        return Host.AttemptAsync(
+            "bash",
+            "-euo",
+            "pipefail",
+            "-c",
+            $$"""
             cd '{{_folder.Path}}'
             docker() { podman-compose --podman-args=--runtime=runc '--podman-run-args=--pull=never {{limits}}' -p {{_project}} "${@:2}"; }
             on() { podman --runtime=runc exec {{_project}}_$1_1 "${@:2}"; }
             logs() { podman logs {{_project}}_$1_1 2>&1; }
             {{commands}}
-            """);
+            """
+        );
     }
 }

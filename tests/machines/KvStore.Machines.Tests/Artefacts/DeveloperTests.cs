@@ -9,8 +9,11 @@ public sealed class DeveloperTests : IAsyncLifetime
     /// <summary>The SDK's package would bring ICU; this machine has only the SDK's folder.</summary>
     private static readonly string[] Variables =
     [
-        "--env=PATH=/usr/bin:/usr/sbin:/usr/share/dotnet:/root/.dotnet/tools", "--env=DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1",
-        "--env=DOTNET_NOLOGO=1", "--env=DOTNET_CLI_TELEMETRY_OPTOUT=1", "--env=NUGET_CERT_REVOCATION_MODE=offline",
+        "--env=PATH=/usr/bin:/usr/sbin:/usr/share/dotnet:/root/.dotnet/tools",
+        "--env=DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1",
+        "--env=DOTNET_NOLOGO=1",
+        "--env=DOTNET_CLI_TELEMETRY_OPTOUT=1",
+        "--env=NUGET_CERT_REVOCATION_MODE=offline",
     ];
 
     private Machine _machine = null!;
@@ -18,8 +21,13 @@ public sealed class DeveloperTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         var sdk = Path.GetFullPath(Path.Combine(RuntimeEnvironment.GetRuntimeDirectory(), "../../.."));
-        var packages = (await Host.RunAsync("dotnet", "nuget", "locals", "global-packages", "--list")).Split(": ")[^1].Trim();
-        _machine = await Machine.StartAsync(Podman.DefaultSuite, [Release.Mount, $"--volume={sdk}:/usr/share/dotnet:ro", $"--volume={packages}:/feed:ro", .. Variables]);
+        var packages = (await Host.RunAsync("dotnet", "nuget", "locals", "global-packages", "--list"))
+            .Split(": ")[^1]
+            .Trim();
+        _machine = await Machine.StartAsync(
+            Podman.DefaultSuite,
+            [Release.Mount, $"--volume={sdk}:/usr/share/dotnet:ro", $"--volume={packages}:/feed:ro", .. Variables]
+        );
         await _machine.ShellAsync("dotnet nuget update source nuget.org --source /feed");
     }
 
@@ -31,25 +39,42 @@ public sealed class DeveloperTests : IAsyncLifetime
         await _machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/start/install.md")["tools"]);
 
         (await _machine.ShellAsync(Started("kvstore") + ShellText.PutAndGet())).Should().Be(ShellText.PutAndGetOutput);
-        (await _machine.ShellAsync("ls; kvstore --version")).Should().Contain("default.etcd").And.Contain($"KvStore Version: {Release.Version}\n");
+        (await _machine.ShellAsync("ls; kvstore --version"))
+            .Should()
+            .Contain("default.etcd")
+            .And.Contain($"KvStore Version: {Release.Version}\n");
     }
 
     [Fact]
     public async Task Dnx_RunsBothToolsWithoutInstalling() =>
-        (await _machine.ShellAsync(Started("dnx kvstore --yes --source /release") + ShellText.PutAndGet("dnx kvctl --yes --source /release --")))
-            .Should().Be(ShellText.PutAndGetOutput);
+        (
+            await _machine.ShellAsync(
+                Started("dnx kvstore --yes --source /release")
+                    + ShellText.PutAndGet("dnx kvctl --yes --source /release --")
+            )
+        )
+            .Should()
+            .Be(ShellText.PutAndGetOutput);
 
     /// <summary>Starts the entry point that the tool chooses on macOS and Windows, with the tool's own files but without native libraries.</summary>
     [Fact]
     public async Task ToolsMemberForOtherSystems_Serves()
     {
-        await _machine.ShellAsync("cd /release\n" + ShellText.BlocksOf("docs/start/install.md")["tools"] + "find ~/.dotnet/tools -name '*.so' -delete");
+        await _machine.ShellAsync(
+            "cd /release\n"
+                + ShellText.BlocksOf("docs/start/install.md")["tools"]
+                + "find ~/.dotnet/tools -name '*.so' -delete"
+        );
 
-        (await _machine.ShellAsync($"""
-            cd "$(dirname "$(find .dotnet/tools -name KvStore.Tool.dll)")"
-            dotnet exec --depsfile KvStore.Tool.deps.json --runtimeconfig KvStore.Tool.runtimeconfig.json kvstore-dev.dll >log 2>&1 &
-            {ShellText.PutAndGet()}
-            """)).Should().Be(ShellText.PutAndGetOutput);
+        (
+            await _machine.ShellAsync(
+                $"""
+                cd "$(dirname "$(find .dotnet/tools -name KvStore.Tool.dll)")"
+                dotnet exec --depsfile KvStore.Tool.deps.json --runtimeconfig KvStore.Tool.runtimeconfig.json kvstore-dev.dll >log 2>&1 &
+                {ShellText.PutAndGet()}
+                """
+            )
+        ).Should().Be(ShellText.PutAndGetOutput);
     }
 
     [Fact]
@@ -62,14 +87,19 @@ public sealed class DeveloperTests : IAsyncLifetime
         var packages = await _machine.ShellAsync("dpkg -l");
 
         (await _machine.ShellAsync(start + ShellText.PutAndGet(".cache/kvctl/kvctl") + "; kill $!; wait; cat log"))
-            .Should().StartWith(ShellText.PutAndGetOutput + "building kvstore and kvctl");
-        (await _machine.ShellAsync(start + ".cache/kvctl/kvctl get a; cat log")).Should().StartWith("a\nb\n").And.NotContain("building kvstore");
+            .Should()
+            .StartWith(ShellText.PutAndGetOutput + "building kvstore and kvctl");
+        (await _machine.ShellAsync(start + ".cache/kvctl/kvctl get a; cat log"))
+            .Should()
+            .StartWith("a\nb\n")
+            .And.NotContain("building kvstore");
         (await _machine.ShellAsync("dpkg -l")).Should().Be(packages);
     }
 
-    private static string Started(string server) => $$"""
-        : >log; {{server}} >log 2>&1 &
-        until grep -q 'ready to serve client requests' log; do kill -0 $! || { cat log; exit 1; }; sleep 1; done
+    private static string Started(string server) =>
+        $$"""
+            : >log; {{server}} >log 2>&1 &
+            until grep -q 'ready to serve client requests' log; do kill -0 $! || { cat log; exit 1; }; sleep 1; done
 
-        """;
+            """;
 }

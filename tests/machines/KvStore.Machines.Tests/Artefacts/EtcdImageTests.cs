@@ -15,10 +15,14 @@ public sealed class EtcdImageTests : IAsyncLifetime
     [Fact]
     public async Task Settings_AreThoseOfEtcdsImage()
     {
-        var settings = JsonNode.Parse(await Podman.CommandAsync("image", "inspect", Release.EtcdImage))![0]!["Config"]!.AsObject();
+        var settings = JsonNode.Parse(await Podman.CommandAsync("image", "inspect", Release.EtcdImage))![0]![
+            "Config"
+        ]!.AsObject();
 
         settings.Select(setting => setting.Key).Should().NotContain(["Entrypoint", "Volumes"]);
-        $"{settings["User"]} {settings["WorkingDir"]} {settings["Cmd"]!.AsArray().Single()}".Should().Be("0 /var/lib/etcd/ /usr/local/bin/etcd");
+        $"{settings["User"]} {settings["WorkingDir"]} {settings["Cmd"]!.AsArray().Single()}"
+            .Should()
+            .Be("0 /var/lib/etcd/ /usr/local/bin/etcd");
         settings["Env"]!.AsArray().Should().ContainSingle().Which!.ToString().Should().StartWith("PATH=");
     }
 
@@ -30,7 +34,9 @@ public sealed class EtcdImageTests : IAsyncLifetime
         (await ShellAsync(ShellText.PutAndGet("etcdctl"))).Should().Be(ShellText.PutAndGetOutput);
         (await ShellAsync("cat /proc/1/status")).Should().Contain("Uid:\t0\t");
         (await ShellAsync("ls /var/lib/etcd")).Should().Be("default.etcd\n");
-        await ShellAsync("etcdctl --dial-timeout=1m snapshot save /tmp/a.db; cd /var/etcd; etcdutl snapshot restore /tmp/a.db; etcdutl defrag --data-dir default.etcd");
+        await ShellAsync(
+            "etcdctl --dial-timeout=1m snapshot save /tmp/a.db; cd /var/etcd; etcdutl snapshot restore /tmp/a.db; etcdutl defrag --data-dir default.etcd"
+        );
         (await ShellAsync("etcdutl snapshot status /tmp/a.db -w json")).Should().Contain("\"revision\":2,");
     }
 
@@ -38,10 +44,21 @@ public sealed class EtcdImageTests : IAsyncLifetime
     [Fact]
     public async Task AsAnyUser_OnAVolumeOfRoot_Serves()
     {
-        await Podman.CommandAsync(
-        [
-            .. Podman.Run, "--detach", "--name", _name, "--network=none", "--read-only", "--cap-drop=all", "--user=1001:1001", "--tmpfs=/data:mode=1777",
-            "--env=ETCD_DATA_DIR=/data", Release.EtcdImage, "etcd", "--name=m1", "--peer-auto-tls",
+        await Podman.CommandAsync([
+            .. Podman.Run,
+            "--detach",
+            "--name",
+            _name,
+            "--network=none",
+            "--read-only",
+            "--cap-drop=all",
+            "--user=1001:1001",
+            "--tmpfs=/data:mode=1777",
+            "--env=ETCD_DATA_DIR=/data",
+            Release.EtcdImage,
+            "etcd",
+            "--name=m1",
+            "--peer-auto-tls",
         ]);
 
         (await ShellAsync(ShellText.PutAndGet("etcdctl"))).Should().Be(ShellText.PutAndGetOutput);
@@ -51,8 +68,17 @@ public sealed class EtcdImageTests : IAsyncLifetime
     [Fact]
     public async Task Versions_AreEtcds_AtEtcdsPaths()
     {
-        var output = await Podman.CommandAsync(
-            [.. Podman.Run, "--name", _name, "--network=none", "--user=nonroot", Release.EtcdImage, "sh", "-ec", ShellText.EtcdVersions("/usr/local/bin")]);
+        var output = await Podman.CommandAsync([
+            .. Podman.Run,
+            "--name",
+            _name,
+            "--network=none",
+            "--user=nonroot",
+            Release.EtcdImage,
+            "sh",
+            "-ec",
+            ShellText.EtcdVersions("/usr/local/bin"),
+        ]);
 
         output.Should().Match(ShellText.EtcdVersionsPattern);
     }

@@ -21,14 +21,23 @@ public sealed class InstallTests
         (await machine.ShellAsync("kvctl get a")).Should().Be("a\nb\n");
         (await machine.ShellAsync($"stat -c %U /proc/$({MainProcess})")).Should().Be("kvstore\n");
         (await machine.ShellAsync($"zcat {share}/man/man1/kvstore.1.gz")).Should().Contain(@"\fB\-\-data\-dir");
-        (await machine.ShellAsync($"zcat {share}/man/man1/kvctl.1.gz")).Should().Contain(@".SS make\-mirror").And.Contain(@"\fB\-\-prev\-kv");
-        (await machine.ShellAsync($". {share}/bash-completion/completions/kvctl; complete -p kvctl")).Should().Contain("-F ");
-        (await machine.ShellAsync("kvstore --version; kvctl version")).Should()
-            .Contain($"KvStore Version: {Release.Version}\n").And.Contain($"kvctl version: {Release.Version}\n");
+        (await machine.ShellAsync($"zcat {share}/man/man1/kvctl.1.gz"))
+            .Should()
+            .Contain(@".SS make\-mirror")
+            .And.Contain(@"\fB\-\-prev\-kv");
+        (await machine.ShellAsync($". {share}/bash-completion/completions/kvctl; complete -p kvctl"))
+            .Should()
+            .Contain("-F ");
+        (await machine.ShellAsync("kvstore --version; kvctl version"))
+            .Should()
+            .Contain($"KvStore Version: {Release.Version}\n")
+            .And.Contain($"kvctl version: {Release.Version}\n");
         var asEtcd = share.Replace("/share", "/lib/kvstore/as-etcd", StringComparison.Ordinal);
         (await machine.ShellAsync(ShellText.EtcdVersions(asEtcd))).Should().Match(ShellText.EtcdVersionsPattern);
         (await machine.ShellAsync($"{asEtcd}/etcdctl get a")).Should().Be("a\nb\n");
-        (await machine.ShellAsync("command -v etcd || echo none")).Should().Be("none\n", "an etcd that is installed stays in use");
+        (await machine.ShellAsync("command -v etcd || echo none"))
+            .Should()
+            .Be("none\n", "an etcd that is installed stays in use");
     }
 
     [Fact]
@@ -36,7 +45,13 @@ public sealed class InstallTests
     {
         using var folder = new TestFolder();
         var next = await Host.RunAsync(
-            "env", "DEB_COMPRESSION=none", $"{Checkout.Root}/deploy/package/make-deb.sh", $"{Checkout.Root}/.cache/publish", Release.Version + ".1", folder.Path);
+            "env",
+            "DEB_COMPRESSION=none",
+            $"{Checkout.Root}/deploy/package/make-deb.sh",
+            $"{Checkout.Root}/.cache/publish",
+            Release.Version + ".1",
+            folder.Path
+        );
         await using var machine = await InstalledAsync(Podman.DefaultSuite, "deb");
         await machine.CopyAsync(next.Trim(), "/root/next.deb");
         var process = await machine.ShellAsync("echo ETCD_LOG_LEVEL=warn >> /etc/kvstore/kvstore.env; " + MainProcess);
@@ -63,7 +78,9 @@ public sealed class InstallTests
         (await machine.ShellAsync(Reinstalled)).Should().Be("a\nb\n");
         foreach (var (answer, left) in new[] { ("no", "a\nb\n"), ("yes", "") })
         {
-            (await machine.ShellAsync($"echo {answer} | DEBIAN_FRONTEND=teletype script -qec 'dpkg --purge kvstore'")).Should().Contain("Delete the data of KvStore?");
+            (await machine.ShellAsync($"echo {answer} | DEBIAN_FRONTEND=teletype script -qec 'dpkg --purge kvstore'"))
+                .Should()
+                .Contain("Delete the data of KvStore?");
             (await machine.ShellAsync(Reinstalled)).Should().Be(left);
         }
     }
@@ -74,7 +91,9 @@ public sealed class InstallTests
         await using var machine = await InstalledAsync(Podman.DefaultSuite, "archive");
         var process = await machine.ShellAsync(MainProcess);
 
-        (await machine.ShellAsync("apt-get install -y /release/*.deb 2>&1")).Should().Contain("/usr/local/bin/kvstore is used instead");
+        (await machine.ShellAsync("apt-get install -y /release/*.deb 2>&1"))
+            .Should()
+            .Contain("/usr/local/bin/kvstore is used instead");
         await machine.ShellAsync("apt-get purge -y kvstore");
 
         (await machine.ShellAsync(MainProcess)).Should().Be(process);

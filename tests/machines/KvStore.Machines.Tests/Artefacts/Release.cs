@@ -7,9 +7,13 @@ internal static class Release
 {
     public const string LatestImage = "localhost/kvstore:latest";
 
-    private static readonly Lazy<Task<string>> Loading = new(() => Podman.CommandAsync("load", "--input", FileOf($"kvstore-{Version}.oci.tar")));
+    private static readonly Lazy<Task<string>> Loading = new(() =>
+        Podman.CommandAsync("load", "--input", FileOf($"kvstore-{Version}.oci.tar"))
+    );
 
-    private static readonly Lazy<Task<string>> LoadingEtcd = new(() => Podman.CommandAsync("load", "--input", FileOf($"kvstore-etcd-{Version}.oci.tar")));
+    private static readonly Lazy<Task<string>> LoadingEtcd = new(() =>
+        Podman.CommandAsync("load", "--input", FileOf($"kvstore-etcd-{Version}.oci.tar"))
+    );
 
     public static string Folder { get; } = Path.Combine(Checkout.Root, "artifacts");
 
@@ -25,7 +29,10 @@ internal static class Release
 
     /// <summary>The systems to install on, by their names in prepare.sh.</summary>
     public static string[] Suites { get; } =
-        (Environment.GetEnvironmentVariable("KVSTORE_SUITES") ?? Podman.DefaultSuite).Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        (Environment.GetEnvironmentVariable("KVSTORE_SUITES") ?? Podman.DefaultSuite).Split(
+            ' ',
+            StringSplitOptions.RemoveEmptyEntries
+        );
 
     public static string FileOf(string pattern) => Directory.EnumerateFiles(Folder, pattern).Single();
 

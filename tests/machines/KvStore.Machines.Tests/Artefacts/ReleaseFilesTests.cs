@@ -11,9 +11,21 @@ public sealed class ReleaseFilesTests
     [Fact]
     public async Task Checksums_CoverEveryFile_AndAllHaveOneVersion()
     {
-        var files = Directory.GetFiles(Release.Folder).Select(Path.GetFileName).Where(name => name != "SHA256SUMS").ToArray();
+        var files = Directory
+            .GetFiles(Release.Folder)
+            .Select(Path.GetFileName)
+            .Where(name => name != "SHA256SUMS")
+            .ToArray();
 
-        var verified = await Host.RunAsync("env", "-C", Release.Folder, "LC_ALL=C", "sha256sum", "--check", "SHA256SUMS");
+        var verified = await Host.RunAsync(
+            "env",
+            "-C",
+            Release.Folder,
+            "LC_ALL=C",
+            "sha256sum",
+            "--check",
+            "SHA256SUMS"
+        );
 
         verified.Split(": OK\n", StringSplitOptions.RemoveEmptyEntries).Should().BeEquivalentTo(files);
         Assert.All(files, name => name.Should().Contain(Release.Version));
@@ -25,8 +37,12 @@ public sealed class ReleaseFilesTests
         var bill = JsonNode.Parse(File.ReadAllText(Release.FileOf("*.cdx.json")))!;
 
         $"{bill["bomFormat"]} {bill["metadata"]!["component"]!["version"]}".Should().Be("CycloneDX " + Release.Version);
-        bill["components"]!.AsArray().Select(component => component!["name"]!.ToString())
-            .Should().Contain(["RocksDB", "Google.Protobuf", "Serilog", "HdrHistogram", "Microsoft.NETCore.App", "libc6"]).And.NotContain("FluentAssertions");
+        bill["components"]!
+            .AsArray()
+            .Select(component => component!["name"]!.ToString())
+            .Should()
+            .Contain(["RocksDB", "Google.Protobuf", "Serilog", "HdrHistogram", "Microsoft.NETCore.App", "libc6"])
+            .And.NotContain("FluentAssertions");
     }
 
     [Fact]
@@ -37,15 +53,31 @@ public sealed class ReleaseFilesTests
         Assert.All(packages, path =>
         {
             using var package = ZipFile.OpenRead(path);
-            using var specification = package.Entries.Single(entry => Path.GetExtension(entry.Name) == ".nuspec").Open();
+            using var specification = package
+                .Entries.Single(entry => Path.GetExtension(entry.Name) == ".nuspec")
+                .Open();
             var elements = XDocument.Load(specification).Descendants().ToLookup(element => element.Name.LocalName);
 
-            package.Entries.Select(entry => entry.FullName).Should().Contain([elements["readme"].Single().Value, "LICENSE"]);
+            package
+                .Entries.Select(entry => entry.FullName)
+                .Should()
+                .Contain([elements["readme"].Single().Value, "LICENSE"]);
             elements["license"].Single().Value.Should().Be("Apache-2.0");
             ((string?)elements["repository"].Single().Attribute("commit")).Should().HaveLength(40);
             foreach (var dependency in elements["dependency"].Where(element => IsOurs(element.Attribute("id")!.Value)))
-                packages.Should().Contain(PackageOf(dependency.Attribute("id")!.Value, dependency.Attribute("version")!.Value.Trim('[', ']')));
-            package.Entries.Where(entry => IsOurs(entry.Name) && Path.GetExtension(entry.Name) == ".dll").Should().NotBeEmpty().And.OnlyContain(entry => HasSymbols(entry));
+                packages
+                    .Should()
+                    .Contain(
+                        PackageOf(
+                            dependency.Attribute("id")!.Value,
+                            dependency.Attribute("version")!.Value.Trim('[', ']')
+                        )
+                    );
+            package
+                .Entries.Where(entry => IsOurs(entry.Name) && Path.GetExtension(entry.Name) == ".dll")
+                .Should()
+                .NotBeEmpty()
+                .And.OnlyContain(entry => HasSymbols(entry));
         });
     }
 
@@ -54,13 +86,19 @@ public sealed class ReleaseFilesTests
     {
         using var folder = new TestFolder();
 
-        var versions = (await Host.RunAsync("bash", "-ec", $"""
-            cd '{folder.Path}'; unset KVSTORE_VERSION
-            git clone -q --depth 1 'file://{Checkout.Root}' .; ./build.sh version
-            rm -rf .git; ./build.sh version
-            git init -q
-            for n in 1 2; do git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m $n; ./build.sh version; done
-            """)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var versions = (
+            await Host.RunAsync(
+                "bash",
+                "-ec",
+                $"""
+                cd '{folder.Path}'; unset KVSTORE_VERSION
+                git clone -q --depth 1 'file://{Checkout.Root}' .; ./build.sh version
+                rm -rf .git; ./build.sh version
+                git init -q
+                for n in 1 2; do git -c user.name=test -c user.email=test@localhost commit -q --allow-empty -m $n; ./build.sh version; done
+                """
+            )
+        ).Split('\n', StringSplitOptions.RemoveEmptyEntries);
 
         string.Join(' ', versions).Should().MatchRegex(@"^(\d+\.\d+)\.0-g[0-9a-f]{10} \1\.0 \1\.1 \1\.2$");
     }

@@ -8,10 +8,12 @@ internal static class ShellText
 {
     public const string PutAndGetOutput = "OK\na\nb\n";
 
-    public const string EtcdVersionsPattern = "etcd Version: 3.7.1\n*etcdctl version: 3.7.1\nAPI version: 3.7\netcdutl version: 3.7.1\nAPI version: 3.7\n";
+    public const string EtcdVersionsPattern =
+        "etcd Version: 3.7.1\n*etcdctl version: 3.7.1\nAPI version: 3.7\netcdutl version: 3.7.1\nAPI version: 3.7\n";
 
     /// <summary>Prints <see cref="EtcdVersionsPattern"/>, if the folder has the programs under etcd's names.</summary>
-    public static string EtcdVersions(string folder) => $"{folder}/etcd --version; {folder}/etcdctl version; {folder}/etcdutl version";
+    public static string EtcdVersions(string folder) =>
+        $"{folder}/etcd --version; {folder}/etcdctl version; {folder}/etcdutl version";
 
     /// <summary>Repeats a command until it succeeds. The last attempt shows its errors.</summary>
     public static string Until(string command) =>
@@ -23,6 +25,11 @@ internal static class ShellText
 
     /// <summary>The blocks of a page that have a name behind their language, by that name.</summary>
     public static Dictionary<string, string> BlocksOf(string page) =>
-        Regex.Matches(File.ReadAllText(Path.Combine(Checkout.Root, page)), @"^```(?:sh|yaml) (\S+)\n(.*?)^```$", RegexOptions.Multiline | RegexOptions.Singleline)
+        Regex
+            .Matches(
+                File.ReadAllText(Path.Combine(Checkout.Root, page)),
+                @"^```(?:sh|yaml) (\S+)\n(.*?)^```$",
+                RegexOptions.Multiline | RegexOptions.Singleline
+            )
             .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value);
 }

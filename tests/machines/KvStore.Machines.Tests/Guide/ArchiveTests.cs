@@ -22,15 +22,20 @@ public sealed class ArchiveTests(Releases releases)
 
         (await room.FailAsync(Restore(), on: 1)).Should().Contain("a running member uses");
         await room.RunBlockAsync("stop", on: 1);
-        (await room.FailAsync($"printf %064d 1 > wrong.key; {Restore(key: "wrong.key")}", on: 1)).Should().Contain("which is not in the key file");
-        var killed = await room[1].AttemptAsync($"{MachineRoom.Killing("kvctl", MachineRoom.Exchange, count: 2)}\n{Restore()}");
+        (await room.FailAsync($"printf %064d 1 > wrong.key; {Restore(key: "wrong.key")}", on: 1))
+            .Should()
+            .Contain("which is not in the key file");
+        var killed = await room[1]
+            .AttemptAsync($"{MachineRoom.Killing("kvctl", MachineRoom.Exchange, count: 2)}\n{Restore()}");
         killed.ExitCode.Should().Be(128 + ChildProcess.SignalKill, killed.ToString());
         await room.RunBlockAsync("start", on: 1);
         await room.UntilHealthyAsync();
         await writers.StopAsync();
         await writers.ExpectAllOnEveryMemberAsync();
 
-        await room.UntilAsync($"kvctl archive get {Url} $(tail -1 acknowledged) --archive-key-file /post/archive.key --at now | grep load/");
+        await room.UntilAsync(
+            $"kvctl archive get {Url} $(tail -1 acknowledged) --archive-key-file /post/archive.key --at now | grep load/"
+        );
         foreach (var number in Members)
             await room.ShellAsync("systemctl stop kvstore; rm -r /var/lib/kvstore/data", number);
         var same = (await room.ShellAsync($"{Restore()} 2>&1 | grep -o -- '--history .*'", on: 1)).Trim();
@@ -43,15 +48,19 @@ public sealed class ArchiveTests(Releases releases)
     private static async Task StartAsync(MachineRoom room)
     {
         await room.OpenAsync(Members);
-        await room.ShellAsync($"""
+        await room.ShellAsync(
+            $"""
             chmod 755 /post; install -d -o kvstore /post/archive
             printf %064d 7 | install -o kvstore -m 600 /dev/stdin /post/archive.key
             mkdir cluster; printf '%s\n' ETCD_ARCHIVE_URL={Url} ETCD_ARCHIVE_KEY_FILE=/post/archive.key > cluster/settings.env
-            """);
+            """
+        );
         foreach (var number in Members)
         {
             await room.ShellAsync(
-                "d=/etc/systemd/system/kvstore.service.d; mkdir -p $d; printf '[Service]\\nReadWritePaths=/post/archive\\n' > $d/archive.conf", number);
+                "d=/etc/systemd/system/kvstore.service.d; mkdir -p $d; printf '[Service]\\nReadWritePaths=/post/archive\\n' > $d/archive.conf",
+                number
+            );
         }
 
         await room.RunBlockAsync("create");

@@ -3,7 +3,8 @@ namespace KvStore.Machines.Tests;
 /// <summary>A backup and a restore go wrong, the majority is lost, and then all data. Authentication is on, and nobody can log in without a majority.</summary>
 public sealed class DisasterTests(Releases releases)
 {
-    private const string LoseData = "systemctl kill --signal KILL kvstore; systemctl stop kvstore; rm -r /var/lib/kvstore/data";
+    private const string LoseData =
+        "systemctl kill --signal KILL kvstore; systemctl stop kvstore; rm -r /var/lib/kvstore/data";
 
     private const string RestoreWithoutRoot = """
         cd /var/lib/kvstore
@@ -32,15 +33,23 @@ public sealed class DisasterTests(Releases releases)
     /// <summary>Leaves one backup, and member 1 stopped.</summary>
     private static async Task BackUpAsync(MachineRoom room)
     {
-        (await room.FailBlockAsync("backup", "KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key")).Should().Contain("no member gave a snapshot");
+        (await room.FailBlockAsync("backup", "KVCTL_CERT=cluster/client.crt KVCTL_KEY=cluster/client.key"))
+            .Should()
+            .Contain("no member gave a snapshot");
         // Each download is killed before its end. Then the script is killed before it names its file.
-        (await room.FailBlockAsync("backup", MachineRoom.Killing("kvctl"))).Should().Contain("no member gave a snapshot");
+        (await room.FailBlockAsync("backup", MachineRoom.Killing("kvctl")))
+            .Should()
+            .Contain("no member gave a snapshot");
         await room.FailBlockAsync("backup", "mv() { kill -KILL $$; }; export -f mv");
         (await room.ShellAsync("ls backups; cp acknowledged before-backup")).Should().MatchRegex(@"^\S+\.part\n$");
 
         await room.RunBlockAsync("stop", on: 1);
-        (await room.RunBlockAsync("backup", "KVCTL_COMMAND_TIMEOUT=10s")).Should().MatchRegex("from https://10.0.0.[23]:2379");
-        (await room.RunBlockAsync("backup-verify", "BACKUP=$(ls backups/*.db)")).Should().ContainEquivalentOf("total keys");
+        (await room.RunBlockAsync("backup", "KVCTL_COMMAND_TIMEOUT=10s"))
+            .Should()
+            .MatchRegex("from https://10.0.0.[23]:2379");
+        (await room.RunBlockAsync("backup-verify", "BACKUP=$(ls backups/*.db)"))
+            .Should()
+            .ContainEquivalentOf("total keys");
     }
 
     private static async Task GiveUpRestoreAsync(MachineRoom room)
@@ -103,8 +112,12 @@ public sealed class DisasterTests(Releases releases)
         await room.SendMemberFileAsync(4);
         await room.RunBlockAsync("prepare", on: 4);
         await room.RestoreAsync("backups/*.db", 1, 2, 4);
-        (await room.ShellAsync("kvctl get greeting; kvctl get $(tail -1 acknowledged)")).Should().Be("greeting\nhello\n");
-        (await room.ShellAsync("kvctl get load/ --prefix --print-value-only | comm -13 - <(sort before-backup)")).Should().BeEmpty();
+        (await room.ShellAsync("kvctl get greeting; kvctl get $(tail -1 acknowledged)"))
+            .Should()
+            .Be("greeting\nhello\n");
+        (await room.ShellAsync("kvctl get load/ --prefix --print-value-only | comm -13 - <(sort before-backup)"))
+            .Should()
+            .BeEmpty();
 
         // Again from the same file. Member 4 is forgotten at first, and keeps running with its old data.
         const string Revision = "kvctl get k -w fields | sed -n 's/^\"Revision\" : //p'";
@@ -116,9 +129,13 @@ public sealed class DisasterTests(Releases releases)
         await room.ShellAsync("install -o kvstore backup.db /var/lib/kvstore", on: 4);
         await room.ExchangeDataAsync(line + RestoreWithoutRoot, 4);
         await room.UntilHealthyAsync();
-        (await room.ShellAsync("kvctl --endpoints https://10.0.0.4:2379 get meanwhile")).Should().Be("meanwhile\nwritten\n");
+        (await room.ShellAsync("kvctl --endpoints https://10.0.0.4:2379 get meanwhile"))
+            .Should()
+            .Be("meanwhile\nwritten\n");
         await room.ShellAsync($"[ $({Revision}) -gt {seen} ] && [ -z \"$(kvctl get later)\" ]");
         // The recovery and each of the two restores have kept the old data.
-        (await room.ShellAsync("ls /var/lib/kvstore/data; find /var/lib/kvstore/data ! -user kvstore", on: 1)).Should().MatchRegex("^(before-\\S+\n){3}member\n$");
+        (await room.ShellAsync("ls /var/lib/kvstore/data; find /var/lib/kvstore/data ! -user kvstore", on: 1))
+            .Should()
+            .MatchRegex("^(before-\\S+\n){3}member\n$");
     }
 }

@@ -13,26 +13,36 @@ public sealed class LifeTests(Releases releases)
         var writers = new Writers(room);
         await StartWithMistakesAsync(room, writers);
         await room.RunBlockAsync("backup-timer");
-        (await room.ShellAsync("systemctl show -P TimersCalendar kvstore-backup.timer; ls backups")).Should().ContainAll("*-*-* *:00:00", ".db");
+        (await room.ShellAsync("systemctl show -P TimersCalendar kvstore-backup.timer; ls backups"))
+            .Should()
+            .ContainAll("*-*-* *:00:00", ".db");
 
         // From here on, everything runs with authentication.
         await EnableAuthenticationAsync(room);
         var since = (await room.ShellAsync("date -d '1 second' +%s")).Trim();
-        await room.ShellAsync("""
+        await room.ShellAsync(
+            """
             sed s/=hourly/=minutely/ /usr/lib/systemd/system/kvstore-backup.timer > /etc/systemd/system/kvstore-backup.timer
             systemctl daemon-reload; systemctl restart kvstore-backup.timer
-            """);
+            """
+        );
         await room.RunBlockAsync("cert-client", "NAME=guest");
-        (await room.FailAsync("kvctl --cert cluster/guest.crt --key cluster/guest.key get k")).Should().Contain("permission denied");
+        (await room.FailAsync("kvctl --cert cluster/guest.crt --key cluster/guest.key get k"))
+            .Should()
+            .Contain("permission denied");
         await room.RunBlockAsync("application-user");
-        (await room.ShellAsync("kvctl --cert cluster/shop.crt --key cluster/shop.key put /shop/k v")).Should().Be("OK\n");
+        (await room.ShellAsync("kvctl --cert cluster/shop.crt --key cluster/shop.key put /shop/k v"))
+            .Should()
+            .Be("OK\n");
         await room.RunBlockAsync("backup-user", "BACKUP_PASSWORD=third");
         (await room.RunBlockAsync("backup-as-user", "BACKUP_PASSWORD=third")).Should().Contain("backups/kvstore-");
         await room.RunBlockAsync("root-password", "ROOT_PASSWORD=second");
         (await room.ShellAsync("kvctl --user root:second put k v")).Should().Be("OK\n");
         await room.RunBlockAsync("health");
         (await room.RunBlockAsync("probes", "ADDRESS=10.0.0.2")).Should().Contain("[+]linearizable_read ok");
-        (await room.RunBlockAsync("slow-disk", "ADDRESS=10.0.0.2")).Should().Contain("etcd_disk_wal_fsync_duration_seconds_count ");
+        (await room.RunBlockAsync("slow-disk", "ADDRESS=10.0.0.2"))
+            .Should()
+            .Contain("etcd_disk_wal_fsync_duration_seconds_count ");
 
         await ClosePeerPortAsync(room);
         await ChangeSettingsAsync(room);
@@ -54,27 +64,43 @@ public sealed class LifeTests(Releases releases)
         await room.StartMemberAsync(3);
         await writers.StartAsync();
         await room.SendMemberFileAsync(2);
-        (await room.FailBlockAsync("first-start", "truncate -s 2000 given.member", on: 2)).Should().Contain("given.member is damaged");
+        (await room.FailBlockAsync("first-start", "truncate -s 2000 given.member", on: 2))
+            .Should()
+            .Contain("given.member is damaged");
         await room.SendMemberFileAsync(2, "member1");
-        (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("is for member1 at 10.0.0.1, and this machine does not have that address");
+        (await room.FailBlockAsync("first-start", on: 2))
+            .Should()
+            .Contain("is for member1 at 10.0.0.1, and this machine does not have that address");
         await room.SendMemberFileAsync(2);
         await room.ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity", on: 2);
         (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("address already in use");
         // The socket goes first. A writer's connection would otherwise start its service again, which then keeps the port.
         await room.ShellAsync("systemctl stop other.socket; systemctl stop 'other.*'", on: 2);
-        await room.ShellAsync("cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]", on: 2);
+        await room.ShellAsync(
+            "cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]",
+            on: 2
+        );
         await room.KillBlockAsync("first-start", on: 2, count: 2);
         await room.StartMembersAsync(2);
         (await room.RunBlockAsync("first-status")).Should().Contain("https://10.0.0.", Exactly.Thrice());
-        (await room.ShellAsync("systemctl is-enabled kvstore; stat -c '%U:%G %a' /etc/kvstore/certs/member2.key /var/lib/kvstore/data", on: 2))
-            .Should().Be("enabled\nroot:kvstore 640\nkvstore:kvstore 700\n");
+        (
+            await room.ShellAsync(
+                "systemctl is-enabled kvstore; stat -c '%U:%G %a' /etc/kvstore/certs/member2.key /var/lib/kvstore/data",
+                on: 2
+            )
+        )
+            .Should()
+            .Be("enabled\nroot:kvstore 640\nkvstore:kvstore 700\n");
         (await room.RunBlockAsync("first-start", on: 2)).Should().Contain("\nunchanged: ");
     }
 
     private static async Task EnableAuthenticationAsync(MachineRoom room)
     {
         await room.FailBlockAsync("auth-enable", "ROOT_PASSWORD=");
-        await room.FailBlockAsync("auth-enable", """ROOT_PASSWORD=first; kvctl() { [ $1 != auth ] || kill -KILL $$; command kvctl "$@"; }""");
+        await room.FailBlockAsync(
+            "auth-enable",
+            """ROOT_PASSWORD=first; kvctl() { [ $1 != auth ] || kill -KILL $$; command kvctl "$@"; }"""
+        );
         (await room.FailBlockAsync("auth-enable", "ROOT_PASSWORD=first")).Should().Contain("already exists");
         // The page says to run the last two commands alone.
         await room.ShellAsync(OperationsGuide.Block("auth-enable").Split('\n', 2)[1]);
@@ -82,9 +108,13 @@ public sealed class LifeTests(Releases releases)
 
     private static async Task ClosePeerPortAsync(MachineRoom room)
     {
-        const string AskAsClient = "curl -sS --noproxy '*' --max-time 20 --cacert cluster/ca.crt --cert cluster/client.crt --key cluster/client.key https://10.0.0.1:2380";
+        const string AskAsClient =
+            "curl -sS --noproxy '*' --max-time 20 --cacert cluster/ca.crt --cert cluster/client.crt --key cluster/client.key https://10.0.0.1:2380";
         await room.FailAsync(AskAsClient);
-        await room.ShellAsync("kvctl member configure --unset ETCD_PEER_CERT_ALLOWED_HOSTNAME; systemctl restart kvstore", on: 1);
+        await room.ShellAsync(
+            "kvctl member configure --unset ETCD_PEER_CERT_ALLOWED_HOSTNAME; systemctl restart kvstore",
+            on: 1
+        );
         await room.ShellAsync(AskAsClient);
         (await room.RunBlockAsync("check", on: 1)).Should().Contain("a client's certificate can act as a member");
         await room.FailBlockAsync("peer-name-check", "NAME=member1 PEER_NAME=other.example", on: 1);
@@ -95,19 +125,29 @@ public sealed class LifeTests(Releases releases)
 
     private static async Task ChangeSettingsAsync(MachineRoom room)
     {
-        (await room.FailAsync("kvctl member configure ETCD_MAX_TXN_OPS=5oo", on: 2)).Should().Contain("nothing was changed");
+        (await room.FailAsync("kvctl member configure ETCD_MAX_TXN_OPS=5oo", on: 2))
+            .Should()
+            .Contain("nothing was changed");
         await room.KillBlockAsync("configure", on: 2, count: 2);
         await room.RunBlockAsync("configure", on: 2);
-        (await room.ShellAsync("kvctl --endpoints https://10.0.0.2:2379 endpoint status -w json")).Should().Contain("8589934592");
+        (await room.ShellAsync("kvctl --endpoints https://10.0.0.2:2379 endpoint status -w json"))
+            .Should()
+            .Contain("8589934592");
 
         // The check only warns of a directory that the unit makes read-only.
-        await room.ShellAsync("install -d -o kvstore /srv/log; kvctl member configure ETCD_LOG_OUTPUTS=/srv/log/kvstore.log 2>&1 | grep ReadWritePaths", on: 2);
+        await room.ShellAsync(
+            "install -d -o kvstore /srv/log; kvctl member configure ETCD_LOG_OUTPUTS=/srv/log/kvstore.log 2>&1 | grep ReadWritePaths",
+            on: 2
+        );
         await room.FailAsync("systemctl restart kvstore", on: 2);
         await room.RunBlockAsync("configure-undo", on: 2);
 
         await room.RunBlockAsync("log-rotation", on: 3);
         await room.RunBlockAsync("auto-compaction", on: 3);
-        await room.UntilAsync("[ $(grep -c 'ready to serve client requests' /var/log/kvstore/kvstore.log) = 2 ]", on: 3);
+        await room.UntilAsync(
+            "[ $(grep -c 'ready to serve client requests' /var/log/kvstore/kvstore.log) = 2 ]",
+            on: 3
+        );
     }
 
     private static async Task CheckByHandAsync(MachineRoom room)
@@ -115,13 +155,19 @@ public sealed class LifeTests(Releases releases)
         await room.ShellAsync("chgrp root /etc/kvstore/certs/member1.key", on: 1);
         (await room.FailBlockAsync("check", on: 1)).Should().MatchRegex("^error: .*member1.key.* denied");
         await room.ShellAsync("chgrp kvstore /etc/kvstore/certs/member1.key", on: 1);
-        (await room.RunBlockAsync("check", on: 1)).Should().Be("ok: member1 would start with its data in /var/lib/kvstore/data\n");
+        (await room.RunBlockAsync("check", on: 1))
+            .Should()
+            .Be("ok: member1 would start with its data in /var/lib/kvstore/data\n");
 
         // The check names an invalid value as it has read it, so that can be compared with what systemd reads.
         foreach (var value in new[] { "a # b", "\"a \\\" \\n\" 'b \\' c\"d\\ e  ", "a\\\nb" })
         {
-            var read = await room.ShellAsync($"cat > odd.env <<'END'\nETCD_MAX_TXN_OPS = {value}\nEND\nsystemd-run -q --pipe -p EnvironmentFile=/root/odd.env printenv ETCD_MAX_TXN_OPS");
-            (await room.FailAsync("kvstore check --env-file odd.env")).Should().Contain($"invalid value \"{read.TrimEnd('\n')}\" for");
+            var read = await room.ShellAsync(
+                $"cat > odd.env <<'END'\nETCD_MAX_TXN_OPS = {value}\nEND\nsystemd-run -q --pipe -p EnvironmentFile=/root/odd.env printenv ETCD_MAX_TXN_OPS"
+            );
+            (await room.FailAsync("kvstore check --env-file odd.env"))
+                .Should()
+                .Contain($"invalid value \"{read.TrimEnd('\n')}\" for");
         }
     }
 
@@ -130,7 +176,10 @@ public sealed class LifeTests(Releases releases)
         foreach (var (signal, restarts) in new[] { ("KILL", 1), ("HUP", 2) })
         {
             await room.ShellAsync($"systemctl kill --signal {signal} kvstore", on: 3);
-            await room.UntilAsync($"[ $(systemctl show -P NRestarts kvstore) = {restarts} ] && systemctl is-active kvstore", on: 3);
+            await room.UntilAsync(
+                $"[ $(systemctl show -P NRestarts kvstore) = {restarts} ] && systemctl is-active kvstore",
+                on: 3
+            );
         }
     }
 }

@@ -35,13 +35,16 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     public Machine this[int number] => _machines[number];
 
     /// <summary>A shell function that runs the program, and kills it or its child as <see cref="KillBlockAsync"/> says. Scripts inherit it.</summary>
-    public static string Killing(string program, string calls = Renames, int count = 1, string? path = null) => $$"""
-        {{program}}() {
-          /releases/strace/loader --library-path /releases/strace /releases/strace/strace -fqq -o/dev/null {{(path is null ? "" : "-P" + path)}} \
-            '-etrace={{calls}}' '-einject={{calls}}:signal=KILL:when={{count}}' /usr/bin/{{program}} "$@"
-        }
-        export -f {{program}}
-        """;
+    public static string Killing(string program, string calls = Renames, int count = 1, string? path = null) =>
+        $$"""
+            {{program}}() {
+              /releases/strace/loader --library-path /releases/strace /releases/strace/strace -fqq -o/dev/null {{(
+                path is null ? "" : "-P" + path
+            )}} \
+                '-etrace={{calls}}' '-einject={{calls}}:signal=KILL:when={{count}}' /usr/bin/{{program}} "$@"
+            }
+            export -f {{program}}
+            """;
 
     /// <summary>Follows the guide up to a running cluster of three.</summary>
     public async Task StartClusterAsync()
@@ -55,7 +58,12 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     public async Task OpenAsync(params int[] servers)
     {
         await BootAsync(Admin);
-        await SetUpNetworkAsync(this[Admin], "link add room type bridge", $"address add 10.0.0.{Admin}/24 dev room", "link set room up");
+        await SetUpNetworkAsync(
+            this[Admin],
+            "link add room type bridge",
+            $"address add 10.0.0.{Admin}/24 dev room",
+            "link set room up"
+        );
         await ShellAsync("apt-get install -y ./kvstore_*.deb");
         await AddServersAsync(servers);
     }
@@ -65,7 +73,11 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         foreach (var number in numbers)
         {
             var server = await BootAsync(number);
-            await SetUpNetworkAsync(this[Admin], $"link add to{server.ProcessId} type veth peer name eth0 netns {server.ProcessId}", $"link set to{server.ProcessId} master room up");
+            await SetUpNetworkAsync(
+                this[Admin],
+                $"link add to{server.ProcessId} type veth peer name eth0 netns {server.ProcessId}",
+                $"link set to{server.ProcessId} master room up"
+            );
             await SetUpNetworkAsync(server, $"address add 10.0.0.{number}/24 dev eth0", "link set eth0 up");
         }
     }
@@ -151,13 +163,16 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     }
 
     /// <summary>Gives a server the file of a member; without a name, its own.</summary>
-    public Task SendMemberFileAsync(int number, string? name = null) => SendAsync($"cluster/{name ?? $"member{number}"}.member", number, "given.member");
+    public Task SendMemberFileAsync(int number, string? name = null) =>
+        SendAsync($"cluster/{name ?? $"member{number}"}.member", number, "given.member");
 
     /// <summary>Pastes a block of the guide into a shell without options. It must succeed. Returns its standard output.</summary>
-    public Task<string> RunBlockAsync(string name, string variables = "", int on = Admin) => ShellAsync(Pasted(name, variables), on);
+    public Task<string> RunBlockAsync(string name, string variables = "", int on = Admin) =>
+        ShellAsync(Pasted(name, variables), on);
 
     /// <summary>Runs a block of the guide that must fail, and returns all its output.</summary>
-    public Task<string> FailBlockAsync(string name, string variables = "", int on = Admin) => FailAsync(Pasted(name, variables), on);
+    public Task<string> FailBlockAsync(string name, string variables = "", int on = Admin) =>
+        FailAsync(Pasted(name, variables), on);
 
     /// <summary>Runs a block whose first kvctl is killed just before one of its system calls.</summary>
     /// <param name="name">The block.</param>
@@ -166,9 +181,17 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     /// <param name="calls">The system calls to count.</param>
     /// <param name="count">The number of the call.</param>
     /// <param name="path">If given, only calls with this path count.</param>
-    public async Task KillBlockAsync(string name, string variables = "", int on = Admin, string calls = Renames, int count = 1, string? path = null)
+    public async Task KillBlockAsync(
+        string name,
+        string variables = "",
+        int on = Admin,
+        string calls = Renames,
+        int count = 1,
+        string? path = null
+    )
     {
-        var result = await this[on].AttemptAsync(Session + Pasted(name, $"{Killing("kvctl", calls, count, path)}\n{variables}"));
+        var result = await this[on]
+            .AttemptAsync(Session + Pasted(name, $"{Killing("kvctl", calls, count, path)}\n{variables}"));
         result.ExitCode.Should().Be(128 + ChildProcess.SignalKill, result.ToString());
     }
 
@@ -176,7 +199,9 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     public async Task<string> ShellAsync(string commands, int on = Admin)
     {
         var result = await this[on].AttemptAsync(Session + commands);
-        return result.ExitCode == 0 ? result.Output : result.OutputOfSuccess($"on {on}: {commands}{await JournalsAsync()}");
+        return result.ExitCode == 0
+            ? result.Output
+            : result.OutputOfSuccess($"on {on}: {commands}{await JournalsAsync()}");
     }
 
     public async Task<string> FailAsync(string commands, int on = Admin)
@@ -187,13 +212,18 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     }
 
     /// <summary>Repeats a command until it succeeds.</summary>
-    public Task UntilAsync(string condition, int on = Admin) => ShellAsync($"until {condition}; do [ $SECONDS -lt 180 ]; sleep 0.5; done", on);
+    public Task UntilAsync(string condition, int on = Admin) =>
+        ShellAsync($"until {condition}; do [ $SECONDS -lt 180 ]; sleep 0.5; done", on);
 
     public Task UntilHealthyAsync() => UntilAsync("kvctl endpoint health");
 
     /// <summary>The names of the members that have started and vote.</summary>
     public async Task<string> VotersAsync() =>
-        (await ShellAsync("until listed=$(kvctl member list); do [ $SECONDS -lt 60 ]; done; grep ', started, .*, false$' <<< $listed | cut -d, -f3 | sort | xargs")).Trim();
+        (
+            await ShellAsync(
+                "until listed=$(kvctl member list); do [ $SECONDS -lt 60 ]; done; grep ', started, .*, false$' <<< $listed | cut -d, -f3 | sort | xargs"
+            )
+        ).Trim();
 
     public async ValueTask DisposeAsync()
     {
@@ -201,7 +231,8 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
         _post.Dispose();
     }
 
-    private static string Pasted(string name, string variables) => $"set +eu +o pipefail\n{variables}\n{OperationsGuide.Block(name)}";
+    private static string Pasted(string name, string variables) =>
+        $"set +eu +o pipefail\n{variables}\n{OperationsGuide.Block(name)}";
 
     private static async Task SetUpNetworkAsync(Machine machine, params string[] commands)
     {
@@ -211,11 +242,21 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 
     private async Task<Machine> BootAsync(int number)
     {
-        var machine = _machines[number] = await Machine.StartAsync(Podman.DefaultSuite, $"--volume={await releases.FolderAsync()}:/releases:ro", $"--volume={_post.Path}:/post");
+        var machine = _machines[number] = await Machine.StartAsync(
+            Podman.DefaultSuite,
+            $"--volume={await releases.FolderAsync()}:/releases:ro",
+            $"--volume={_post.Path}:/post"
+        );
         await machine.ShellAsync("ln -s /releases/old.deb kvstore_old.deb");
         return machine;
     }
 
-    private async Task<string> JournalsAsync() => string.Concat(await Task.WhenAll(_machines.Select(async machine =>
-        $"\n--- journal of {machine.Key}\n{(await machine.Value.AttemptAsync("journalctl -u kvstore -u etcd -n 8 -o cat")).Output}")));
+    private async Task<string> JournalsAsync() =>
+        string.Concat(
+            await Task.WhenAll(
+                _machines.Select(async machine =>
+                    $"\n--- journal of {machine.Key}\n{(await machine.Value.AttemptAsync("journalctl -u kvstore -u etcd -n 8 -o cat")).Output}"
+                )
+            )
+        );
 }

@@ -21,8 +21,12 @@ public sealed class MirrorMoveTests(Releases releases)
         (await room.FailBlockAsync("mirror-switch")).Should().Contain("there are still leases");
         await room.ShellAsync("/usr/share/kvstore/move.sh revoke-leases etcd");
         // The first run ends between the two mirrors.
-        (await room.FailBlockAsync("mirror-switch", "systemd-run() { kill -KILL $$; }; export -f systemd-run")).Should().Contain("both have the same");
-        (await room.FailBlockAsync("mirror-switch", "export MOVE_PREFIX=old/")).Should().Contain("MOVE_PREFIX would compare only a part");
+        (await room.FailBlockAsync("mirror-switch", "systemd-run() { kill -KILL $$; }; export -f systemd-run"))
+            .Should()
+            .Contain("both have the same");
+        (await room.FailBlockAsync("mirror-switch", "export MOVE_PREFIX=old/"))
+            .Should()
+            .Contain("MOVE_PREFIX would compare only a part");
         (await room.FailBlockAsync("mirror-start")).Should().Contain("KvStore is not empty");
         (await room.RunBlockAsync("mirror-switch")).Should().MatchRegex(@"^both have the same 2\d{3} keys");
         await writers.ExpectAllOnEveryMemberAsync();

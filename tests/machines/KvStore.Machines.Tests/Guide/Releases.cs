@@ -22,7 +22,10 @@ public sealed class Releases : IDisposable
 
     private async Task<string> MakeAsync()
     {
-        await Host.RunAsync("bash", "-euc", $"""
+        await Host.RunAsync(
+            "bash",
+            "-euc",
+            $"""
             cd "$2"
             mkdir programs packages
             for part in publish kvctl; do cp -r "$1/.cache/$part/." programs; done
@@ -33,7 +36,11 @@ public sealed class Releases : IDisposable
             mkdir packages/strace
             cp /usr/bin/strace $(ldd /usr/bin/strace | grep -oP '=> \K/\S+') packages/strace
             cp "$(ldd /usr/bin/strace | grep -oP '^\s+\K/\S+')" packages/strace/loader
-            """, "releases", Checkout.Root, _folder.Path);
+            """,
+            "releases",
+            Checkout.Root,
+            _folder.Path
+        );
         return _folder.Combine("packages");
     }
 }

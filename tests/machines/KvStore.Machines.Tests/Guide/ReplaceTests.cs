@@ -12,7 +12,9 @@ public sealed class ReplaceTests(Releases releases)
         var writers = new Writers(room);
         await writers.StartAsync();
 
-        (await room.FailBlockAsync("replace-member", "OLD=member33 NEW=member4 ADDRESS=10.0.0.4")).Should().Contain("no member has the name member33");
+        (await room.FailBlockAsync("replace-member", "OLD=member33 NEW=member4 ADDRESS=10.0.0.4"))
+            .Should()
+            .Contain("no member has the name member33");
 
         // No machine has the first address.
         await room.RunBlockAsync("replace-member", "OLD=member3 NEW=member4 ADDRESS=10.0.0.44");
@@ -24,7 +26,10 @@ public sealed class ReplaceTests(Releases releases)
         await room.JoinAsync(4);
         await room.RemoveMemberAsync(3);
         (await room.VotersAsync()).Should().Be("member1 member2 member4");
-        (await room.ShellAsync("journalctl -u kvstore", on: 3)).Should().Contain("permanently removed").And.NotContain("Scheduled restart");
+        (await room.ShellAsync("journalctl -u kvstore", on: 3))
+            .Should()
+            .Contain("permanently removed")
+            .And.NotContain("Scheduled restart");
 
         await room.LoseServerAsync(1);
         await room.RunBlockAsync("replace-member", "OLD=member1 NEW=member3 ADDRESS=10.0.0.3");

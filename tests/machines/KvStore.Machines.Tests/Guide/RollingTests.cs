@@ -10,7 +10,9 @@ public sealed class RollingTests(Releases releases)
     {
         await using var room = new MachineRoom(releases);
         await room.OpenAsync(Members);
-        await room.ShellAsync("for what in ca 'client root' member\\ member{1\\ 10.0.0.1,2\\ 10.0.0.2,3\\ 10.0.0.3},localhost; do /usr/share/kvstore/make-certs.sh certs $what; done");
+        await room.ShellAsync(
+            "for what in ca 'client root' member\\ member{1\\ 10.0.0.1,2\\ 10.0.0.2,3\\ 10.0.0.3},localhost; do /usr/share/kvstore/make-certs.sh certs $what; done"
+        );
         (await room.RunBlockAsync("to-folder")).Should().NotContainAny("ca.crt", "member1.crt");
         await room.StartMembersAsync(Members);
         var writers = new Writers(room);
@@ -23,7 +25,9 @@ public sealed class RollingTests(Releases releases)
         foreach (var number in Members)
             await room.RunBlockAsync("go-back", "PACKAGE=/releases/old.deb", number);
         await ExpectReleaseAsync(room, Releases.OldVersion);
-        (await room.RunBlockAsync("downgrade", "TARGET=3.6.0")).Should().Be("Downgrade validate success, cluster version 3.7\nDowngrade enable success, cluster version 3.7\n");
+        (await room.RunBlockAsync("downgrade", "TARGET=3.6.0"))
+            .Should()
+            .Be("Downgrade validate success, cluster version 3.7\nDowngrade enable success, cluster version 3.7\n");
         await room.ShellAsync("kvctl downgrade cancel");
         await writers.StopAsync();
         await writers.ExpectAllOnEveryMemberAsync();
@@ -37,19 +41,28 @@ public sealed class RollingTests(Releases releases)
         await room.ShellAsync("systemctl is-active kvstore", on: 1);
 
         // A unit that was installed by hand starts the old program again. That must not count as an upgrade.
-        await room.ShellAsync("""
+        await room.ShellAsync(
+            """
             cp -r /usr/lib/kvstore /opt/
             ln -s /opt/kvstore/{kvstore,kvctl} /usr/local/bin/
             sed 's|^ExecStart=.*|ExecStart=kvstore|' /usr/lib/systemd/system/kvstore.service > /etc/systemd/system/kvstore.service
             systemctl reenable kvstore
-            """, on: 1);
-        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 1)).Should().Contain("no path found matching pattern /opt/kvstore/kvstore");
+            """,
+            on: 1
+        );
+        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 1))
+            .Should()
+            .Contain("no path found matching pattern /opt/kvstore/kvstore");
         await room.RunBlockAsync("to-package", "PACKAGE=/releases/new.deb", on: 1);
 
         // dpkg is killed among the renames of the new files.
         var killing = MachineRoom.Killing("apt-get", path: "/usr/lib/kvstore/kvstore.dpkg-new");
-        (await room.FailBlockAsync("upgrade", $"{killing}\nPACKAGE=/releases/new.deb", on: 3)).Should().Contain("/usr/bin/dpkg exited unexpectedly");
-        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 3)).Should().Contain("dpkg --configure -a");
+        (await room.FailBlockAsync("upgrade", $"{killing}\nPACKAGE=/releases/new.deb", on: 3))
+            .Should()
+            .Contain("/usr/bin/dpkg exited unexpectedly");
+        (await room.FailBlockAsync("upgrade", "PACKAGE=/releases/new.deb", on: 3))
+            .Should()
+            .Contain("dpkg --configure -a");
         await room.ShellAsync("dpkg --configure -a", on: 3);
 
         // The shell ends between the installation and the restart.
@@ -63,8 +76,14 @@ public sealed class RollingTests(Releases releases)
     {
         foreach (var number in Members)
         {
-            (await room.ShellAsync("[ /proc/$(systemctl show -P MainPID kvstore)/exe -ef /usr/bin/kvstore ] && dpkg-query --show kvstore", number))
-                .Should().Be($"kvstore\t{version}\n");
+            (
+                await room.ShellAsync(
+                    "[ /proc/$(systemctl show -P MainPID kvstore)/exe -ef /usr/bin/kvstore ] && dpkg-query --show kvstore",
+                    number
+                )
+            )
+                .Should()
+                .Be($"kvstore\t{version}\n");
         }
     }
 
@@ -102,21 +121,29 @@ public sealed class RollingTests(Releases releases)
         await room.RunBlockAsync("install-file", on: 3);
         await room.RunBlockAsync("start-again", on: 3);
         await ExpectNewCertificatesAsync(room);
-        await room.FailAsync("kvctl --cert kept/client.crt --key kept/client.key --dial-timeout 2s --command-timeout 2s get k");
+        await room.FailAsync(
+            "kvctl --cert kept/client.crt --key kept/client.key --dial-timeout 2s --command-timeout 2s get k"
+        );
     }
 
-    private static Task InstallAsync(MachineRoom room, params int[] numbers) => Task.WhenAll(numbers.Select(async number =>
-    {
-        await room.SendMemberFileAsync(number);
-        await room.RunBlockAsync("install-file", on: number);
-    }));
+    private static Task InstallAsync(MachineRoom room, params int[] numbers) =>
+        Task.WhenAll(
+            numbers.Select(async number =>
+            {
+                await room.SendMemberFileAsync(number);
+                await room.RunBlockAsync("install-file", on: number);
+            })
+        );
 
-    private static async Task ExpectNewCertificatesAsync(MachineRoom room) => await room.ShellAsync("""
-        for n in 1 2 3; do
-          openssl s_client -connect 10.0.0.$n:2379 -alpn h2 -cert cluster/client.crt -key cluster/client.key < /dev/null > handshake
-          served=$(openssl x509 -in handshake)
-          [ "$served" = "$(cat cluster/member$n.crt)" ]
-          [ "$served" != "$(cat kept/member$n.crt)" ]
-        done
-        """);
+    private static async Task ExpectNewCertificatesAsync(MachineRoom room) =>
+        await room.ShellAsync(
+            """
+            for n in 1 2 3; do
+              openssl s_client -connect 10.0.0.$n:2379 -alpn h2 -cert cluster/client.crt -key cluster/client.key < /dev/null > handshake
+              served=$(openssl x509 -in handshake)
+              [ "$served" = "$(cat cluster/member$n.crt)" ]
+              [ "$served" != "$(cat kept/member$n.crt)" ]
+            done
+            """
+        );
 }

@@ -8,11 +8,15 @@ public sealed class ScaleTests(Releases releases)
     {
         await using var room = new MachineRoom(releases);
         await room.OpenAsync(1, 2, 3, 4, 5);
-        await room.ShellAsync("kvctl cluster create member1=10.0.0.1; echo ETCD_MAX_TXN_OPS=500 > cluster/settings.env");
+        await room.ShellAsync(
+            "kvctl cluster create member1=10.0.0.1; echo ETCD_MAX_TXN_OPS=500 > cluster/settings.env"
+        );
         await room.StartMembersAsync(1);
         var writers = new Writers(room);
         await writers.StartAsync();
-        (await room.FailBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.1")).Should().Contain("member1 has the address");
+        (await room.FailBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.1"))
+            .Should()
+            .Contain("member1 has the address");
         await room.KillBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.2", count: 3);
         await room.RunBlockAsync("add-member", "NEW=member2 ADDRESS=10.0.0.2");
         await room.SendMemberFileAsync(2);

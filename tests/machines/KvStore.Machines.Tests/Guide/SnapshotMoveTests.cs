@@ -14,7 +14,10 @@ public sealed class SnapshotMoveTests(Releases releases)
         var writers = new Writers(room);
         await writers.StartAsync("at_etcd");
 
-        await room.FailBlockAsync("from-etcd", $"{MachineRoom.Impatient} MOVE_ETCD_CERT=cluster/root.crt MOVE_ETCD_KEY=cluster/root.key");
+        await room.FailBlockAsync(
+            "from-etcd",
+            $"{MachineRoom.Impatient} MOVE_ETCD_CERT=cluster/root.crt MOVE_ETCD_KEY=cluster/root.key"
+        );
         // move.sh starts kvctl through env.
         await room.FailBlockAsync("from-etcd", MachineRoom.Killing("env"));
         (await room.ShellAsync("ls from-etcd*")).Should().Be("from-etcd.db.part\n");
@@ -29,12 +32,20 @@ public sealed class SnapshotMoveTests(Releases releases)
         await room.RestoreAsync("from-etcd.db", 1, 2, 3);
         (await room.RunBlockAsync("compare")).Should().MatchRegex(@"^both have the same 2\d{3} keys");
         await writers.ExpectAllOnEveryMemberAsync();
-        (await room.ShellAsync("kvctl auth status; kvctl --user root:secret lease timetolive --keys $(kvctl lease list | sed 1d)"))
-            .Should().ContainAll("Authentication Status: true", "attached keys([lock])");
+        (
+            await room.ShellAsync(
+                "kvctl auth status; kvctl --user root:secret lease timetolive --keys $(kvctl lease list | sed 1d)"
+            )
+        )
+            .Should()
+            .ContainAll("Authentication Status: true", "attached keys([lock])");
 
         await writers.StartAsync();
         await writers.StopAsync();
-        await room.Administrator.CopyAsync(Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdutl"), "/usr/local/bin/");
+        await room.Administrator.CopyAsync(
+            Path.Combine(Path.GetDirectoryName(Checkout.Etcd)!, "etcdutl"),
+            "/usr/local/bin/"
+        );
         (await room.FailBlockAsync("to-etcd", "unset KVCTL_ENDPOINTS")).Should().Contain("KVCTL_ENDPOINTS");
         await room.KillBlockAsync("to-etcd");
         await room.RunBlockAsync("to-etcd");

@@ -11,7 +11,9 @@ public sealed class StorageTests(Releases releases)
         await using var room = new MachineRoom(releases);
         await room.OpenAsync(Members);
         await room.ShellAsync("mkdir /var/lib/kvstore; mount -t tmpfs -o size=500m disk /var/lib/kvstore", on: 2);
-        await room.ShellAsync("mkdir cluster; printf '%s\\n' ETCD_CORRUPT_CHECK_TIME=2s ETCD_QUOTA_BACKEND_BYTES=4MB > cluster/settings.env; head -c 1000000 /dev/urandom > value");
+        await room.ShellAsync(
+            "mkdir cluster; printf '%s\\n' ETCD_CORRUPT_CHECK_TIME=2s ETCD_QUOTA_BACKEND_BYTES=4MB > cluster/settings.env; head -c 1000000 /dev/urandom > value"
+        );
         await room.RunBlockAsync("create");
         await room.StartMembersAsync(Members);
         await CorruptMemberAsync(room);
@@ -22,19 +24,24 @@ public sealed class StorageTests(Releases releases)
     private static async Task CorruptMemberAsync(MachineRoom room)
     {
         // Member 3 is restored from another snapshot than the others, with another value at the same revision.
-        await room.ShellAsync("""
+        await room.ShellAsync(
+            """
             kvctl put k right; kvctl --endpoints https://10.0.0.1:2379 get k; kvctl --endpoints https://10.0.0.1:2379 snapshot save 1.db; cp 1.db 2.db
             systemctl start kvstore
             unset KVCTL_{ENDPOINTS,CACERT,CERT,KEY}
             kvctl put k wrong; kvctl snapshot save 3.db
             systemctl stop kvstore
-            """);
+            """
+        );
         var line = await room.RunBlockAsync("restore-bump", "BACKUP=1.db");
         await Task.WhenAll(Members.Select(number => room.RunBlockAsync("stop", on: number)));
         foreach (var number in Members)
         {
             await room.SendAsync($"{number}.db", number, "backup.db");
-            await room.ShellAsync($"{line}kvctl snapshot restore backup.db --replace --env-file /etc/kvstore/kvstore.env --initial-cluster $INITIAL_CLUSTER", number);
+            await room.ShellAsync(
+                $"{line}kvctl snapshot restore backup.db --replace --env-file /etc/kvstore/kvstore.env --initial-cluster $INITIAL_CLUSTER",
+                number
+            );
             await room.RunBlockAsync("start", on: number);
         }
 
@@ -71,9 +78,13 @@ public sealed class StorageTests(Releases releases)
     {
         await room.ShellAsync("kvctl --endpoints https://10.0.0.1:2379 snapshot save 1.db");
         var line = await room.PrepareRestoreAsync("1.db", 2);
-        (await room.FailAsync("head -c 500M /dev/zero > /var/lib/kvstore/ballast", on: 2)).Should().Contain("No space left on device");
+        (await room.FailAsync("head -c 500M /dev/zero > /var/lib/kvstore/ballast", on: 2))
+            .Should()
+            .Contain("No space left on device");
         // The member notices it when it has used up the space that it has reserved for its log.
-        await room.UntilAsync("kvctl --endpoints https://10.0.0.1:2379 bench put --val-size 1000000 --key-space 5 --total 10 --warm-up 0s; ! curl -sf --noproxy '*' 10.0.0.2:2381/livez");
+        await room.UntilAsync(
+            "kvctl --endpoints https://10.0.0.1:2379 bench put --val-size 1000000 --key-space 5 --total 10 --warm-up 0s; ! curl -sf --noproxy '*' 10.0.0.2:2381/livez"
+        );
         await room.UntilAsync("journalctl -u kvstore | grep 'the storage failed; the process is stopping'", on: 2);
         await room.UntilAsync("kvctl --endpoints https://10.0.0.1:2379 put meanwhile written");
         await room.FailBlockAsync("start-again", on: 2);
@@ -84,6 +95,8 @@ public sealed class StorageTests(Releases releases)
         (await room.FailBlockAsync("restore", line, on: 2)).Should().Contain("No space left on device");
         await room.ShellAsync("rm /var/lib/kvstore/ballast", on: 2);
         await room.RunBlockAsync("start-again", on: 2);
-        (await room.ShellAsync("kvctl --endpoints https://10.0.0.2:2379 get meanwhile")).Should().Be("meanwhile\nwritten\n");
+        (await room.ShellAsync("kvctl --endpoints https://10.0.0.2:2379 get meanwhile"))
+            .Should()
+            .Be("meanwhile\nwritten\n");
     }
 }

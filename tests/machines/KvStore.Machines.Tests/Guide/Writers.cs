@@ -25,7 +25,9 @@ internal sealed class Writers(MachineRoom room)
     /// <summary>Returns when some puts are acknowledged. The client is <c>kvctl</c> or <see cref="EtcdServer"/>'s <c>at_etcd</c>.</summary>
     public async Task StartAsync(string client = "kvctl")
     {
-        await room.ShellAsync($"touch acknowledged; cat > writers.sh <<'END'\n{Script}\nEND\nsystemd-run --unit writers --collect --same-dir bash writers.sh {client}");
+        await room.ShellAsync(
+            $"touch acknowledged; cat > writers.sh <<'END'\n{Script}\nEND\nsystemd-run --unit writers --collect --same-dir bash writers.sh {client}"
+        );
         await UntilMoreAsync();
     }
 
@@ -38,11 +40,13 @@ internal sealed class Writers(MachineRoom room)
         await room.ShellAsync("[ ! -e stop-writing ] || { journalctl -u writers | grep -v OK; false; }");
     }
 
-    public Task ExpectAllOnEveryMemberAsync() => room.ShellAsync($"for url in ${{KVCTL_ENDPOINTS//,/ }}; do {Comparison("kvctl --endpoints $url")}; done");
+    public Task ExpectAllOnEveryMemberAsync() =>
+        room.ShellAsync($"for url in ${{KVCTL_ENDPOINTS//,/ }}; do {Comparison("kvctl --endpoints $url")}; done");
 
     public Task ExpectAllInEtcdAsync() => room.ShellAsync(Comparison("at_etcd"));
 
-    private static string Comparison(string client) => $"{client} get load/ --prefix --print-value-only | diff - <(sort acknowledged)";
+    private static string Comparison(string client) =>
+        $"{client} get load/ --prefix --print-value-only | diff - <(sort acknowledged)";
 
     private Task UntilMoreAsync() => room.UntilAsync("now=$(wc -l < acknowledged); [ $now -ge ${goal:=$((now + 2))} ]");
 }

@@ -18,7 +18,9 @@ internal static class Host
     public static string OutputOfSuccess(this ProcessResult result, string command)
     {
         if (result.ExitCode != 0)
-            Assert.Fail($"exit code {result.ExitCode} of:\n{command}\n--- output\n{result.Output}\n--- errors\n{result.Errors}");
+            Assert.Fail(
+                $"exit code {result.ExitCode} of:\n{command}\n--- output\n{result.Output}\n--- errors\n{result.Errors}"
+            );
         return result.Output;
     }
 }

@@ -12,7 +12,7 @@ internal static class Podman
     /// of a test run that was killed.
     /// </summary>
     public static IReadOnlyList<string> Run { get; } =
-        ["run", "--rm", "--pull=never", "--timeout=1800", "--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];
+    ["run", "--rm", "--pull=never", "--timeout=1800", "--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];
 
     public static string BaseImage(string suite = DefaultSuite) => "localhost/kvstore-base:" + suite;
 
@@ -21,11 +21,13 @@ internal static class Podman
     public static string NewName() => $"kvstore-test-{Guid.NewGuid():N}";
 
     // crun refuses hosts that mix both versions of control groups.
-    public static Task<ProcessResult> AttemptAsync(params IEnumerable<string> arguments) => Host.AttemptAsync("podman", ["--runtime=runc", .. arguments]);
+    public static Task<ProcessResult> AttemptAsync(params IEnumerable<string> arguments) =>
+        Host.AttemptAsync("podman", ["--runtime=runc", .. arguments]);
 
     /// <summary>Runs a command of podman that must succeed, and returns its standard output.</summary>
     public static async Task<string> CommandAsync(params IEnumerable<string> arguments) =>
         (await AttemptAsync(arguments)).OutputOfSuccess("podman " + string.Join(' ', arguments));
 
-    public static Task RemoveAsync(string name) => CommandAsync("rm", "--force", "--ignore", "--volumes", "--time=0", name);
+    public static Task RemoveAsync(string name) =>
+        CommandAsync("rm", "--force", "--ignore", "--volumes", "--time=0", name);
 }

@@ -12,14 +12,26 @@ public sealed class AspireTests
         await Host.RunAsync("cp", "-r", Path.Combine(Checkout.Root, "tests/machines/aspire/."), folder.Path);
         await Release.LoadImageAsync();
         await Host.RunAsync(
-            "dotnet", "build", folder.Combine("AppHost"), "--disable-build-servers", $"-p:KvStoreVersion={Release.Version}", $"-p:RestoreAdditionalProjectSources={Release.Folder}");
+            "dotnet",
+            "build",
+            folder.Combine("AppHost"),
+            "--disable-build-servers",
+            $"-p:KvStoreVersion={Release.Version}",
+            $"-p:RestoreAdditionalProjectSources={Release.Folder}"
+        );
         var volume = Podman.NewName();
         string[] appHost =
         [
-            $"CONTAINERS_CONF={folder.Combine("containers.conf")}", "ASPIRE_CONTAINER_RUNTIME=podman", "DcpPublisher__WaitForResourceCleanup=true",
+            $"CONTAINERS_CONF={folder.Combine("containers.conf")}",
+            "ASPIRE_CONTAINER_RUNTIME=podman",
+            "DcpPublisher__WaitForResourceCleanup=true",
             // These three would use the internet.
-            "ASPIRE_VERSION_CHECK_DISABLED=true", "ASPIRE_ENABLE_CONTAINER_TUNNEL=false", "DOTNET_CLI_TELEMETRY_OPTOUT=1",
-            "dotnet", folder.Combine("AppHost/bin/Debug/net10.0/AppHost.dll"), $"--volume={volume}",
+            "ASPIRE_VERSION_CHECK_DISABLED=true",
+            "ASPIRE_ENABLE_CONTAINER_TUNNEL=false",
+            "DOTNET_CLI_TELEMETRY_OPTOUT=1",
+            "dotnet",
+            folder.Combine("AppHost/bin/Debug/net10.0/AppHost.dll"),
+            $"--volume={volume}",
         ];
         try
         {

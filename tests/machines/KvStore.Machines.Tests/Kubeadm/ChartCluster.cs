@@ -10,7 +10,8 @@ namespace KvStore.Machines.Tests;
 /// </remarks>
 internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
 {
-    public const string Deployed = """REVISION=$(helm history kvstore -o json | jq '.[] | select(.status == "deployed").revision')""";
+    public const string Deployed =
+        """REVISION=$(helm history kvstore -o json | jq '.[] | select(.status == "deployed").revision')""";
     public const string Pods = "kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].metadata.uid}'";
 
     /// <summary>`kv` runs kvctl in the first pod. `outside` runs it on the node, with the certificate that `fetch` has taken from a Secret.</summary>
@@ -33,7 +34,8 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
 
     public static Dictionary<string, string> Blocks { get; } = ShellText.BlocksOf("docs/operate/kubernetes.md");
 
-    public IReadOnlyList<Node> Nodes { get; } = [.. Enumerable.Range(1, nodes).Select(static number => new Node(number))];
+    public IReadOnlyList<Node> Nodes { get; } =
+    [.. Enumerable.Range(1, nodes).Select(static number => new Node(number))];
 
     public Node First => Nodes[0];
 
@@ -42,42 +44,67 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
     /// <summary>With <paramref name="isIpv6"/>, pods, Services and the control plane have only such addresses.</summary>
     public async Task StartAsync(bool isIpv6 = false)
     {
-        string[] forwarding = isIpv6 ? ["--sysctl=net.ipv6.conf.all.forwarding=1", "--sysctl=net.ipv6.conf.default.accept_dad=0"] : ["--sysctl=net.ipv4.ip_forward=1"];
+        string[] forwarding = isIpv6
+            ? ["--sysctl=net.ipv6.conf.all.forwarding=1", "--sysctl=net.ipv6.conf.default.accept_dad=0"]
+            : ["--sysctl=net.ipv4.ip_forward=1"];
         foreach (var node in Nodes)
         {
-            await node.StartAsync(hub: First.Container, [.. forwarding, $"--volume={_volumes.Path}:/var/volumes", Program(Checkout.Helm!),
-                Program(".cache/coredns/bin/coredns"), Program("tests/machines/kubeadm/pods.sh")]);
+            await node.StartAsync(
+                hub: First.Container,
+                [
+                    .. forwarding,
+                    $"--volume={_volumes.Path}:/var/volumes",
+                    Program(Checkout.Helm!),
+                    Program(".cache/coredns/bin/coredns"),
+                    Program("tests/machines/kubeadm/pods.sh"),
+                ]
+            );
             await node.ShellAsync("ctr -n k8s.io images import kvstore-$VERSION.oci.tar");
             if (isIpv6)
-                await node.ShellAsync("ip address add fd00::${HOSTNAME#node}/64 dev eth0; ip -6 route add default dev eth0");
+                await node.ShellAsync(
+                    "ip address add fd00::${HOSTNAME#node}/64 dev eth0; ip -6 route add default dev eth0"
+                );
         }
 
         await First.RunBlockAsync("install");
-        await First.RunBlockAsync("stacked", isIpv6 ? """ENDPOINT='"[fd00::1]:6443"'""" : $"ENDPOINT={First.Address}:6443");
+        await First.RunBlockAsync(
+            "stacked",
+            isIpv6 ? """ENDPOINT='"[fd00::1]:6443"'""" : $"ENDPOINT={First.Address}:6443"
+        );
         // Controllers that lose their lease on a busy machine would restart.
-        await First.ShellAsync("""printf '%s: {extraArgs: [{name: leader-elect, value: "false"}]}\n' controllerManager scheduler >> kubeadm.yaml""");
+        await First.ShellAsync(
+            """printf '%s: {extraArgs: [{name: leader-elect, value: "false"}]}\n' controllerManager scheduler >> kubeadm.yaml"""
+        );
         if (isIpv6)
             await First.ShellAsync("""echo 'networking: {serviceSubnet: "fd00:96::/112"}' >> kubeadm.yaml""");
         var join = JoinCommand().Matches(await First.InitAsync(isIpv6 ? "fd00::1" : null))[^1].Value;
-        await Task.WhenAll(Nodes.Skip(1).Select(node => node.ShellAsync($"{join} --ignore-preflight-errors {Node.IgnoredChecks}")));
+        await Task.WhenAll(
+            Nodes.Skip(1).Select(node => node.ShellAsync($"{join} --ignore-preflight-errors {Node.IgnoredChecks}"))
+        );
         foreach (var node in Nodes.Reverse())
             await node.ShellAsync($"pods.sh {(isIpv6 ? 6 : 4)}");
-        await ShellAsync("kubectl create namespace kvstore; kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted");
+        await ShellAsync(
+            "kubectl create namespace kvstore; kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted"
+        );
     }
 
     /// <summary>Writes keys below /load/, and notes those that were acknowledged.</summary>
-    public Task StartWriterAsync() => ShellAsync("""
-        fetch client
-        export KVCTL_DIAL_TIMEOUT=2s KVCTL_COMMAND_TIMEOUT=2s
-        n=0; touch acknowledged writing
-        while [ -e writing ]; do ! outside client put /load/$((++n)) "" || echo /load/$n >> acknowledged; sleep 0.5; done &> /dev/null < /dev/null &
-        """);
+    public Task StartWriterAsync() =>
+        ShellAsync(
+            """
+            fetch client
+            export KVCTL_DIAL_TIMEOUT=2s KVCTL_COMMAND_TIMEOUT=2s
+            n=0; touch acknowledged writing
+            while [ -e writing ]; do ! outside client put /load/$((++n)) "" || echo /load/$n >> acknowledged; sleep 0.5; done &> /dev/null < /dev/null &
+            """
+        );
 
     public Task UntilWrittenAsync() => First.UntilAsync("now=$(wc -l < acknowledged); [ $now -gt ${before:=$now} ]");
 
     public async Task<string[]> AcknowledgedAsync() => Lines(await ShellAsync("cat acknowledged"));
 
-    public async Task<string[]> StoredAsync() => Lines(await ShellAsync("outside client get --prefix --keys-only /load/"));
+    public async Task<string[]> StoredAsync() =>
+        Lines(await ShellAsync("outside client get --prefix --keys-only /load/"));
 
     public async Task RefusedAsync(string commands, string reason)
     {
@@ -96,7 +123,9 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        var state = await First.AttemptAsync("kubectl get pods -A -o wide; tail -n 5 /var/log/coredns.log /var/log/pods/kvstore_*/*/*.log | cut -c1-400");
+        var state = await First.AttemptAsync(
+            "kubectl get pods -A -o wide; tail -n 5 /var/log/coredns.log /var/log/pods/kvstore_*/*/*.log | cut -c1-400"
+        );
         TestContext.Current.TestOutputHelper?.WriteLine(state.Output);
         await Task.WhenAll(Nodes.Select(static node => node.DisposeAsync().AsTask()));
         _volumes.Dispose();
@@ -104,7 +133,8 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
 
     private static string[] Lines(string text) => text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
 
-    private static string Program(string path) => $"--volume={Path.Combine(Checkout.Root, path)}:/usr/local/bin/{Path.GetFileName(path)}:ro";
+    private static string Program(string path) =>
+        $"--volume={Path.Combine(Checkout.Root, path)}:/usr/local/bin/{Path.GetFileName(path)}:ro";
 
     /// <summary>The last of those that <c>kubeadm init</c> prints is for workers.</summary>
     [GeneratedRegex(@"kubeadm join (.*\\\n)*.*")]

@@ -10,7 +10,8 @@ public sealed class HelmNodesTests : IAsyncDisposable
     /// <summary>The blocks of the guide that only this class runs.</summary>
     internal static readonly string[] OwnBlocks = ["backup-values", "restore"];
 
-    private const string Policy = "kubectl get statefulset kvstore -o 'jsonpath={.spec.template.spec.topologySpreadConstraints[0].nodeTaintsPolicy}'";
+    private const string Policy =
+        "kubectl get statefulset kvstore -o 'jsonpath={.spec.template.spec.topologySpreadConstraints[0].nodeTaintsPolicy}'";
     private const string NodeOf = """node_of() { kubectl get pod kvstore-$1 -o 'jsonpath={.spec.nodeName}'; }""" + "\n";
 
     private readonly ChartCluster _cluster = new(nodes: 3);
@@ -23,7 +24,9 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await _cluster.StartAsync();
         await InstallEarlierChartAsync();
         await _cluster.StartWriterAsync();
-        await ShellAsync("""kubectl get statefulset kvstore --watch -o 'jsonpath={.status.readyReplicas}{"\n"}' > ready 2> /dev/null < /dev/null &""");
+        await ShellAsync(
+            """kubectl get statefulset kvstore --watch -o 'jsonpath={.status.readyReplicas}{"\n"}' > ready 2> /dev/null < /dev/null &"""
+        );
 
         (await DrainAsync("Running")).Should().HaveCount(2, "the earlier chart lets the evicted member join another");
         await UpgradeAsync();
@@ -44,29 +47,45 @@ public sealed class HelmNodesTests : IAsyncDisposable
     private async Task InstallEarlierChartAsync()
     {
         using var folder = new TestFolder();
-        await Host.RunAsync("git", ["-C", Checkout.Root, "archive", "--output", folder.Combine("earlier.tar"), "4a0f3bc5", "deploy"]);
+        await Host.RunAsync(
+            "git",
+            ["-C", Checkout.Root, "archive", "--output", folder.Combine("earlier.tar"), "4a0f3bc5", "deploy"]
+        );
         await Podman.CommandAsync("cp", folder.Combine("earlier.tar"), $"{_cluster.First.Container}:/root/");
-        await ShellAsync($"""
+        await ShellAsync(
+            $"""
             cat > values.yaml <<'YAML'
             {Blocks["values"]}YAML
             tar -xf earlier.tar; tar -xzf $chart kvstore/members.sh
             kubectl config set-context --current --namespace kvstore
             helm install kvstore deploy/helm/kvstore --values values.yaml --set image.tag=$VERSION --wait --timeout 8m
-            """);
+            """
+        );
     }
 
     /// <summary>Returns the nodes of the members after the drained one is back.</summary>
     private async Task<string[]> DrainAsync(string phaseMeanwhile)
     {
-        await ShellAsync("""
+        await ShellAsync(
+            """
             pod=$(kubectl get pods -l app.kubernetes.io/name=kvstore --field-selector spec.nodeName=node3 -o name); echo $pod > evicted
             kubectl drain node3 --delete-emptydir-data --timeout 5m
-            """);
-        await _cluster.First.UntilAsync(phaseMeanwhile == "Pending" ? "kubectl get $(cat evicted) -o yaml | grep 'topology spread'" : "kubectl get $(cat evicted) | grep 1/1");
+            """
+        );
+        await _cluster.First.UntilAsync(
+            phaseMeanwhile == "Pending"
+                ? "kubectl get $(cat evicted) -o yaml | grep 'topology spread'"
+                : "kubectl get $(cat evicted) | grep 1/1"
+        );
         (await ShellAsync("kubectl get $(cat evicted) -o 'jsonpath={.status.phase}'")).Should().Be(phaseMeanwhile);
         await _cluster.UntilWrittenAsync();
         await ShellAsync("kubectl uncordon node3; kubectl rollout status statefulset/kvstore");
-        return [.. (await ShellAsync("kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].spec.nodeName}'")).Split(' ').Distinct()];
+        return
+        [
+            .. (await ShellAsync("kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].spec.nodeName}'"))
+                .Split(' ')
+                .Distinct(),
+        ];
     }
 
     /// <summary>With the earlier values, and then with new ones. The user and the group are those that OpenShift would set.</summary>
@@ -74,7 +93,8 @@ public sealed class HelmNodesTests : IAsyncDisposable
     {
         await _cluster.BlockAsync("upgrade");
         (await ShellAsync(Policy)).Should().Be("Honor", "members shared a node before the upgrade");
-        await ShellAsync($$"""
+        await ShellAsync(
+            $$"""
             kubectl create -f - <<'YAML'
             apiVersion: v1
             kind: PersistentVolumeClaim
@@ -91,7 +111,8 @@ public sealed class HelmNodesTests : IAsyncDisposable
             commonLabels: {team: shop}
             tls: {clientInMembers: false}
             YAML
-            """);
+            """
+        );
         await _cluster.BlockAsync("upgrade");
         (await ShellAsync(Policy)).Should().Be("Ignore");
         (await ShellAsync("kubectl exec kvstore-0 -- cat /proc/1/status")).Should().Contain("Uid:\t1000650000");
@@ -101,8 +122,12 @@ public sealed class HelmNodesTests : IAsyncDisposable
     private async Task FailAnUpgradeAsync()
     {
         var last = await ShellAsync(NodeOf + "node_of 2");
-        await _cluster.Nodes.Single(node => node.Name == last).ShellAsync("ctr -n k8s.io images tag --force localhost/kvstore:$VERSION localhost/kvstore:rare");
-        await ShellAsync($"{Deployed}; echo $REVISION > good; upgrade --no-hooks --set image.tag=rare,image.pullPolicy=Never");
+        await _cluster
+            .Nodes.Single(node => node.Name == last)
+            .ShellAsync("ctr -n k8s.io images tag --force localhost/kvstore:$VERSION localhost/kvstore:rare");
+        await ShellAsync(
+            $"{Deployed}; echo $REVISION > good; upgrade --no-hooks --set image.tag=rare,image.pullPolicy=Never"
+        );
         await _cluster.First.UntilAsync("kubectl get pod kvstore-1 | grep ErrImageNeverPull");
     }
 
@@ -117,9 +142,17 @@ public sealed class HelmNodesTests : IAsyncDisposable
     /// <summary>All members have the new image, and then one cannot start with it any more.</summary>
     private async Task RollBackAFinishedUpgradeAsync()
     {
-        await Task.WhenAll(_cluster.Nodes.Select(static node => node.ShellAsync("ctr -n k8s.io images tag localhost/kvstore:$VERSION localhost/kvstore:brief")));
-        await ShellAsync($"{Deployed}; echo $REVISION > good; upgrade --no-hooks --set image.tag=brief,image.pullPolicy=Never; kubectl rollout status statefulset/kvstore");
-        await Task.WhenAll(_cluster.Nodes.Select(static node => node.ShellAsync("ctr -n k8s.io images remove localhost/kvstore:brief")));
+        await Task.WhenAll(
+            _cluster.Nodes.Select(static node =>
+                node.ShellAsync("ctr -n k8s.io images tag localhost/kvstore:$VERSION localhost/kvstore:brief")
+            )
+        );
+        await ShellAsync(
+            $"{Deployed}; echo $REVISION > good; upgrade --no-hooks --set image.tag=brief,image.pullPolicy=Never; kubectl rollout status statefulset/kvstore"
+        );
+        await Task.WhenAll(
+            _cluster.Nodes.Select(static node => node.ShellAsync("ctr -n k8s.io images remove localhost/kvstore:brief"))
+        );
         await ShellAsync("kubectl delete pod kvstore-0");
         await _cluster.First.UntilAsync("kubectl get pod kvstore-0 | grep ErrImageNeverPull");
         await _cluster.BlockAsync("rollback", "REVISION=$(cat good)");
@@ -136,16 +169,26 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await FailAnUpgradeAsync();
         var before = (await ShellAsync(Pods)).Split(' ');
         await ShellAsync(RollBack);
-        await _cluster.First.UntilAsync($"kubectl get pod kvstore-2 -o yaml | grep -e deletionTimestamp -e \"image: localhost/kvstore:$VERSION\"");
+        await _cluster.First.UntilAsync(
+            $"kubectl get pod kvstore-2 -o yaml | grep -e deletionTimestamp -e \"image: localhost/kvstore:$VERSION\""
+        );
         (await ShellAsync("kubectl get pod kvstore-1 -o 'jsonpath={.metadata.uid}'")).Should().Be(before[1]);
         await ShouldRunTheReleaseAsync();
 
-        await ShellAsync("sed -i '/--leader-elect/a\\    - --feature-gates=MaxUnavailableStatefulSet=true' $K/manifests/kube-controller-manager.yaml");
+        await ShellAsync(
+            "sed -i '/--leader-elect/a\\    - --feature-gates=MaxUnavailableStatefulSet=true' $K/manifests/kube-controller-manager.yaml"
+        );
         await _cluster.First.UntilAsync("pgrep -f '^kube-controller-manager.*MaxUnavailable'");
         await FailAnUpgradeAsync();
         var stuck = await ShellAsync(Pods);
         await ShellAsync(RollBack);
-        (await ShellAsync($"kubectl get pod kvstore-{{0,1,2}} -o 'jsonpath={{.items[*].metadata.deletionTimestamp}}'; {Pods}")).Should().Be(stuck);
+        (
+            await ShellAsync(
+                $"kubectl get pod kvstore-{{0,1,2}} -o 'jsonpath={{.items[*].metadata.deletionTimestamp}}'; {Pods}"
+            )
+        )
+            .Should()
+            .Be(stuck);
         await _cluster.BlockAsync("rollback", "REVISION=$(cat good)");
         await ShouldRunTheReleaseAsync();
     }
@@ -153,32 +196,45 @@ public sealed class HelmNodesTests : IAsyncDisposable
     private async Task ShouldRunTheReleaseAsync()
     {
         await ShellAsync("kubectl rollout status statefulset/kvstore");
-        (await ShellAsync("kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].spec.containers[0].image}'")).Split(' ').Should().AllBe(Release.Image);
+        (await ShellAsync("kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].spec.containers[0].image}'"))
+            .Split(' ')
+            .Should()
+            .AllBe(Release.Image);
         await _cluster.UntilWrittenAsync();
     }
 
     private async Task ResizeAsync()
     {
-        await ShellAsync("""kubectl patch pod kvstore-2 --subresource resize --patch 'spec: {containers: [{name: kvstore, resources: {limits: {memory: 1Gi}}}]}'""");
-        await _cluster.First.UntilAsync("""
+        await ShellAsync(
+            """kubectl patch pod kvstore-2 --subresource resize --patch 'spec: {containers: [{name: kvstore, resources: {limits: {memory: 1Gi}}}]}'"""
+        );
+        await _cluster.First.UntilAsync(
+            """
             curl -fsS http://kvstore-2.kvstore-peers.kvstore.svc.cluster.local:2381/metrics | awk '/^kvstore_memory_budget_bytes/ { print $2 / 2^20 }' | grep -x 1024
-            """.Trim());
+            """.Trim()
+        );
         await ShellAsync("kubectl rollout status statefulset/kvstore");
     }
 
     /// <summary>The advice must work from any namespace.</summary>
     private async Task RejoinAsDoctorAdvisesAsync()
     {
-        const string Advice = """outside client doctor -w json | jq -r '.findings[] | select(.name == "MemberDown").advice' | grep -o '`KVSTORE[^`]*`' | tr -d '`' """;
+        const string Advice =
+            """outside client doctor -w json | jq -r '.findings[] | select(.name == "MemberDown").advice' | grep -o '`KVSTORE[^`]*`' | tr -d '`' """;
         await ShellAsync("kubectl delete pod/kvstore-1 persistentvolumeclaim/data-kvstore-1");
-        await ShellAsync($"""
+        await ShellAsync(
+            $"""
             until advice=$(set +o pipefail; {Advice}); [ -n "$advice" ]; do [ $SECONDS -lt 300 ]; sleep 1; done
             kubectl config set-context --current --namespace default
             eval "$advice"
             kubectl config set-context --current --namespace kvstore
-            """);
+            """
+        );
         await _cluster.First.UntilAsync("[ $(kubectl get pods -l app.kubernetes.io/name=kvstore | grep -c 1/1) = 3 ]");
-        (await ShellAsync("outside client doctor -w json || :")).Should().Contain("\"findings\"").And.NotContain("MemberDown");
+        (await ShellAsync("outside client doctor -w json || :"))
+            .Should()
+            .Contain("\"findings\"")
+            .And.NotContain("MemberDown");
     }
 
     private async Task RestoreAsync(string[] acknowledged)
@@ -188,9 +244,14 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await ShellAsync("touch now");
         await _cluster.First.UntilAsync($"[ $(find {Files} -newer now | wc -l) = 2 ] && [ $(ls {Files} | wc -l) = 2 ]");
         await ShellAsync("""kubectl patch cronjob kvstore-backup --patch 'spec: {suspend: true}'""");
-        await _cluster.First.UntilAsync("""[ -z "$(kubectl get cronjob kvstore-backup -o 'jsonpath={.status.active}')" ]""");
+        await _cluster.First.UntilAsync(
+            """[ -z "$(kubectl get cronjob kvstore-backup -o 'jsonpath={.status.active}')" ]"""
+        );
         await ShellAsync("outside client del --prefix /load/");
-        await _cluster.RefusedAsync("BACKUP=other.db bash kvstore/members.sh fetch backup.db", "there is no backup 'other.db'");
+        await _cluster.RefusedAsync(
+            "BACKUP=other.db bash kvstore/members.sh fetch backup.db",
+            "there is no backup 'other.db'"
+        );
         await _cluster.BlockAsync("restore");
         (await _cluster.StoredAsync()).Should().Contain(acknowledged);
         await _cluster.UntilWrittenAsync();

@@ -15,8 +15,10 @@ namespace KvStore.Machines.Tests;
 public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
 {
     /// <summary>Without a pod network, no node is ready, and neither a job nor CoreDNS runs.</summary>
-    private const string Upgrade = "kubeadm upgrade apply $(kubeadm version -o short) --yes --ignore-preflight-errors "
-        + "CreateJob,ControlPlaneNodesReady,CoreDNSUnsupportedPlugins,CoreDNSMigration," + Node.IgnoredChecks;
+    private const string Upgrade =
+        "kubeadm upgrade apply $(kubeadm version -o short) --yes --ignore-preflight-errors "
+        + "CreateJob,ControlPlaneNodesReady,CoreDNSUnsupportedPlugins,CoreDNSMigration,"
+        + Node.IgnoredChecks;
 
     [Fact]
     public async Task Stacked_InitAndTwoJoins_ThenRestoreAndReset()
@@ -43,21 +45,29 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         await node.StartAsync(hub: room.Administrator.Name);
         await node.ShellAsync("mkdir -p $K/pki/etcd");
         foreach (var file in new[] { "ca.crt", "kube-apiserver.crt", "kube-apiserver.key" })
-            await Podman.CommandAsync("cp", $"{room.Administrator.Name}:/root/cluster/{file}", $"{node.Container}:/etc/kubernetes/pki/etcd/");
+            await Podman.CommandAsync(
+                "cp",
+                $"{room.Administrator.Name}:/root/cluster/{file}",
+                $"{node.Container}:/etc/kubernetes/pki/etcd/"
+            );
 
         await node.RunBlockAsync("external", $"ENDPOINT={node.Address}:6443");
         await node.InitAsync();
 
         await room.ShellAsync("systemctl stop kvstore", on: 1);
         var version = await CreateAsync(node, "outside");
-        (await room.ShellAsync("kvctl get /registry/configmaps/default/outside -w fields")).Should().Contain($"\"CreateRevision\" : {version}\n");
+        (await room.ShellAsync("kvctl get /registry/configmaps/default/outside -w fields"))
+            .Should()
+            .Contain($"\"CreateRevision\" : {version}\n");
     }
 
     [Fact]
     public async Task Etcd_TakenOverWhileAControllerWrites_ThenUpgradesAndTheWayBack()
     {
         await using var cluster = new StackedCluster();
-        await cluster.StartAsync("REPOSITORY=localhost/k8s TAG=$(/opt/etcd/etcd --version | sed -n 's/^etcd Version: //p')-0");
+        await cluster.StartAsync(
+            "REPOSITORY=localhost/k8s TAG=$(/opt/etcd/etcd --version | sed -n 's/^etcd Version: //p')-0"
+        );
         (await cluster.ProgramsAsync()).Should().AllBe("etcd");
 
         await TakeOverAsync(cluster);
@@ -72,7 +82,9 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         var before = await StoredObject.ReadAsync(cluster.First);
         var members = await cluster.First.ShellAsync("kvctl member list");
         await cluster.First.RunBlockAsync("backup");
-        var order = (await cluster.RunBlockAsync("check"))[0].Split('\n').Last(line => line.StartsWith("first:", StringComparison.Ordinal));
+        var order = (await cluster.RunBlockAsync("check"))[0]
+            .Split('\n')
+            .Last(line => line.StartsWith("first:", StringComparison.Ordinal));
         var first = cluster.Nodes.Single(node => order == $"first: {node.Name}");
 
         await first.RunBlockAsync("replace");
@@ -113,9 +125,15 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         // The third node would repeat the second.
         foreach (var node in cluster.Nodes.Take(2))
         {
-            var log = await node.ShellAsync(node == cluster.First ? Upgrade : "kubeadm upgrade node --ignore-preflight-errors " + Node.IgnoredChecks);
-            log.Should().Contain("Renewing etcd-peer certificate").And.Contain("Component \"etcd\" upgraded successfully");
-            (await node.ShellAsync("grep image: $K/manifests/etcd.yaml")).Should().EndWith($"-kvstore.{Release.Version}.1\n");
+            var log = await node.ShellAsync(
+                node == cluster.First ? Upgrade : "kubeadm upgrade node --ignore-preflight-errors " + Node.IgnoredChecks
+            );
+            log.Should()
+                .Contain("Renewing etcd-peer certificate")
+                .And.Contain("Component \"etcd\" upgraded successfully");
+            (await node.ShellAsync("grep image: $K/manifests/etcd.yaml"))
+                .Should()
+                .EndWith($"-kvstore.{Release.Version}.1\n");
             await node.UntilReadyAsync();
         }
 
@@ -139,7 +157,10 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
         (await StoredObject.ReadAsync(cluster.First)).Should().Contain(before);
         (await CreateAsync(cluster.First, "first-in-etcd")).Should().BeGreaterThan(last);
-        (await cluster.First.ShellAsync("kubectl -n kube-system get configmap kubeadm-config -o yaml")).Should().Contain("dataDir").And.NotContain("imageTag");
+        (await cluster.First.ShellAsync("kubectl -n kube-system get configmap kubeadm-config -o yaml"))
+            .Should()
+            .Contain("dataDir")
+            .And.NotContain("imageTag");
     }
 
     private static async Task RestoreAsync(StackedCluster cluster)
@@ -154,11 +175,16 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         await SpoilRestoreAsync(cluster.First, variables);
         await cluster.RunBlockAsync("restore", variables);
         await cluster.StartPodsAsync();
-        (await cluster.First.AttemptBlockAsync("restore", variables)).Output.Should().EndWith("/done\n", "a repeat must not stop the member");
+        (await cluster.First.AttemptBlockAsync("restore", variables))
+            .Output.Should()
+            .EndWith("/done\n", "a repeat must not stop the member");
 
         (await VotersAsync(cluster.First)).Should().Be("node1 node2 node3");
         foreach (var node in cluster.Nodes)
-            (await StoredObject.ReadAsync(node)).Should().Contain(saved).And.NotContain(stored => stored.Key.EndsWith("/not-saved", StringComparison.Ordinal));
+            (await StoredObject.ReadAsync(node))
+                .Should()
+                .Contain(saved)
+                .And.NotContain(stored => stored.Key.EndsWith("/not-saved", StringComparison.Ordinal));
         (await CreateAsync(cluster.First, "restored")).Should().BeGreaterThan(last + 1_000_000_000);
     }
 
@@ -178,17 +204,23 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
     private static async Task<long> CreateAsync(Node node, string name)
     {
         await node.UntilAsync($"kubectl create configmap {name} || kubectl get configmap {name}");
-        return long.Parse(await node.ShellAsync($"kubectl get configmap {name} -o jsonpath={{.metadata.resourceVersion}}"), CultureInfo.InvariantCulture);
+        return long.Parse(
+            await node.ShellAsync($"kubectl get configmap {name} -o jsonpath={{.metadata.resourceVersion}}"),
+            CultureInfo.InvariantCulture
+        );
     }
 
     private static async Task<string> VotersAsync(Node node) =>
         (await node.ShellAsync("kvctl member list | grep ', started, .*, false$' | cut -d, -f3 | sort | xargs")).Trim();
 
     /// <summary>What the member answers to each probe of its manifest.</summary>
-    private static Task<string> ProbesAsync(Node node) => node.ShellAsync("""
-        for probe in livenessProbe readinessProbe startupProbe; do
-          path=$(kubectl patch --local -f $K/manifests/etcd.yaml -p {} -o "jsonpath={.spec.containers[0].$probe.httpGet.path}")
-          curl -s -o /dev/null -w "$probe %{http_code}\n" "$(flag listen-metrics-urls)$path"
-        done
-        """);
+    private static Task<string> ProbesAsync(Node node) =>
+        node.ShellAsync(
+            """
+            for probe in livenessProbe readinessProbe startupProbe; do
+              path=$(kubectl patch --local -f $K/manifests/etcd.yaml -p {} -o "jsonpath={.spec.containers[0].$probe.httpGet.path}")
+              curl -s -o /dev/null -w "$probe %{http_code}\n" "$(flag listen-metrics-urls)$path"
+            done
+            """
+        );
 }

@@ -30,32 +30,48 @@ internal sealed class Node(int number) : IAsyncDisposable
     /// <summary>Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own. The options are podman's.</summary>
     public async Task StartAsync(string hub, params string[] options)
     {
-        await Host.RunAsync(Path.Combine(Scripts, "nodes.sh"), ["start", Container, $"{number}", hub, Release.Mount,
-            $"--volume={Path.GetDirectoryName(Checkout.Etcd)}:/opt/etcd:ro", .. options]);
-        await ShellAsync($"ln -s /release/* .; cat > settings.sh <<'BLOCK'\nVERSION={Release.Version}\n{Blocks["settings"]}BLOCK");
+        await Host.RunAsync(
+            Path.Combine(Scripts, "nodes.sh"),
+            [
+                "start",
+                Container,
+                $"{number}",
+                hub,
+                Release.Mount,
+                $"--volume={Path.GetDirectoryName(Checkout.Etcd)}:/opt/etcd:ro",
+                .. options,
+            ]
+        );
+        await ShellAsync(
+            $"ln -s /release/* .; cat > settings.sh <<'BLOCK'\nVERSION={Release.Version}\n{Blocks["settings"]}BLOCK"
+        );
     }
 
     /// <summary>Completes the kubeadm.yaml that a block has written, and founds the control plane. Returns kubeadm's output.</summary>
     /// <param name="address">The API server's, if it is not <see cref="Address"/>.</param>
     public async Task<string> InitAsync(string? address = null)
     {
-        await ShellAsync($$"""
+        await ShellAsync(
+            $$"""
             echo "kubernetesVersion: $(kubeadm version -o short)" >> kubeadm.yaml
             cat >> kubeadm.yaml <<'YAML'
             {{await File.ReadAllTextAsync(Path.Combine(Scripts, "settings.yaml"))}}---
             apiVersion: kubeadm.k8s.io/v1beta4
             kind: InitConfiguration
             localAPIEndpoint: {advertiseAddress: "{{address ?? Address}}"}
-            nodeRegistration: {ignorePreflightErrors: [{{IgnoredChecks}}], kubeletExtraArgs: [{name: node-ip, value: "{{address ?? Address}}"}]}
+            nodeRegistration: {ignorePreflightErrors: [{{IgnoredChecks}}], kubeletExtraArgs: [{name: node-ip, value: "{{address
+                ?? Address}}"}]}
             YAML
-            """);
+            """
+        );
         return await RunBlockAsync("init");
     }
 
     /// <summary>Runs a block of the guide that must succeed, and returns its standard output.</summary>
     public Task<string> RunBlockAsync(string name, string variables = "") => ShellAsync($"{variables}\n{Blocks[name]}");
 
-    public Task<ProcessResult> AttemptBlockAsync(string name, string variables = "") => AttemptAsync($"{variables}\n{Blocks[name]}");
+    public Task<ProcessResult> AttemptBlockAsync(string name, string variables = "") =>
+        AttemptAsync($"{variables}\n{Blocks[name]}");
 
     /// <summary>Runs commands that must succeed, as root in /root, and returns their standard output.</summary>
     public async Task<string> ShellAsync(string commands)
@@ -66,22 +82,39 @@ internal sealed class Node(int number) : IAsyncDisposable
 
     /// <summary>Repeats a command until it succeeds. The last attempt shows its errors.</summary>
     public Task UntilAsync(string condition) =>
-        ShellAsync($"until {{ {condition}; }} &> /dev/null; do [ $SECONDS -lt 300 ] || {{ {condition}; exit; }}; sleep 1; done");
+        ShellAsync(
+            $"until {{ {condition}; }} &> /dev/null; do [ $SECONDS -lt 300 ] || {{ {condition}; exit; }}; sleep 1; done"
+        );
 
     /// <summary>Waits until this node's API server is ready, which includes its store.</summary>
-    public Task UntilReadyAsync() => UntilAsync($"curl -fsS --max-time 10 --cacert $K/pki/ca.crt https://{Address}:6443/readyz");
+    public Task UntilReadyAsync() =>
+        UntilAsync($"curl -fsS --max-time 10 --cacert $K/pki/ca.crt https://{Address}:6443/readyz");
 
     /// <summary>The file of the member's process: that of KvStore, or that of etcd.</summary>
-    public async Task<string> ProgramAsync() => Path.GetFileName((await ShellAsync("readlink /proc/$(pgrep -x etcd)/exe")).Trim());
+    public async Task<string> ProgramAsync() =>
+        Path.GetFileName((await ShellAsync("readlink /proc/$(pgrep -x etcd)/exe")).Trim());
 
     /// <summary>Leaves the ends of the logs in the output of a failed test, and removes the node.</summary>
     public async ValueTask DisposeAsync()
     {
-        var logs = await AttemptAsync("tail -n 15 /var/log/kubelet.log /var/log/pods/kube-system_{etcd,kube-apiserver}-*/*/*.log | cut -c1-400");
+        var logs = await AttemptAsync(
+            "tail -n 15 /var/log/kubelet.log /var/log/pods/kube-system_{etcd,kube-apiserver}-*/*/*.log | cut -c1-400"
+        );
         TestContext.Current.TestOutputHelper?.WriteLine($"--- {Name}\n{logs.Output}");
         await Podman.RemoveAsync(Container);
     }
 
     public Task<ProcessResult> AttemptAsync(string commands) =>
-        Podman.AttemptAsync("exec", "--workdir=/root", Container, "timeout", "540", "bash", "-euo", "pipefail", "-c", Session + commands);
+        Podman.AttemptAsync(
+            "exec",
+            "--workdir=/root",
+            Container,
+            "timeout",
+            "540",
+            "bash",
+            "-euo",
+            "pipefail",
+            "-c",
+            Session + commands
+        );
 }

@@ -27,7 +27,9 @@ internal sealed class ObjectWriter(Node node)
 
     public async Task StartAsync()
     {
-        await node.ShellAsync($"touch acknowledged; cat > writer.sh <<'END'\n{Script}\nEND\nsetsid bash writer.sh &> writer.log < /dev/null &");
+        await node.ShellAsync(
+            $"touch acknowledged; cat > writer.sh <<'END'\n{Script}\nEND\nsetsid bash writer.sh &> writer.log < /dev/null &"
+        );
         await UntilMoreAsync();
         await node.UntilAsync("kubectl get replicasets -o name | grep written");
     }
@@ -40,19 +42,32 @@ internal sealed class ObjectWriter(Node node)
         await UntilMoreAsync();
         await node.ShellAsync("touch stop-writing");
         await node.UntilAsync("[ ! -e stop-writing ]");
-        await node.UntilAsync("""
+        await node.UntilAsync(
+            """
             diff <(kubectl get deployments -o json | jq -r '.items[].metadata.uid' | sort) \
               <(kubectl get replicasets -o json | jq -r '.items[].metadata.ownerReferences[0].uid' | sort)
-            """);
+            """
+        );
     }
 
     /// <summary>The acknowledged objects, in the order of their creation.</summary>
-    public async Task<List<StoredObject>> AcknowledgedAsync() => StoredObject.Parse(await node.ShellAsync("""
-        jq -r '"/registry/\(.kind | ascii_downcase)s/default/\(.metadata.name) \(.metadata.resourceVersion)"' acknowledged
-        """));
+    public async Task<List<StoredObject>> AcknowledgedAsync() =>
+        StoredObject.Parse(
+            await node.ShellAsync(
+                """
+                jq -r '"/registry/\(.kind | ascii_downcase)s/default/\(.metadata.name) \(.metadata.resourceVersion)"' acknowledged
+                """
+            )
+        );
 
     /// <summary>The longest time between two acknowledged objects, in whole seconds.</summary>
-    public async Task<int> PauseAsync() => int.Parse(await node.ShellAsync("""
-        jq -s 'map(.metadata.creationTimestamp | fromdate) | [.[1:], .[:-1]] | transpose | map(.[0] - .[1]) | max' acknowledged
-        """), CultureInfo.InvariantCulture);
+    public async Task<int> PauseAsync() =>
+        int.Parse(
+            await node.ShellAsync(
+                """
+                jq -s 'map(.metadata.creationTimestamp | fromdate) | [.[1:], .[:-1]] | transpose | map(.[0] - .[1]) | max' acknowledged
+                """
+            ),
+            CultureInfo.InvariantCulture
+        );
 }

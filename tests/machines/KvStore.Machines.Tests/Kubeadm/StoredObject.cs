@@ -7,20 +7,35 @@ internal readonly record struct StoredObject(string Key, long Created)
 {
     /// <summary>Kubernetes deletes these itself: they expire, mirror a manifest, or are kubeadm's health check.</summary>
     private static readonly string[] ShortLived =
-        ["/registry/jobs/", "/registry/events/", "/registry/masterleases/", "/registry/leases/", "/registry/pods/"];
+    [
+        "/registry/jobs/",
+        "/registry/events/",
+        "/registry/masterleases/",
+        "/registry/leases/",
+        "/registry/pods/",
+    ];
 
     /// <summary>Reads the node's own member, because an API server would answer from its cache.</summary>
     public static async Task<List<StoredObject>> ReadAsync(Node node)
     {
-        var all = Parse(await node.ShellAsync("""
-            kvctl get /registry/ --prefix --keys-only -w json | jq -r '.kvs[] | "\(.key | @base64d) \(.create_revision)"'
-            """));
-        return [.. all.Where(stored => !ShortLived.Any(prefix => stored.Key.StartsWith(prefix, StringComparison.Ordinal)))];
+        var all = Parse(
+            await node.ShellAsync(
+                """
+                kvctl get /registry/ --prefix --keys-only -w json | jq -r '.kvs[] | "\(.key | @base64d) \(.create_revision)"'
+                """
+            )
+        );
+        return
+        [
+            .. all.Where(stored => !ShortLived.Any(prefix => stored.Key.StartsWith(prefix, StringComparison.Ordinal))),
+        ];
     }
 
     public static List<StoredObject> Parse(string lines) =>
-    [
-        .. lines.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(' '))
-            .Select(words => new StoredObject(words[0], long.Parse(words[1], CultureInfo.InvariantCulture))),
-    ];
+        [
+            .. lines
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => line.Split(' '))
+                .Select(words => new StoredObject(words[0], long.Parse(words[1], CultureInfo.InvariantCulture))),
+        ];
 }

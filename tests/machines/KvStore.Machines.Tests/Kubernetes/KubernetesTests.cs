@@ -36,8 +36,12 @@ public sealed class KubernetesTests : IAsyncLifetime
     {
         await BlockAsync("start");
         await ShouldServeAsync(members: 3, "hello");
-        (await ShellAsync("kubectl get configmap kvstore-members -o 'jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}'")).Should().Be("existing\n");
-        (await ShellAsync("kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted 2>&1")).Should().NotContain("Warning");
+        (await ShellAsync("kubectl get configmap kvstore-members -o 'jsonpath={.data.ETCD_INITIAL_CLUSTER_STATE}'"))
+            .Should()
+            .Be("existing\n");
+        (await ShellAsync("kubectl label namespace kvstore pod-security.kubernetes.io/enforce=restricted 2>&1"))
+            .Should()
+            .NotContain("Warning");
         await RefusedAsync("rejoin kvstore-1", "is healthy");
         await RefusedAsync("rejoin kvstore-3", "is not a member");
         await RefusedAsync("scale 2", "3 to 9");
@@ -46,7 +50,11 @@ public sealed class KubernetesTests : IAsyncLifetime
         await ShellAsync("kubectl scale statefulset kvstore --replicas 3");
 
         await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-1 pod/kvstore-1");
-        await ShellAsync(ShellText.Until($"podman logs {_node.Name}-kvstore-1 2>&1 | grep 'has already been bootstrapped: its data is gone'"));
+        await ShellAsync(
+            ShellText.Until(
+                $"podman logs {_node.Name}-kvstore-1 2>&1 | grep 'has already been bootstrapped: its data is gone'"
+            )
+        );
         await KillAsync("rejoin kvstore-1", before: "member add");
         await BlockAsync("rejoin");
         await ShouldServeAsync(members: 3, "hello");
@@ -54,7 +62,11 @@ public sealed class KubernetesTests : IAsyncLifetime
         await KillAsync("scale 5", before: "--replicas 4");
         await BlockAsync("scale", "COUNT=5");
         await BlockAsync("upgrade", "VERSION=" + Release.Version);
-        (await ShellAsync("kubectl get pods -o 'jsonpath={.items[*].spec.containers[0].image}'")).Trim().Split(' ').Should().Equal(Enumerable.Repeat(Release.Image, 5));
+        (await ShellAsync("kubectl get pods -o 'jsonpath={.items[*].spec.containers[0].image}'"))
+            .Trim()
+            .Split(' ')
+            .Should()
+            .Equal(Enumerable.Repeat(Release.Image, 5));
         await ShouldServeAsync(members: 5, "hello");
         await KillAsync("scale 3", before: "data-kvstore-4");
         await BlockAsync("scale", "COUNT=3");
@@ -63,9 +75,14 @@ public sealed class KubernetesTests : IAsyncLifetime
         await ShellAsync("kubectl exec kvstore-0 -- kvctl put greeting later; head -c 9000 backup.db > cut.db");
         await RefusedAsync("restore cut.db", "the data is unchanged");
         await ShouldServeAsync(members: 3, "later");
-        await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-{0,1} pod/kvstore-{0,1}; " + ShellText.Until("kubectl get pod kvstore-{0,1}"));
+        await ShellAsync(
+            "kubectl delete persistentvolumeclaim/data-kvstore-{0,1} pod/kvstore-{0,1}; "
+                + ShellText.Until("kubectl get pod kvstore-{0,1}")
+        );
         await RefusedAsync("rejoin kvstore-1", "restore a snapshot");
-        (await AttemptAsync(_blocks["backup"])).ExitCode.Should().NotBe(0, "a backup without a majority must not replace the good one");
+        (await AttemptAsync(_blocks["backup"]))
+            .ExitCode.Should()
+            .NotBe(0, "a backup without a majority must not replace the good one");
         // One of three volumes has got its new data.
         await KillAsync("restore backup.db", before: "restore-1 -- sh -ec cd /var/lib/kvstore; [ ! -e data ]");
         await BlockAsync("restore");
@@ -74,7 +91,9 @@ public sealed class KubernetesTests : IAsyncLifetime
         // With all volumes lost, the pods must wait for a restore instead of starting an empty cluster.
         await ShellAsync("kubectl delete persistentvolumeclaim/data-kvstore-{0,1,2} pod/kvstore-{0,1,2}");
         for (var n = 0; n < 3; n++)
-            await ShellAsync(ShellText.Until($"podman logs {_node.Name}-kvstore-{n} 2>&1 | grep 'cannot fetch cluster info'"));
+            await ShellAsync(
+                ShellText.Until($"podman logs {_node.Name}-kvstore-{n} 2>&1 | grep 'cannot fetch cluster info'")
+            );
         await RefusedAsync("record", "no member is healthy");
         await BlockAsync("restore");
         await ShouldServeAsync(members: 3, "hello");
@@ -88,9 +107,15 @@ public sealed class KubernetesTests : IAsyncLifetime
     {
         await ShellAsync("kubectl rollout status statefulset/kvstore");
         for (var n = 0; n < members; n++)
-            (await ShellAsync($"kubectl exec kvstore-{n} -- kvctl get greeting --command-timeout 1m")).Should().Be($"greeting\n{greeting}\n");
-        (await ShellAsync("kubectl exec kvstore-0 -- kvctl member list")).Trim().Split('\n')
-            .Should().HaveCount(members).And.AllSatisfy(line => line.Should().Match("*, started, *, false"));
+            (await ShellAsync($"kubectl exec kvstore-{n} -- kvctl get greeting --command-timeout 1m"))
+                .Should()
+                .Be($"greeting\n{greeting}\n");
+        (await ShellAsync("kubectl exec kvstore-0 -- kvctl member list"))
+            .Trim()
+            .Split('\n')
+            .Should()
+            .HaveCount(members)
+            .And.AllSatisfy(line => line.Should().Match("*, started, *, false"));
     }
 
     private async Task RefusedAsync(string arguments, string reason)
@@ -115,16 +140,25 @@ public sealed class KubernetesTests : IAsyncLifetime
 
     private async Task<string> ShellAsync(string commands) => (await AttemptAsync(commands)).OutputOfSuccess(commands);
 
-    private Task<ProcessResult> AttemptAsync(string commands) => _node.WorkDuringAsync(Host.AttemptAsync("bash", "-euo", "pipefail", "-c", $$"""
-        cd '{{_folder.Path}}'
-        kubectl() {
-          if [[ -v KILL_BEFORE && "$*" = *"${KILL_BEFORE-}"* ]]; then kill -KILL $$; exit 1
-          elif [ "$1" != exec ]; then '{{ControlPlane.Kubectl}}' --kubeconfig '{{_control.Configuration}}' --cache-dir cache "$@"
-          elif [ "$2" = -i ]; then podman --runtime=runc exec -i "{{_node.Name}}-$3" "${@:5}"
-          else podman --runtime=runc exec "{{_node.Name}}-$2" "${@:4}"
-          fi
-        }
-        export -f kubectl
-        {{commands}}
-        """));
+    private Task<ProcessResult> AttemptAsync(string commands) =>
+        _node.WorkDuringAsync(
+            Host.AttemptAsync(
+                "bash",
+                "-euo",
+                "pipefail",
+                "-c",
+                $$"""
+                cd '{{_folder.Path}}'
+                kubectl() {
+                  if [[ -v KILL_BEFORE && "$*" = *"${KILL_BEFORE-}"* ]]; then kill -KILL $$; exit 1
+                  elif [ "$1" != exec ]; then '{{ControlPlane.Kubectl}}' --kubeconfig '{{_control.Configuration}}' --cache-dir cache "$@"
+                  elif [ "$2" = -i ]; then podman --runtime=runc exec -i "{{_node.Name}}-$3" "${@:5}"
+                  else podman --runtime=runc exec "{{_node.Name}}-$2" "${@:4}"
+                  fi
+                }
+                export -f kubectl
+                {{commands}}
+                """
+            )
+        );
 }

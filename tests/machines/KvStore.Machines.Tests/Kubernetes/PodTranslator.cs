@@ -21,36 +21,55 @@ internal sealed class PodTranslator(HttpClient api, string folder, string subnet
         container["imagePullPolicy"]!.ToString().Should().NotBe("Always", "the image is in no registry");
         List<string> arguments =
         [
-            $"--user={user["runAsUser"]}:{user["runAsGroup"]}", $"--group-add={user["fsGroup"]}", $"--read-only={security["readOnlyRootFilesystem"]}",
-            $"--cap-drop={security["capabilities"]!["drop"]![0]}", "--read-only-tmpfs=false", "--no-healthcheck", "--dns=none", "--http-proxy=false",
+            $"--user={user["runAsUser"]}:{user["runAsGroup"]}",
+            $"--group-add={user["fsGroup"]}",
+            $"--read-only={security["readOnlyRootFilesystem"]}",
+            $"--cap-drop={security["capabilities"]!["drop"]![0]}",
+            "--read-only-tmpfs=false",
+            "--no-healthcheck",
+            "--dns=none",
+            "--http-proxy=false",
         ];
         if (spec["subdomain"] is { } service)
         {
             var domain = $"{service}.{pod["metadata"]!["namespace"]}.svc";
             arguments.Add("--ip=" + AddressOf(pod));
-            arguments.AddRange(Enumerable.Range(0, MembersMax).Select(n => $"--add-host=kvstore-{n}.{domain}.cluster.local kvstore-{n}.{domain}:{subnet}.10{n}"));
+            arguments.AddRange(
+                Enumerable
+                    .Range(0, MembersMax)
+                    .Select(n => $"--add-host=kvstore-{n}.{domain}.cluster.local kvstore-{n}.{domain}:{subnet}.10{n}")
+            );
         }
 
         arguments.AddRange((await VariablesAsync(pod)).Select(variable => $"--env={variable.Key}={variable.Value}"));
         foreach (var mount in Items(container["volumeMounts"]))
         {
-            var volume = Items(spec["volumes"]).Single(candidate => JsonNode.DeepEquals(candidate["name"], mount["name"]));
-            arguments.Add($"--volume={await FolderAsync(pod, volume)}:{mount["mountPath"]}:{(mount["readOnly"] is null ? "rw" : "ro")}");
+            var volume = Items(spec["volumes"])
+                .Single(candidate => JsonNode.DeepEquals(candidate["name"], mount["name"]));
+            arguments.Add(
+                $"--volume={await FolderAsync(pod, volume)}:{mount["mountPath"]}:{(mount["readOnly"] is null ? "rw" : "ro")}"
+            );
         }
 
         if (container["command"] is { } command)
             arguments.Add("--entrypoint=" + command.ToJsonString());
-        return [.. arguments, container["image"]!.ToString(), .. Items(container["args"]).Select(word => word.ToString())];
+        return
+        [
+            .. arguments,
+            container["image"]!.ToString(),
+            .. Items(container["args"]).Select(word => word.ToString()),
+        ];
     }
 
     public List<string> ProbesOf(JsonNode pod) =>
-    [
-        .. from property in ContainerOf(pod).AsObject()
-           where property.Key.EndsWith("Probe", StringComparison.Ordinal)
-           let request = property.Value!["httpGet"]!
-           let port = Items(ContainerOf(pod)["ports"]).Single(candidate => JsonNode.DeepEquals(candidate["name"], request["port"]))
-           select $"http://{AddressOf(pod)}:{port["containerPort"]}{request["path"]}",
-    ];
+        [
+            .. from property in ContainerOf(pod).AsObject()
+            where property.Key.EndsWith("Probe", StringComparison.Ordinal)
+            let request = property.Value!["httpGet"]!
+            let port = Items(ContainerOf(pod)["ports"])
+                .Single(candidate => JsonNode.DeepEquals(candidate["name"], request["port"]))
+            select $"http://{AddressOf(pod)}:{port["containerPort"]}{request["path"]}",
+        ];
 
     private string AddressOf(JsonNode pod) => $"{subnet}.10{pod["metadata"]!["name"]!.ToString()[^1]}";
 
@@ -61,10 +80,13 @@ internal sealed class PodTranslator(HttpClient api, string folder, string subnet
         {
             try
             {
-                foreach (var (name, value) in (await GetAsync(pod, "configmaps/" + reference["name"]))["data"]!.AsObject())
+                foreach (
+                    var (name, value) in (await GetAsync(pod, "configmaps/" + reference["name"]))["data"]!.AsObject()
+                )
                     variables[name] = value!.ToString();
             }
-            catch (HttpRequestException missing) when (missing.StatusCode == HttpStatusCode.NotFound && reference["optional"] is not null)
+            catch (HttpRequestException missing)
+                when (missing.StatusCode == HttpStatusCode.NotFound && reference["optional"] is not null)
             {
                 // An optional map adds nothing.
             }
@@ -74,7 +96,9 @@ internal sealed class PodTranslator(HttpClient api, string folder, string subnet
         {
             variables[variable["name"]!.ToString()] = variable["valueFrom"] is { } source
                 ? ValueFrom(pod, source)
-                : Regex.Replace(variable["value"]!.ToString(), @"\$\((\w+)\)", match => variables[match.Groups[1].Value]);
+                : Regex.Replace(variable["value"]!.ToString(), @"\$\((\w+)\)", match =>
+                    variables[match.Groups[1].Value]
+                );
         }
 
         return variables;
@@ -96,24 +120,40 @@ internal sealed class PodTranslator(HttpClient api, string folder, string subnet
             ? (await GetAsync(pod, "persistentvolumeclaims/" + claim["claimName"]))["spec"]!["volumeName"]!.ToString()
             : $"{pod["metadata"]!["uid"]}-{volume["name"]}";
         var path = Path.Combine(folder, name);
-        await Host.RunAsync("install", "-d", "-m", "2770", "-g", pod["spec"]!["securityContext"]!["fsGroup"]!.ToString(), path);
+        await Host.RunAsync(
+            "install",
+            "-d",
+            "-m",
+            "2770",
+            "-g",
+            pod["spec"]!["securityContext"]!["fsGroup"]!.ToString(),
+            path
+        );
         if (volume["secret"] is { } secret)
         {
-            foreach (var (file, content) in (await GetAsync(pod, "secrets/" + secret["secretName"]))["data"]!.AsObject())
+            foreach (
+                var (file, content) in (await GetAsync(pod, "secrets/" + secret["secretName"]))["data"]!.AsObject()
+            )
             {
                 await File.WriteAllBytesAsync(Path.Combine(path, file), Convert.FromBase64String(content!.ToString()));
-                await Host.RunAsync("chmod", Convert.ToString((int)secret["defaultMode"]!, 8), Path.Combine(path, file));
+                await Host.RunAsync(
+                    "chmod",
+                    Convert.ToString((int)secret["defaultMode"]!, 8),
+                    Path.Combine(path, file)
+                );
             }
         }
 
         return path;
     }
 
-    private async Task<JsonNode> GetAsync(JsonNode pod, string path) => (await api.GetFromJsonAsync<JsonNode>($"namespaces/{pod["metadata"]!["namespace"]}/{path}"))!;
+    private async Task<JsonNode> GetAsync(JsonNode pod, string path) =>
+        (await api.GetFromJsonAsync<JsonNode>($"namespaces/{pod["metadata"]!["namespace"]}/{path}"))!;
 
     private static JsonNode ContainerOf(JsonNode pod) => Items(pod["spec"]!["containers"]).Single();
 
     private static IEnumerable<JsonNode> Items(JsonNode? list) => list?.AsArray().OfType<JsonNode>() ?? [];
 
-    private static string At(JsonNode root, JsonNode path) => path.ToString().Split('.').Aggregate(root, (node, name) => node[name]!).ToString();
+    private static string At(JsonNode root, JsonNode path) =>
+        path.ToString().Split('.').Aggregate(root, (node, name) => node[name]!).ToString();
 }

@@ -31,19 +31,33 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
     {
         _api = await control.ConnectAsync();
         await Podman.CommandAsync("network", "create", "--internal", "--disable-dns", Name);
-        var subnet = JsonNode.Parse(await Podman.CommandAsync("network", "inspect", Name))![0]!["subnets"]![0]!["subnet"]!.ToString();
+        var subnet = JsonNode.Parse(await Podman.CommandAsync("network", "inspect", Name))![0]!["subnets"]![0]![
+            "subnet"
+        ]!.ToString();
         _translator = new PodTranslator(Api, _folder.Path, subnet[..subnet.LastIndexOf('.')]);
 
-        var objects = Enumerable.Range(0, Volumes).Select(number => $$"""
-            kind: PersistentVolume
-            metadata: {name: volume-{{number}} }
-            spec: {capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], hostPath: {path: "{{_folder.Path}}/volume-{{number}}"} }
-            """).Append("""
-            kind: Node
-            metadata: {name: only, labels: {kubernetes.io/hostname: only}}
-            status: {capacity: {cpu: 2, memory: 2Gi, pods: 20}}
-            """);
-        (await control.AttemptAsync(["create", "-f", "-"], string.Concat(objects.Select(text => $"---\napiVersion: v1\n{text}\n")))).OutputOfSuccess("kubectl create");
+        var objects = Enumerable
+            .Range(0, Volumes)
+            .Select(number =>
+                $$"""
+                    kind: PersistentVolume
+                    metadata: {name: volume-{{number}} }
+                    spec: {capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], hostPath: {path: "{{_folder.Path}}/volume-{{number}}"} }
+                    """
+            )
+            .Append(
+                """
+                kind: Node
+                metadata: {name: only, labels: {kubernetes.io/hostname: only}}
+                status: {capacity: {cpu: 2, memory: 2Gi, pods: 20}}
+                """
+            );
+        (
+            await control.AttemptAsync(
+                ["create", "-f", "-"],
+                string.Concat(objects.Select(text => $"---\napiVersion: v1\n{text}\n"))
+            )
+        ).OutputOfSuccess("kubectl create");
     }
 
     /// <summary>Does the node's work until <paramref name="command"/> has ended.</summary>
@@ -52,7 +66,11 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
         using var timer = new PeriodicTimer(TimeSpan.FromSeconds(1));
         while (!command.IsCompleted)
         {
-            foreach (var pod in (await Api.GetFromJsonAsync<JsonNode>("pods?fieldSelector=spec.nodeName=only"))!["items"]!.AsArray())
+            foreach (
+                var pod in (await Api.GetFromJsonAsync<JsonNode>("pods?fieldSelector=spec.nodeName=only"))![
+                    "items"
+                ]!.AsArray()
+            )
                 await SyncAsync(pod!);
             await timer.WaitForNextTickAsync();
         }
@@ -76,7 +94,13 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
         var (container, path) = ($"{Name}-{name}", $"namespaces/{metadata["namespace"]}/pods/{name}");
         if (metadata["deletionTimestamp"] is not null)
         {
-            await Podman.CommandAsync("rm", "--force", "--ignore", $"--time={metadata["deletionGracePeriodSeconds"]}", container);
+            await Podman.CommandAsync(
+                "rm",
+                "--force",
+                "--ignore",
+                $"--time={metadata["deletionGracePeriodSeconds"]}",
+                container
+            );
             _processes.Remove(name);
             await SendAsync(HttpMethod.Delete, path, "application/json", """{"gracePeriodSeconds": 0}""");
             return;
@@ -85,7 +109,15 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
         if (!_processes.TryGetValue(name, out var process))
         {
             // Without --rm, so that the log of a pod that exits stays.
-            await Podman.CommandAsync(["create", .. Podman.Run.Except(["run", "--rm"]), "--name", container, "--network", Name, .. await _translator.ArgumentsAsync(pod)]);
+            await Podman.CommandAsync([
+                "create",
+                .. Podman.Run.Except(["run", "--rm"]),
+                "--name",
+                container,
+                "--network",
+                Name,
+                .. await _translator.ArgumentsAsync(pod),
+            ]);
         }
 
         if (process is null || !Directory.Exists("/proc/" + process))
@@ -93,19 +125,46 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
             await Podman.CommandAsync("restart", container);
             // This fails if the pod's process ends at that moment. Like one that has ended, it gets no process, and is started again in the next round.
             var inspected = await Podman.AttemptAsync("inspect", "--format={{.State.Pid}}", container);
-            _processes[name] = process = inspected.Errors.Contains("no such process", StringComparison.Ordinal) ? "0" : inspected.OutputOfSuccess("podman inspect").Trim();
+            _processes[name] = process = inspected.Errors.Contains("no such process", StringComparison.Ordinal)
+                ? "0"
+                : inspected.OutputOfSuccess("podman inspect").Trim();
         }
 
         var probes = _translator.ProbesOf(pod);
-        var isReady = probes.Count == 0
-            || (await Host.AttemptAsync("nsenter", ["--net", "--target", process, "curl", "-sf", "--noproxy", "*", "--fail-early", "--max-time", "2", .. probes])).ExitCode == 0;
-        await SendAsync(HttpMethod.Patch, path + "/status", "application/merge-patch+json",
-            $$"""{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "{{isReady}}"}]} }""");
+        var isReady =
+            probes.Count == 0
+            || (
+                await Host.AttemptAsync(
+                    "nsenter",
+                    [
+                        "--net",
+                        "--target",
+                        process,
+                        "curl",
+                        "-sf",
+                        "--noproxy",
+                        "*",
+                        "--fail-early",
+                        "--max-time",
+                        "2",
+                        .. probes,
+                    ]
+                )
+            ).ExitCode == 0;
+        await SendAsync(
+            HttpMethod.Patch,
+            path + "/status",
+            "application/merge-patch+json",
+            $$"""{"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "{{isReady}}"}]} }"""
+        );
     }
 
     private async Task SendAsync(HttpMethod method, string path, string type, string json)
     {
-        using var request = new HttpRequestMessage(method, path) { Content = new StringContent(json, Encoding.UTF8, type) };
+        using var request = new HttpRequestMessage(method, path)
+        {
+            Content = new StringContent(json, Encoding.UTF8, type),
+        };
         using var response = await Api.SendAsync(request);
         response.StatusCode.Should().Be(HttpStatusCode.OK, path);
     }

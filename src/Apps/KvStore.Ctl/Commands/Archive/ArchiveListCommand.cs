@@ -9,14 +9,24 @@ internal static class ArchiveListCommand
     public static async Task RunAsync(Invocation call)
     {
         var isJson = OpenedArchive.WantsJson(call);
-        var histories = await OpenedArchive.WithAsync(call, 1, static archive => archive.Wanted.ConvertAll(history => Describe(archive.ReaderOf(history))));
+        var histories = await OpenedArchive.WithAsync(call, 1, static archive =>
+            archive.Wanted.ConvertAll(history => Describe(archive.ReaderOf(history)))
+        );
         histories = [.. histories.OrderBy(static history => history.Spans.LastOrDefault()?.End.Time)];
         foreach (var hole in histories.SelectMany(static history => history.Holes))
-            call.Errors.Write(WarningLine.Of("an object is missing, so the moments from there to the next base cannot be restored", "object", hole));
+            call.Errors.Write(
+                WarningLine.Of(
+                    "an object is missing, so the moments from there to the next base cannot be restored",
+                    "object",
+                    hole
+                )
+            );
         if (isJson)
             call.Output.Write(new JsonArray([.. histories.Select(Json)]).ToJsonString() + "\n");
         else
-            histories.ForEach(history => call.Output.Write(GoText.Of(string.Concat(Lines(history).Select(static line => line + "\n")))));
+            histories.ForEach(history =>
+                call.Output.Write(GoText.Of(string.Concat(Lines(history).Select(static line => line + "\n"))))
+            );
     }
 
     private static ListedHistory Describe(ArchiveReader reader)
@@ -32,7 +42,12 @@ internal static class ArchiveListCommand
             lineage = null;
         }
 
-        return new ListedHistory(reader.History, lineage is { Parent: not 0 } ? lineage : null, reader.StoredBytes, ArchiveSpans.Of(reader))
+        return new ListedHistory(
+            reader.History,
+            lineage is { Parent: not 0 } ? lineage : null,
+            reader.StoredBytes,
+            ArchiveSpans.Of(reader)
+        )
         {
             Holes = ArchiveSpans.Holes(reader),
         };
@@ -41,33 +56,49 @@ internal static class ArchiveListCommand
     private static IEnumerable<string> Lines(ListedHistory history)
     {
         yield return $"history {ArchiveNames.Folder(history.Id)}, {GoNumbers.Size((ulong)history.Bytes)}"
-            + (history.Origin is { } origin ? $", continues history {ArchiveNames.Folder(origin.Parent)} from revision {origin.Branch}" : "");
+            + (
+                history.Origin is { } origin
+                    ? $", continues history {ArchiveNames.Folder(origin.Parent)} from revision {origin.Branch}"
+                    : ""
+            );
         if (history.Spans.Count == 0)
             yield return "  no base, so nothing can be restored yet";
         foreach (var span in history.Spans)
         {
             yield return $"  {span}, {Rows.Number(span.BaseCount)} {(span.BaseCount == 1 ? "base" : "bases")}";
             if (!span.IsLast)
-                yield return span == history.Spans[^1] ? "  gap: later changes have no base yet, or are damaged" : "  gap";
+                yield return span == history.Spans[^1]
+                    ? "  gap: later changes have no base yet, or are damaged"
+                    : "  gap";
         }
     }
 
-    private static JsonObject Json(ListedHistory history) => new()
-    {
-        ["history"] = ArchiveNames.Folder(history.Id),
-        ["parent"] = history.Origin is null ? null : ArchiveNames.Folder(history.Origin.Parent),
-        ["parent_revision"] = history.Origin?.Branch.Value,
-        ["bytes"] = history.Bytes,
-        ["missing"] = new JsonArray([.. history.Holes.Select(static name => JsonValue.Create(name))]),
-        ["spans"] = new JsonArray(
-        [
-            .. history.Spans.Select(static span =>
-                new JsonObject { ["from"] = Json(span.Start), ["to"] = Json(span.End), ["bases"] = span.BaseCount, ["gap_follows"] = !span.IsLast }),
-        ]),
-    };
+    private static JsonObject Json(ListedHistory history) =>
+        new()
+        {
+            ["history"] = ArchiveNames.Folder(history.Id),
+            ["parent"] = history.Origin is null ? null : ArchiveNames.Folder(history.Origin.Parent),
+            ["parent_revision"] = history.Origin?.Branch.Value,
+            ["bytes"] = history.Bytes,
+            ["missing"] = new JsonArray([.. history.Holes.Select(static name => JsonValue.Create(name))]),
+            ["spans"] = new JsonArray([
+                .. history.Spans.Select(static span => new JsonObject
+                {
+                    ["from"] = Json(span.Start),
+                    ["to"] = Json(span.End),
+                    ["bases"] = span.BaseCount,
+                    ["gap_follows"] = !span.IsLast,
+                }),
+            ]),
+        };
 
     internal static JsonObject Json(ArchivePosition position) =>
-        new() { ["time"] = ArchiveTimes.Text(position.Time), ["revision"] = position.Revision.Value, ["index"] = position.Index.Value };
+        new()
+        {
+            ["time"] = ArchiveTimes.Text(position.Time),
+            ["revision"] = position.Revision.Value,
+            ["index"] = position.Index.Value,
+        };
 
     private sealed record ListedHistory(ulong Id, ArchiveLineage? Origin, long Bytes, List<ArchiveSpan> Spans)
     {

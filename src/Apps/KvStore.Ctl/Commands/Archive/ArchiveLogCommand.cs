@@ -13,7 +13,11 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
 
     public static Task RunAsync(Invocation call)
     {
-        var command = new ArchiveLogCommand(call, OpenedArchive.WantsJson(call), ArchivedKeys.Prefixes(call.Line, "--prefix"));
+        var command = new ArchiveLogCommand(
+            call,
+            OpenedArchive.WantsJson(call),
+            ArchivedKeys.Prefixes(call.Line, "--prefix")
+        );
         // A line of progress would mix with the lines on the same terminal.
         return OpenedArchive.WithAsync(call, 1, command.Print, showsProgress: !call.Environment.PrintsToTerminal);
     }
@@ -24,32 +28,52 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
         var to = call.Line.IsGiven("--to") ? archive.TimeOf("--to") : DateTime.MaxValue;
         if (from > to)
             throw new CtlException(ExitCode.BadArguments, "--from is after --to");
-        if (call.Line.IsGiven("--from") && ArchiveSpans.Of(archive.Reader) is [var oldest, ..] && from < oldest.Start.Time)
-            call.Errors.Write(WarningLine.Of("--from is before the archive begins; earlier changes may be missing", "archive-start", $"{oldest.Start}"));
+        if (
+            call.Line.IsGiven("--from")
+            && ArchiveSpans.Of(archive.Reader) is [var oldest, ..]
+            && from < oldest.Start.Time
+        )
+            call.Errors.Write(
+                WarningLine.Of(
+                    "--from is before the archive begins; earlier changes may be missing",
+                    "archive-start",
+                    $"{oldest.Start}"
+                )
+            );
         archive.ShowProgress(archive.Reader, archive.Reader.StoredBytes);
         foreach (var change in archive.Reader.ReadChanges(from, to, OnGap))
         {
-            foreach (var version in change.Versions.Where(version => prefixes.Count == 0 || ArchivedKeys.HasPrefix(version.Key, prefixes)))
+            foreach (
+                var version in change.Versions.Where(version =>
+                    prefixes.Count == 0 || ArchivedKeys.HasPrefix(version.Key, prefixes)
+                )
+            )
                 Print(change, version);
             if (prefixes.Count > 0)
                 continue;
             foreach (var record in change.Records)
                 Print(change, record);
             if (change.Compacted > Revision.Zero)
-                Print(change, "COMPACT", change.Compacted.ToString(), json => json["compacted"] = change.Compacted.Value);
+                Print(change, "COMPACT", change.Compacted.ToString(), json =>
+                    json["compacted"] = change.Compacted.Value
+                );
         }
 
         return true;
     }
 
     private void OnGap(ArchivePosition from, ArchivePosition to) =>
-        call.Errors.Write(WarningLine.Of("the archive has a gap, whose changes are not shown", "gap", $"from {from} to {to}"));
+        call.Errors.Write(
+            WarningLine.Of("the archive has a gap, whose changes are not shown", "gap", $"from {from} to {to}")
+        );
 
     private void Print(ArchivedChange change, ArchivedVersion version)
     {
         var pair = version.ToKeyValue();
         var lease = pair.Lease == 0 ? null : new LeaseId(pair.Lease).ToString();
-        var size = version.IsDeletion ? "" : $" ({GoNumbers.Size((ulong)pair.Value.Length)}{(lease is null ? "" : ", lease " + lease)})";
+        var size = version.IsDeletion
+            ? ""
+            : $" ({GoNumbers.Size((ulong)pair.Value.Length)}{(lease is null ? "" : ", lease " + lease)})";
         var decoded = version.IsDeletion ? null : _display?.Decode(pair.Key, pair.Value);
         Print(change, version.IsDeletion ? "DELETE" : "PUT", Quote(pair.Key.Span) + size, json =>
         {
@@ -78,10 +102,14 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
                 break;
             case RecordTable.User or RecordTable.Role:
                 var kind = record.Table == RecordTable.User ? "USER" : "ROLE";
-                Print(change, $"{kind}-{act}", Quote(record.Name.Span), json => json["name"] = GoText.ToShown(GoText.OfBytes(record.Name.Span)));
+                Print(change, $"{kind}-{act}", Quote(record.Name.Span), json =>
+                    json["name"] = GoText.ToShown(GoText.OfBytes(record.Name.Span))
+                );
                 break;
             case RecordTable.Limit:
-                Print(change, $"LIMIT-{act}", Quote(record.Name.Span), json => json["prefix"] = Convert.ToBase64String(record.Name.Span));
+                Print(change, $"LIMIT-{act}", Quote(record.Name.Span), json =>
+                    json["prefix"] = Convert.ToBase64String(record.Name.Span)
+                );
                 break;
             // Each change of a user or a role also writes this record, for the revision in it.
             case RecordTable.Auth when change.Records.Count == 1:
@@ -95,7 +123,9 @@ internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteS
         if (!isJson)
         {
             var user = change.User.Length == 0 ? "-" : GoText.Quote(GoText.Of(change.User));
-            call.Output.Write($"{ArchiveTimes.Text(change.At.Time)} revision {change.At.Revision} index {change.At.Index} user {user} {action}");
+            call.Output.Write(
+                $"{ArchiveTimes.Text(change.At.Time)} revision {change.At.Revision} index {change.At.Index} user {user} {action}"
+            );
             call.Output.Write(subject.Length == 0 ? "\n" : $" {subject}\n");
             return;
         }

@@ -35,7 +35,11 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             if (target.Replaces)
             {
                 var replacement = new DataReplacement(call, target.Directories);
-                await Outcome.ReportAsync(call, () => OpenedArchive.WithAsync(call, 1, archive => new ArchiveRestoreCommand(call, archive, bump).Replace(replacement, plan)));
+                await Outcome.ReportAsync(call, () =>
+                    OpenedArchive.WithAsync(call, 1, archive =>
+                        new ArchiveRestoreCommand(call, archive, bump).Replace(replacement, plan)
+                    )
+                );
                 return;
             }
 
@@ -64,25 +68,39 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             var text = flags.GetRequiredValue<string>("--bump-revision");
             bump = GoNumbers.TryParseUnsigned(text, out var number, out var error)
                 ? number
-                : throw new CtlException(ExitCode.BadArguments, $"invalid argument {GoText.Quote(text)} for \"--bump-revision\" flag: {error}");
+                : throw new CtlException(
+                    ExitCode.BadArguments,
+                    $"invalid argument {GoText.Quote(text)} for \"--bump-revision\" flag: {error}"
+                );
         }
 
         return flags.IsGiven("--mark-compacted") && flags.GetValue<bool>("--mark-compacted") == (bump == 0)
-            ? throw new CtlException(ExitCode.BadArguments, "an increased revision is always marked as compacted, and no other; leave out --mark-compacted")
+            ? throw new CtlException(
+                ExitCode.BadArguments,
+                "an increased revision is always marked as compacted, and no other; leave out --mark-compacted"
+            )
             : bump;
     }
 
     private static string SnapshotPath(ParseResult flags)
     {
         if (RestoreTarget.Flags.Select(static flag => flag.Name).FirstOrDefault(flags.IsGiven) is { } other)
-            throw new CtlException(ExitCode.BadArguments, $"--to-snapshot and {other} cannot be set at the same time, choose one");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"--to-snapshot and {other} cannot be set at the same time, choose one"
+            );
         var given = flags.GetRequiredValue<string>("--to-snapshot");
         if (given.Length == 0)
             throw new CtlException(ExitCode.BadArguments, "--to-snapshot needs the name of a file");
         var path = Path.GetFullPath(GoText.ToUnicode(given));
         if (Path.Exists(path))
-            throw new CtlException(ExitCode.Error, $"{GoText.Quote(given)} exists; choose another name for the snapshot");
-        return Directory.Exists(Path.GetDirectoryName(path)) ? path : throw new CtlException(ExitCode.Error, $"open {given}: no such file or directory");
+            throw new CtlException(
+                ExitCode.Error,
+                $"{GoText.Quote(given)} exists; choose another name for the snapshot"
+            );
+        return Directory.Exists(Path.GetDirectoryName(path))
+            ? path
+            : throw new CtlException(ExitCode.Error, $"open {given}: no such file or directory");
     }
 
     private static RocksOrderedStoreProvider Stores() => new(new RocksStoreOptions());
@@ -90,12 +108,17 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     private string SameFlags() => SameFlags(_replay.Reached.Index.Value, _bump);
 
     private string SameFlags(ulong index, long bump) =>
-        FormattableString.Invariant($"--history {ArchiveNames.Folder(archive.Reader.History)} --to-index {index} --bump-revision {bump}");
+        FormattableString.Invariant(
+            $"--history {ArchiveNames.Folder(archive.Reader.History)} --to-index {index} --bump-revision {bump}"
+        );
 
     /// <summary>A run can know that it is repeated only if it has the flags that an earlier one printed.</summary>
     private Outcome Replace(DataReplacement replacement, BootstrapPlan plan)
     {
-        var same = givenBump > 0 && call.Line.IsGiven("--to-index") ? SameFlags((ulong)call.Line.GetValue<long>("--to-index"), givenBump.Value) : null;
+        var same =
+            givenBump > 0 && call.Line.IsGiven("--to-index")
+                ? SameFlags((ulong)call.Line.GetValue<long>("--to-index"), givenBump.Value)
+                : null;
         RestoredData Data(Revision revision) => new(revision, _bump > 0 ? SameFlags() : null);
         var outcome = replacement.Run(plan, same, () => Data(Verify()), store => Data(Fill(store)));
         call.Output.Write((same ?? SameFlags()) + "\n");
@@ -112,7 +135,11 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     private string ToDirectory(BootstrapPlan plan, NodeOptions options)
     {
         var created = new List<string>();
-        for (var path = Path.TrimEndingDirectorySeparator(options.DataDirectory); !Path.Exists(path); path = Path.GetDirectoryName(path)!)
+        for (
+            var path = Path.TrimEndingDirectorySeparator(options.DataDirectory);
+            !Path.Exists(path);
+            path = Path.GetDirectoryName(path)!
+        )
             created.Add(path);
         try
         {
@@ -124,7 +151,11 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         catch
         {
             SnapshotRestoreCommand.RemoveUnfinished(options);
-            foreach (var path in created.Where(Directory.Exists).TakeWhile(static path => !Directory.EnumerateFileSystemEntries(path).Any()))
+            foreach (
+                var path in created
+                    .Where(Directory.Exists)
+                    .TakeWhile(static path => !Directory.EnumerateFileSystemEntries(path).Any())
+            )
                 Directory.Delete(path);
             throw;
         }
@@ -141,9 +172,12 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
             using var store = Stores().Open(work + "/store");
             var revision = Fill(store);
             ArchiveRestore.MarkAsSnapshot(store, _replay.Reached);
-            var image = SnapshotImage.Of(store, () => !call.Stopping.IsCancellationRequested) ?? throw new OperationCanceledException();
+            var image = SnapshotImage.Of(store, () => !call.Stopping.IsCancellationRequested)
+                ?? throw new OperationCanceledException();
             var written = 0L;
-            archive.ShowProgress(() => $"{GoNumbers.Size((ulong)Volatile.Read(ref written))} of {GoNumbers.Size((ulong)image.TotalBytes)} written");
+            archive.ShowProgress(() =>
+                $"{GoNumbers.Size((ulong)Volatile.Read(ref written))} of {GoNumbers.Size((ulong)image.TotalBytes)} written"
+            );
             using (var file = files.Create(work + "/snapshot"))
             {
                 foreach (var piece in image.Pieces(PieceBytes))
@@ -169,19 +203,28 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
     private Revision Fill(IOrderedStore store)
     {
         var highest = HighestRevision();
-        return ArchiveRestore.Run(_replay, store, reached =>
-        {
-            archive.ShowProgress(static () => "removing compacted versions");
-            return ChooseBump(highest, reached);
-        }, call.Stopping.ThrowIfCancellationRequested);
+        return ArchiveRestore.Run(
+            _replay,
+            store,
+            reached =>
+            {
+                archive.ShowProgress(static () => "removing compacted versions");
+                return ChooseBump(highest, reached);
+            },
+            call.Stopping.ThrowIfCancellationRequested
+        );
     }
 
     /// <summary>Clients may also have seen the revisions of a cluster that was restored from this archive earlier.</summary>
     private Revision HighestRevision() =>
-        givenBump is null ? archive.Histories.Max(history => ArchiveSpans.HighestRevision(archive.ReaderOf(history))) : Revision.Zero;
+        givenBump is null
+            ? archive.Histories.Max(history => ArchiveSpans.HighestRevision(archive.ReaderOf(history)))
+            : Revision.Zero;
 
     private long ChooseBump(Revision highest, ArchivePosition reached) =>
-        _bump = givenBump ?? ArchiveRestore.BumpAbove(highest, reached.Revision, call.Environment.Time.GetUtcNow().UtcDateTime);
+        _bump = givenBump
+            ?? ArchiveRestore.BumpAbove(highest, reached.Revision, call.Environment.Time.GetUtcNow().UtcDateTime);
 
-    private string Restored(Revision revision) => $"restored {_replay.Reached}" + (_bump == 0 ? "" : $" as revision {revision}");
+    private string Restored(Revision revision) =>
+        $"restored {_replay.Reached}" + (_bump == 0 ? "" : $" as revision {revision}");
 }

@@ -23,37 +23,70 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         var (flags, command) = (call.Line, new ArchiveRevertCommand(call, OpenedArchive.WantsJson(call)));
         var prefixes = ArchivedKeys.Prefixes(flags, "--prefix");
         if (prefixes.Count == 0)
-            throw new CtlException(ExitCode.BadArguments, "archive revert command needs --prefix; --prefix \"\" means all keys");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "archive revert command needs --prefix; --prefix \"\" means all keys"
+            );
         if (!flags.IsGiven("--to-time") && !flags.IsGiven("--to-revision") && !flags.IsGiven("--to-index"))
-            throw new CtlException(ExitCode.BadArguments, "archive revert command needs --to-time, --to-revision or --to-index");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "archive revert command needs --to-time, --to-revision or --to-index"
+            );
         var excluded = ArchivedKeys.Prefixes(flags, "--exclude");
         if (excluded.Find(left => prefixes.Exists(prefix => prefix.Span.StartsWith(left.Span))) is { } whole)
-            throw new CtlException(ExitCode.BadArguments, $"--exclude {GoText.Quote(GoText.OfBytes(whole))} leaves out all keys of a --prefix");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"--exclude {GoText.Quote(GoText.OfBytes(whole))} leaves out all keys of a --prefix"
+            );
         if (command._display is not null && !flags.GetValue<bool>("--dry-run"))
             throw new CtlException(ExitCode.BadArguments, "--decode needs --dry-run");
         var (then, at, isAfterEnd) = await OpenedArchive.WithAsync(call, 1, archive =>
         {
             var replay = RevertSource.Find(call, archive);
-            return (ArchivedKeys.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes)), replay.Reached, replay.IsAfterEnd);
+            return (
+                ArchivedKeys.Read(replay, key => ArchivedKeys.HasPrefix(key, prefixes)),
+                replay.Reached,
+                replay.IsAfterEnd
+            );
         });
-        var plan = new RevertPlan(call.Client, flags.GetValue<bool>("--delete-newer"), flags.GetValue<bool>("--without-lease"), call.Stopping)
+        var plan = new RevertPlan(
+            call.Client,
+            flags.GetValue<bool>("--delete-newer"),
+            flags.GetValue<bool>("--without-lease"),
+            call.Stopping
+        )
         {
             KeepsCurrentValues = command._display is not null,
             Excluded = excluded,
         };
-        var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () => "comparing with the cluster");
+        var steps = await call.Progress.WhileAsync(plan.MakeAsync(then, prefixes), static () =>
+            "comparing with the cluster"
+        );
         // What differs may have been written before the time, and exist nowhere but in the cluster.
         if (isAfterEnd && steps.Exists(static step => step.Writes))
         {
-            throw new CtlException(ExitCode.Error, $"the archive ends before that time, at {at}, and lacks later changes of these keys; "
-                + (flags.IsGiven("--history") ? "if that history has ended with a restore, leave out --history; otherwise " : "")
-                + $"wait until it has caught up, or use --to-index {at.Index} to undo all that came after its end");
+            throw new CtlException(
+                ExitCode.Error,
+                $"the archive ends before that time, at {at}, and lacks later changes of these keys; "
+                    + (
+                        flags.IsGiven("--history")
+                            ? "if that history has ended with a restore, leave out --history; otherwise "
+                            : ""
+                    )
+                    + $"wait until it has caught up, or use --to-index {at.Index} to undo all that came after its end"
+            );
         }
 
         foreach (var prefix in plan.EmptyPrefixes)
             call.Errors.Write(WarningLine.Of("a prefix has no key, then or now", "prefix", prefix.ToStringUtf8()));
         foreach (var prefix in plan.Excluded.Except(plan.UsedExclusions))
-            call.Errors.Write(WarningLine.Of("an --exclude matches no key under the prefixes, then or now", "exclude", prefix.ToStringUtf8()));
+            call.Errors.Write(
+                WarningLine.Of(
+                    "an --exclude matches no key under the prefixes, then or now",
+                    "exclude",
+                    prefix.ToStringUtf8()
+                )
+            );
         var isDry = flags.GetValue<bool>("--dry-run");
         foreach (var step in steps.Where(step => isDry || !step.Writes))
             command.OnDone(step);
@@ -67,22 +100,37 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
 
     private async Task WriteAsync(List<RevertStep> steps, ArchivePosition at)
     {
-        var (writer, before) = (new RevertWriter(call.Client, call.Line.GetValue<bool>("--without-lease"), OnDone, call.Stopping), _done.Count);
+        var (writer, before) = (
+            new RevertWriter(call.Client, call.Line.GetValue<bool>("--without-lease"), OnDone, call.Stopping),
+            _done.Count
+        );
         var goOn = $"to go on, run the command again with --to-index {at.Index}";
         try
         {
             var writing = writer.WriteAsync(steps);
-            await (call.Environment.PrintsToTerminal ? writing : call.Progress.WhileAsync(writing, () => ProgressLine.Bar(_done.Count - before, steps.Count)));
+            await (
+                call.Environment.PrintsToTerminal
+                    ? writing
+                    : call.Progress.WhileAsync(writing, () => ProgressLine.Bar(_done.Count - before, steps.Count))
+            );
         }
-        catch (Exception ended) when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
+        catch (Exception ended)
+            when (ended is OperationCanceledException or GrpcException && call.Stopping.IsCancellationRequested)
         {
             call.Errors.Write($"interrupted; {HowFar(steps.Count)}; {goOn}\n");
             throw;
         }
         catch (GrpcException failed)
         {
-            throw new CtlException(ExitCode.Error, $"{ErrorText.Of(failed)}, in the transaction from {Quote(writer.Current!)} on; {HowFar(steps.Count)}"
-                + (failed.IsPassing() ? $"; {goOn}" : $" (--to-index {at.Index}); remove that cause first, or leave the refused keys out with --exclude"));
+            throw new CtlException(
+                ExitCode.Error,
+                $"{ErrorText.Of(failed)}, in the transaction from {Quote(writer.Current!)} on; {HowFar(steps.Count)}"
+                    + (
+                        failed.IsPassing()
+                            ? $"; {goOn}"
+                            : $" (--to-index {at.Index}); remove that cause first, or leave the refused keys out with --exclude"
+                    )
+            );
         }
     }
 
@@ -91,22 +139,27 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
         var causes = new List<string>();
         if (_done.FindAll(static step => step.Action == RevertAction.Busy) is [_, ..] busy)
         {
-            causes.Add($"changed by somebody else meanwhile, and left so: {string.Join(", ", busy.Take(NamesMax).Select(Quote))}"
-                + (busy.Count > NamesMax ? $" and {Rows.Number(busy.Count - NamesMax)} more" : "")
-                + $"; leave such keys out with --exclude, or stop their writers and then revert them with --to-index {at.Index}");
+            causes.Add(
+                $"changed by somebody else meanwhile, and left so: {string.Join(", ", busy.Take(NamesMax).Select(Quote))}"
+                    + (busy.Count > NamesMax ? $" and {Rows.Number(busy.Count - NamesMax)} more" : "")
+                    + $"; leave such keys out with --exclude, or stop their writers and then revert them with --to-index {at.Index}"
+            );
         }
 
         if (_done.FindAll(static step => step.Action == RevertAction.TooLarge) is [_, ..] large)
         {
-            causes.Add($"too large for a transaction: {string.Join(", ", large.Select(Quote))}; "
-                + "put each with its value from `kvctl archive get -w json`, or raise --max-request-bytes on the members and for kvctl");
+            causes.Add(
+                $"too large for a transaction: {string.Join(", ", large.Select(Quote))}; "
+                    + "put each with its value from `kvctl archive get -w json`, or raise --max-request-bytes on the members and for kvctl"
+            );
         }
 
         if (causes.Count > 0)
             throw new CtlException(ExitCode.Error, $"{HowFar(keys)}; {string.Join("; ", causes)}");
     }
 
-    private string HowFar(int keys) => FormattableString.Invariant($"reverted {_done.Count(static step => step.Writes)} of {keys} keys");
+    private string HowFar(int keys) =>
+        FormattableString.Invariant($"reverted {_done.Count(static step => step.Writes)} of {keys} keys");
 
     private static string Quote(RevertStep step) => GoText.Quote(GoText.OfBytes(step.Key));
 
@@ -136,7 +189,13 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
             _ => step.IsLeaseGone ? " (without its lease, which is gone)" : "",
         };
         var json = isJson
-            ? new JsonObject { ["action"] = action, ["key"] = step.Key.ToBase64(), ["value"] = step.Then?.Value.ToBase64(), ["lease_gone"] = step.IsLeaseGone }
+            ? new JsonObject
+            {
+                ["action"] = action,
+                ["key"] = step.Key.ToBase64(),
+                ["value"] = step.Then?.Value.ToBase64(),
+                ["lease_gone"] = step.IsLeaseGone,
+            }
             : null;
         if (json is not null)
             _display?.AddRevert(json, step);
@@ -148,11 +207,15 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
     private void Summarize(ArchivePosition at, bool isDry)
     {
         string Count(RevertAction action) => Rows.Number(_done.Count(step => step.Action == action));
-        call.Errors.Write($"{(isDry ? "would revert" : "reverted")} to {at}: "
-            + $"{Count(RevertAction.Create)} created, {Count(RevertAction.Change)} changed, {Count(RevertAction.Delete)} deleted\n");
+        call.Errors.Write(
+            $"{(isDry ? "would revert" : "reverted")} to {at}: "
+                + $"{Count(RevertAction.Create)} created, {Count(RevertAction.Change)} changed, {Count(RevertAction.Delete)} deleted\n"
+        );
         if (Count(RevertAction.Keep) is not "0" and var kept)
             call.Errors.Write($"newer keys that stay: {kept}; --delete-newer deletes them\n");
         if (Count(RevertAction.Skip) is not "0" and var skipped)
-            call.Errors.Write($"keys that are skipped because their lease is gone: {skipped}; --without-lease puts them, and they never expire\n");
+            call.Errors.Write(
+                $"keys that are skipped because their lease is gone: {skipped}; --without-lease puts them, and they never expire\n"
+            );
     }
 }

@@ -10,17 +10,26 @@ internal static class ArchiveVerifyCommand
     {
         var isJson = call.Line.GetRequiredValue<string>("--write-out") == "json";
         var results = await OpenedArchive.WithAsync(call, 1, static archive => archive.Wanted.ConvertAll(history =>
-        {
-            var reader = archive.ReaderOf(history);
-            archive.ShowProgress(reader, reader.StoredBytes);
-            return (Name: ArchiveNames.Folder(history), reader.StoredBytes, Found: ArchiveVerification.Of(reader), Gaps: ArchiveSpans.Of(reader).Count - 1);
-        }));
+            {
+                var reader = archive.ReaderOf(history);
+                archive.ShowProgress(reader, reader.StoredBytes);
+                return (
+                    Name: ArchiveNames.Folder(history),
+                    reader.StoredBytes,
+                    Found: ArchiveVerification.Of(reader),
+                    Gaps: ArchiveSpans.Of(reader).Count - 1
+                );
+            }));
         foreach (var (name, bytes, found, gaps) in results)
         {
             foreach (var stranger in found.Strangers)
-                call.Errors.Write(WarningLine.Of("an object is not part of the archive, and is ignored", "object", stranger));
+                call.Errors.Write(
+                    WarningLine.Of("an object is not part of the archive, and is ignored", "object", stranger)
+                );
             if (found.IsPartlyInClear)
-                call.Errors.Write(WarningLine.Of("some moments are not encrypted; read those without the key file", "history", name));
+                call.Errors.Write(
+                    WarningLine.Of("some moments are not encrypted; read those without the key file", "history", name)
+                );
             foreach (var fault in found.Faults)
                 call.Errors.Write(GoText.Of(fault) + "\n");
             if (isJson)
@@ -28,18 +37,29 @@ internal static class ArchiveVerifyCommand
                 var faults = new JsonArray([.. found.Faults.Select(static fault => JsonValue.Create(fault))]);
                 var line = new JsonObject
                 {
-                    ["history"] = name, ["bytes"] = bytes, ["bases"] = found.Bases, ["changes"] = found.Changes, ["gaps"] = gaps, ["faults"] = faults,
+                    ["history"] = name,
+                    ["bytes"] = bytes,
+                    ["bases"] = found.Bases,
+                    ["changes"] = found.Changes,
+                    ["gaps"] = gaps,
+                    ["faults"] = faults,
                 };
                 call.Output.Write(line.ToJsonString() + "\n");
             }
             else if (found.Faults.Count == 0)
             {
-                call.Output.Write(FormattableString.Invariant(
-                    $"history {name} is intact: {GoNumbers.Size((ulong)bytes)}, bases: {found.Bases}, changes: {found.Changes}, gaps: {gaps}\n"));
+                call.Output.Write(
+                    FormattableString.Invariant(
+                        $"history {name} is intact: {GoNumbers.Size((ulong)bytes)}, bases: {found.Bases}, changes: {found.Changes}, gaps: {gaps}\n"
+                    )
+                );
             }
         }
 
         if (results.FindAll(static result => result.Found.Faults.Count > 0) is [_, ..] faulty)
-            throw new CtlException(ExitCode.Error, $"not all moments of history {string.Join(", ", faulty.Select(static result => result.Name))} can be restored");
+            throw new CtlException(
+                ExitCode.Error,
+                $"not all moments of history {string.Join(", ", faulty.Select(static result => result.Name))} can be restored"
+            );
     }
 }

@@ -21,7 +21,8 @@ internal static class ArchivedKeys
                 else
                     keys[pair.Key] = pair;
             },
-            static _ => { });
+            static _ => { }
+        );
         return keys;
     }
 
@@ -42,7 +43,9 @@ internal static class ArchivedKeys
     public static List<ByteString> Prefixes(ParseResult flags, string flag)
     {
         var prefixes = new List<ByteString>();
-        foreach (var prefix in flags.GetRequiredValue<string[]>(flag).Order(StringComparer.Ordinal).Select(GoText.ToBytes))
+        foreach (
+            var prefix in flags.GetRequiredValue<string[]>(flag).Order(StringComparer.Ordinal).Select(GoText.ToBytes)
+        )
         {
             if (!HasPrefix(prefix.Span, prefixes))
                 prefixes.Add(prefix);

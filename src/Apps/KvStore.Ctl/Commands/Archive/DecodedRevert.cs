@@ -22,5 +22,8 @@ internal static class DecodedRevert
     }
 
     private static (DecodedValue? Now, DecodedValue? Then) Values(ValueDisplay display, RevertStep step) =>
-        (step.Now is null ? null : display.Decode(step.Key, step.Now), step.Then is null ? null : display.Decode(step.Key, step.Then.Value));
+        (
+            step.Now is null ? null : display.Decode(step.Key, step.Now),
+            step.Then is null ? null : display.Decode(step.Key, step.Then.Value)
+        );
 }

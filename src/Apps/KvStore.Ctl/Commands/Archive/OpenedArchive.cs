@@ -20,17 +20,22 @@ internal sealed class OpenedArchive : IDisposable
     {
         _call = call;
         Url = Read("invalid archive URL", () => ArchiveUrl.Parse(GoText.ToSecret(call.Arguments[0])));
-        _keys = call.Line.GetRequiredValue<string>("--archive-key-file") is var path && call.Line.IsGiven("--archive-key-file")
-            ? Read($"invalid --archive-key-file {GoText.Quote(path)}", () => ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path))))
-            : ArchiveKeys.None;
+        _keys =
+            call.Line.GetRequiredValue<string>("--archive-key-file") is var path
+            && call.Line.IsGiven("--archive-key-file")
+                ? Read($"invalid --archive-key-file {GoText.Quote(path)}", () =>
+                    ArchiveKeys.Parse(ArchiveKeyFile.Read(GoText.ToUnicode(path)))
+                )
+                : ArchiveKeys.None;
         _store = new ReadAheadStore(Url.Open(), call.Stopping);
     }
 
     public ArchiveUrl Url { get; }
 
-    public List<ulong> Histories => _histories ??= ArchiveNames.Histories(_store) is [_, ..] found
-        ? found
-        : throw new ArchiveException($"{Url} has no archive");
+    public List<ulong> Histories =>
+        _histories ??= ArchiveNames.Histories(_store) is [_, ..] found
+            ? found
+            : throw new ArchiveException($"{Url} has no archive");
 
     /// <summary>The history that is meant without --history, if the archive has it.</summary>
     public string? DefaultHistory { private get; set; }
@@ -41,28 +46,48 @@ internal sealed class OpenedArchive : IDisposable
         get
         {
             if (!_call.Line.IsGiven("--history"))
-                return Histories.FindAll(known => ArchiveNames.Folder(known) == DefaultHistory) is [_] usual ? usual : Histories;
+                return Histories.FindAll(known => ArchiveNames.Folder(known) == DefaultHistory) is [_] usual
+                    ? usual
+                    : Histories;
             var given = _call.Line.GetRequiredValue<string>("--history");
             return GoNumbers.TryParseHexUInt64(given, out var history, out _) && Histories.Contains(history)
                 ? [history]
-                : throw new ArchiveException($"{Url} has no history {GoText.ToShown(GoText.Quote(given))}; it has {Names(Histories)}");
+                : throw new ArchiveException(
+                    $"{Url} has no history {GoText.ToShown(GoText.Quote(given))}; it has {Names(Histories)}"
+                );
         }
     }
 
     /// <summary>The reader of the only wanted history. Nobody but the operator knows which of several is the right one.</summary>
-    public ArchiveReader Reader => Wanted is [var only]
-        ? ReaderOf(only)
-        : throw new ArchiveException($"{Url} has several histories: {Names(Histories)}; choose one with --history (`kvctl archive list` shows their times)");
+    public ArchiveReader Reader =>
+        Wanted is [var only]
+            ? ReaderOf(only)
+            : throw new ArchiveException(
+                $"{Url} has several histories: {Names(Histories)}; choose one with --history (`kvctl archive list` shows their times)"
+            );
 
     /// <summary>Runs a command's work, and shows its progress. A fault of the archive ends the program with one line.</summary>
-    public static async Task<T> WithAsync<T>(Invocation call, int arguments, Func<OpenedArchive, T> work, bool showsProgress = true)
+    public static async Task<T> WithAsync<T>(
+        Invocation call,
+        int arguments,
+        Func<OpenedArchive, T> work,
+        bool showsProgress = true
+    )
     {
         if (call.Arguments.Count != arguments)
-            throw new CtlException(ExitCode.BadArguments, $"archive {call.Command.Name} command needs {call.Command.Syntax} as its arguments");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"archive {call.Command.Name} command needs {call.Command.Syntax} as its arguments"
+            );
         using var archive = new OpenedArchive(call);
         try
         {
-            var working = Task.Factory.StartNew(() => work(archive), call.Stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            var working = Task.Factory.StartNew(
+                () => work(archive),
+                call.Stopping,
+                TaskCreationOptions.LongRunning,
+                TaskScheduler.Default
+            );
             return await (showsProgress ? call.Progress.WhileAsync(working, () => archive._progress()) : working);
         }
         catch (Exception failed) when (failed is ArchiveException or StorageException)
@@ -72,29 +97,40 @@ internal sealed class OpenedArchive : IDisposable
     }
 
     /// <summary>True for -w json. The commands whose answers are no messages of etcd have only this and the simple format.</summary>
-    public static bool WantsJson(Invocation call) => call.Line.GetRequiredValue<string>("--write-out") switch
-    {
-        "simple" => false,
-        "json" => true,
-        var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
-    };
+    public static bool WantsJson(Invocation call) =>
+        call.Line.GetRequiredValue<string>("--write-out") switch
+        {
+            "simple" => false,
+            "json" => true,
+            var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
+        };
 
     public ArchiveReader ReaderOf(ulong history) =>
-        _readers.TryGetValue(history, out var reader) ? reader : _readers[history] = new ArchiveReader(_store, history, _keys);
+        _readers.TryGetValue(history, out var reader)
+            ? reader
+            : _readers[history] = new ArchiveReader(_store, history, _keys);
 
     /// <summary>The way to the moment that one of these flags names, or to the latest.</summary>
-    public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag) => Replay(MomentOf(timeFlag, revisionFlag, indexFlag));
+    public ArchiveReplay Replay(string timeFlag, string revisionFlag, string? indexFlag) =>
+        Replay(MomentOf(timeFlag, revisionFlag, indexFlag));
 
     public ArchiveMoment MomentOf(string timeFlag, string revisionFlag, string? indexFlag)
     {
         var line = _call.Line;
-        return new[] { timeFlag, revisionFlag, indexFlag }.Where(flag => flag is not null && line.IsGiven(flag)).ToList() switch
+        return new[] { timeFlag, revisionFlag, indexFlag }
+            .Where(flag => flag is not null && line.IsGiven(flag))
+            .ToList() switch
         {
             [] => ArchiveMoment.Latest,
             [var flag] when flag == timeFlag => new ArchiveMoment.AtTime(TimeOf(timeFlag)),
-            [var flag] when flag == revisionFlag => new ArchiveMoment.AtRevision(new Revision(line.GetValue<long>(revisionFlag))),
+            [var flag] when flag == revisionFlag => new ArchiveMoment.AtRevision(
+                new Revision(line.GetValue<long>(revisionFlag))
+            ),
             [_] => new ArchiveMoment.AtIndex(new LogIndex((ulong)line.GetValue<long>(indexFlag!))),
-            var flags => throw new CtlException(ExitCode.BadArguments, $"{string.Join(" and ", flags)} cannot be set at the same time, choose one"),
+            var flags => throw new CtlException(
+                ExitCode.BadArguments,
+                $"{string.Join(" and ", flags)} cannot be set at the same time, choose one"
+            ),
         };
     }
 
@@ -104,9 +140,24 @@ internal sealed class OpenedArchive : IDisposable
         var reader = Reader;
         var replay = ArchiveReplay.To(reader, moment);
         if (replay.IsAfterEnd)
-            _call.Errors.Write(WarningLine.Of($"{moment} is after the archive's last change; using the last archived state", "archive-end", $"{replay.SpanEnd}"));
-        if (moment is ArchiveMoment.AtTime && replay.SpanEnd.Time - _call.Environment.Time.GetUtcNow().UtcDateTime > ArchiveTimes.ClockErrorMax)
-            _call.Errors.Write(WarningLine.Of("the archive has times in the future, so a clock was wrong; prefer a revision", "archive-end", $"{replay.SpanEnd}"));
+            _call.Errors.Write(
+                WarningLine.Of(
+                    $"{moment} is after the archive's last change; using the last archived state",
+                    "archive-end",
+                    $"{replay.SpanEnd}"
+                )
+            );
+        if (
+            moment is ArchiveMoment.AtTime
+            && replay.SpanEnd.Time - _call.Environment.Time.GetUtcNow().UtcDateTime > ArchiveTimes.ClockErrorMax
+        )
+            _call.Errors.Write(
+                WarningLine.Of(
+                    "the archive has times in the future, so a clock was wrong; prefer a revision",
+                    "archive-end",
+                    $"{replay.SpanEnd}"
+                )
+            );
         ShowProgress(reader, replay.ExpectedBytes);
         return replay;
     }
@@ -117,19 +168,29 @@ internal sealed class OpenedArchive : IDisposable
         var spans = new Lazy<List<ArchiveSpan>>(() => ArchiveSpans.Of(Reader));
         try
         {
-            return TypedTime.Parse(GoText.ToShown(text), _call.Environment.Time.GetUtcNow().UtcDateTime, () => spans.Value.FirstOrDefault()?.Start.Time);
+            return TypedTime.Parse(GoText.ToShown(text), _call.Environment.Time.GetUtcNow().UtcDateTime, () =>
+                spans.Value.FirstOrDefault()?.Start.Time
+            );
         }
         catch (FormatException invalid)
         {
-            var moments = spans.Value.Count == 0 ? "" : $"; the archive has the moments {string.Join(", and ", spans.Value)}";
-            throw new CtlException(ExitCode.BadArguments, $"invalid {flag} {GoText.Quote(text)}: {GoText.Of(invalid.Message)}{moments}");
+            var moments =
+                spans.Value.Count == 0 ? "" : $"; the archive has the moments {string.Join(", and ", spans.Value)}";
+            throw new CtlException(
+                ExitCode.BadArguments,
+                $"invalid {flag} {GoText.Quote(text)}: {GoText.Of(invalid.Message)}{moments}"
+            );
         }
     }
 
     public void ShowProgress(Func<string> text) => _progress = text;
 
-    public void ShowProgress(ArchiveReader reader, long expectedBytes) => _progress = () => string.Create(
-        CultureInfo.InvariantCulture, $"{GoNumbers.Size((ulong)reader.BytesRead)} of about {GoNumbers.Size((ulong)Math.Max(expectedBytes, reader.BytesRead))} read");
+    public void ShowProgress(ArchiveReader reader, long expectedBytes) =>
+        _progress = () =>
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{GoNumbers.Size((ulong)reader.BytesRead)} of about {GoNumbers.Size((ulong)Math.Max(expectedBytes, reader.BytesRead))} read"
+            );
 
     /// <summary>The next reader lists the archive again.</summary>
     public void CloseReaders()

@@ -10,7 +10,8 @@ internal sealed class ReadAheadStore(IArchiveStore store, CancellationToken stop
 
     private readonly OrderedDictionary<string, Task<byte[]?>> _fetched = [];
 
-    public bool TryCreate(string name, ReadOnlyMemory<byte> content) => throw new NotSupportedException("kvctl never changes an archive");
+    public bool TryCreate(string name, ReadOnlyMemory<byte> content) =>
+        throw new NotSupportedException("kvctl never changes an archive");
 
     public void Delete(string name) => throw new NotSupportedException("kvctl never changes an archive");
 
@@ -23,16 +24,19 @@ internal sealed class ReadAheadStore(IArchiveStore store, CancellationToken stop
         _fetched.Add(name, Start(() => store.Read(name)));
     }
 
-    public byte[]? Read(string name) => Wait(_fetched.Remove(name, out var fetching) ? fetching : Start(() => store.Read(name)));
+    public byte[]? Read(string name) =>
+        Wait(_fetched.Remove(name, out var fetching) ? fetching : Start(() => store.Read(name)));
 
-    public IReadOnlyList<ListedObject> List(string folder, string after) => Wait(Start(() => store.List(folder, after)));
+    public IReadOnlyList<ListedObject> List(string folder, string after) =>
+        Wait(Start(() => store.List(folder, after)));
 
     public IReadOnlyList<string> ListFolders() => Wait(Start(store.ListFolders));
 
     public void Dispose() => (store as IDisposable)?.Dispose();
 
     // Not on the pool: the store waits, and needs the pool for its connections.
-    private Task<T> Start<T>(Func<T> call) => Task.Factory.StartNew(call, stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    private Task<T> Start<T>(Func<T> call) =>
+        Task.Factory.StartNew(call, stopping, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
     private T Wait<T>(Task<T> call) => call.WaitAsync(stopping).GetAwaiter().GetResult();
 }

@@ -44,7 +44,12 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
                     continue;
                 var value = KeepsCurrentValues ? now.Value : null;
                 if (!then.Remove(now.Key, out var old))
-                    steps.Add(new RevertStep(deletesNewer ? RevertAction.Delete : RevertAction.Keep, now.Key, now.ModRevision) { Now = value });
+                    steps.Add(
+                        new RevertStep(deletesNewer ? RevertAction.Delete : RevertAction.Keep, now.Key, now.ModRevision)
+                        {
+                            Now = value,
+                        }
+                    );
                 else if (old.Value != now.Value || (old.Lease != now.Lease && await IsAliveAsync(old.Lease)))
                     steps.Add(await PutAsync(RevertAction.Change, old, now.ModRevision) with { Now = value });
             }
@@ -58,7 +63,10 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         then.Clear();
         return
         [
-            .. steps.OrderBy(static step => step.Action == RevertAction.Delete ? 0 : step.Then?.CreateRevision ?? long.MaxValue)
+            .. steps
+                .OrderBy(static step =>
+                    step.Action == RevertAction.Delete ? 0 : step.Then?.CreateRevision ?? long.MaxValue
+                )
                 .ThenBy(static step => step.Key, Comparer<ByteString>.Create(ArchivedKeys.Compare)),
         ];
     }
@@ -74,7 +82,11 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
     private async Task<RevertStep> PutAsync(RevertAction action, KeyValue old, long seenRevision)
     {
         var isLeaseGone = !await IsAliveAsync(old.Lease);
-        return new RevertStep(isLeaseGone && !putsWithoutLease ? RevertAction.Skip : action, old.Key, seenRevision) { Then = old, IsLeaseGone = isLeaseGone };
+        return new RevertStep(isLeaseGone && !putsWithoutLease ? RevertAction.Skip : action, old.Key, seenRevision)
+        {
+            Then = old,
+            IsLeaseGone = isLeaseGone,
+        };
     }
 
     /// <summary>True also for "no lease".</summary>

@@ -12,17 +12,26 @@ internal static class RevertSource
     public static ArchiveReplay Find(Invocation call, OpenedArchive archive)
     {
         var status = call.Client.Maintenance.StatusAsync(call.Stopping).GetAwaiter().GetResult();
-        var own = status.Archive is { History: [_, ..] history } && !call.Line.GetValue<bool>("--other-cluster") ? history : null;
+        var own =
+            status.Archive is { History: [_, ..] history } && !call.Line.GetValue<bool>("--other-cluster")
+                ? history
+                : null;
         archive.DefaultHistory = own;
         var moment = archive.MomentOf("--to-time", "--to-revision", "--to-index");
         var replay = ReplayTo(archive, moment, namesOthers: !call.Line.IsGiven("--history"));
         if (own is not null && !Continues(archive, own))
         {
-            throw new ArchiveException($"the cluster has history {own}, which does not continue history {ArchiveNames.Folder(archive.Reader.History)} "
-                + "in this archive; check the URL and the endpoints, or add --other-cluster, also if the cluster has left that history to a copy");
+            throw new ArchiveException(
+                $"the cluster has history {own}, which does not continue history {ArchiveNames.Folder(archive.Reader.History)} "
+                    + "in this archive; check the URL and the endpoints, or add --other-cluster, also if the cluster has left that history to a copy"
+            );
         }
 
-        for (var i = 0; i < Listings && replay.IsAfterEnd && replay.SpanEnd.Revision.Value < status.Header.Revision; i++)
+        for (
+            var i = 0;
+            i < Listings && replay.IsAfterEnd && replay.SpanEnd.Revision.Value < status.Header.Revision;
+            i++
+        )
         {
             call.Stopping.WaitHandle.WaitOne(ListingPause);
             archive.CloseReaders();
@@ -41,8 +50,13 @@ internal static class RevertSource
         }
         catch (ArchiveException missing) when (namesOthers && archive.Histories.Count > 1 && missing.IsTooEarly)
         {
-            var others = string.Join(", ", archive.Histories.Where(known => known != reader.History).Select(ArchiveNames.Folder));
-            throw new ArchiveException($"{missing.Message}; that is the cluster's own history, and for a moment before its restore, --history can choose {others}");
+            var others = string.Join(
+                ", ",
+                archive.Histories.Where(known => known != reader.History).Select(ArchiveNames.Folder)
+            );
+            throw new ArchiveException(
+                $"{missing.Message}; that is the cluster's own history, and for a moment before its restore, --history can choose {others}"
+            );
         }
     }
 

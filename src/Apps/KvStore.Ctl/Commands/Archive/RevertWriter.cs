@@ -13,7 +13,12 @@ namespace KvStore.Ctl;
 /// <param name="putsWithoutLease">For keys whose lease ends during the revert.</param>
 /// <param name="onDone">Gets each step once, with the action that it had in the end.</param>
 /// <param name="stopping">Ends the revert.</param>
-internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Action<RevertStep> onDone, CancellationToken stopping)
+internal sealed class RevertWriter(
+    KvClient client,
+    bool putsWithoutLease,
+    Action<RevertStep> onDone,
+    CancellationToken stopping
+)
 {
     /// <summary>Half of what a server takes by default. If it refuses that, the transactions get smaller.</summary>
     private const int TxnKeysMax = 64;
@@ -30,11 +35,17 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
     /// <exception cref="GrpcException">The cluster has failed, or refused what it would refuse for other keys too.</exception>
     public async Task WriteAsync(List<RevertStep> steps)
     {
-        for (var next = 0; next < steps.Count;)
+        for (var next = 0; next < steps.Count; )
         {
             var bytes = 0L;
-            var batch = steps.Skip(next).Take(_keysMax)
-                .TakeWhile((step, place) => (bytes += (3L * step.Key.Length) + (step.Then?.Value.Length ?? 0)) <= TxnBytesMax || place == 0).ToList();
+            var batch = steps
+                .Skip(next)
+                .Take(_keysMax)
+                .TakeWhile(
+                    (step, place) =>
+                        (bytes += (3L * step.Key.Length) + (step.Then?.Value.Length ?? 0)) <= TxnBytesMax || place == 0
+                )
+                .ToList();
             next += batch.Count;
             while (batch.Count > 0)
                 batch = await TryWriteAsync(batch);
@@ -52,7 +63,10 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
                 return WithoutChanged(batch, answer);
             batch.ForEach(onDone);
         }
-        catch (GrpcException refused) when (batch.Count > 1 && (IsTooLarge(refused) || IsTooFast(refused) || refused.Status.Message == EtcdErrors.TooManyOps.Text))
+        catch (GrpcException refused)
+            when (batch.Count > 1
+                && (IsTooLarge(refused) || IsTooFast(refused) || refused.Status.Message == EtcdErrors.TooManyOps.Text)
+            )
         {
             _keysMax = batch.Count / 2;
             await WriteAsync(batch);
@@ -67,7 +81,8 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
             await WriteAsync(batch[..(batch.Count / 2)]);
             return batch[(batch.Count / 2)..];
         }
-        catch (GrpcException refused) when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && !batch[0].IsLeaseGone)
+        catch (GrpcException refused)
+            when (refused.Status.Message == EtcdErrors.LeaseNotFound.Text && !batch[0].IsLeaseGone)
         {
             if (putsWithoutLease)
                 return [batch[0] with { IsLeaseGone = true }];
@@ -96,12 +111,18 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
     private List<RevertStep> WithoutChanged(List<RevertStep> batch, TxnResponse answer)
     {
         var quiet = new List<RevertStep>();
-        foreach (var (step, now) in batch.Zip(answer.Responses, static (step, read) => (step, read.ResponseRange.Kvs.FirstOrDefault())))
+        foreach (
+            var (step, now) in batch.Zip(answer.Responses, static (step, read) =>
+                (step, read.ResponseRange.Kvs.FirstOrDefault())
+            )
+        )
         {
             if ((now?.ModRevision ?? 0) == step.SeenRevision)
                 quiet.Add(step);
             else
-                onDone(now is null && step.Action == RevertAction.Delete ? step : step with { Action = RevertAction.Busy });
+                onDone(
+                    now is null && step.Action == RevertAction.Delete ? step : step with { Action = RevertAction.Busy }
+                );
         }
 
         return quiet.Count < batch.Count && answer.Responses.Count == batch.Count
@@ -110,10 +131,15 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
     }
 
     /// <summary>The limit of the member, of its gRPC server, or of kvctl. The client gives an answer that is too large another code.</summary>
-    private static bool IsTooLarge(GrpcException refused) => refused.Status.Message == EtcdErrors.RequestTooLarge.Text
-        || (refused.Code == StatusCode.ResourceExhausted
-            && (refused.Status.Message.StartsWith("trying to send message larger than max", StringComparison.Ordinal)
-                || refused.Status.Message.StartsWith("grpc: received message larger than max", StringComparison.Ordinal)));
+    private static bool IsTooLarge(GrpcException refused) =>
+        refused.Status.Message == EtcdErrors.RequestTooLarge.Text
+        || (
+            refused.Code == StatusCode.ResourceExhausted
+            && (
+                refused.Status.Message.StartsWith("trying to send message larger than max", StringComparison.Ordinal)
+                || refused.Status.Message.StartsWith("grpc: received message larger than max", StringComparison.Ordinal)
+            )
+        );
 
     /// <summary>Either rate of a prefix's limit. A refused write changes nothing.</summary>
     private static bool IsTooFast(GrpcException refused) =>
@@ -125,11 +151,33 @@ internal sealed class RevertWriter(KvClient client, bool putsWithoutLease, Actio
         var txn = new TxnRequest();
         foreach (var step in steps)
         {
-            txn.Compare.Add(new Compare { Key = step.Key, Target = Compare.Types.CompareTarget.Mod, ModRevision = step.SeenRevision });
-            txn.Success.Add(step.Then is { } then
-                ? new RequestOp { RequestPut = new PutRequest { Key = step.Key, Value = then.Value, Lease = step.IsLeaseGone ? 0 : then.Lease } }
-                : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = step.Key } });
-            txn.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = step.Key, KeysOnly = true } });
+            txn.Compare.Add(
+                new Compare
+                {
+                    Key = step.Key,
+                    Target = Compare.Types.CompareTarget.Mod,
+                    ModRevision = step.SeenRevision,
+                }
+            );
+            txn.Success.Add(
+                step.Then is { } then
+                    ? new RequestOp
+                    {
+                        RequestPut = new PutRequest
+                        {
+                            Key = step.Key,
+                            Value = then.Value,
+                            Lease = step.IsLeaseGone ? 0 : then.Lease,
+                        },
+                    }
+                    : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = step.Key } }
+            );
+            txn.Failure.Add(
+                new RequestOp
+                {
+                    RequestRange = new RangeRequest { Key = step.Key, KeysOnly = true },
+                }
+            );
         }
 
         return txn;

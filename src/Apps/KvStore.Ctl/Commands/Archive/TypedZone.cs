@@ -19,7 +19,9 @@ internal static partial class TypedZone
             throw new FormatException($"the zone {text} is ambiguous or unknown; use {Choices}");
         return TimeZoneInfo.TryFindSystemTimeZoneById(text, out var place)
             ? place
-            : throw new FormatException($"the zone {text} is unknown here (is tzdata installed?); check its capitals, use Z for UTC, or an offset such as +01:00");
+            : throw new FormatException(
+                $"the zone {text} is unknown here (is tzdata installed?); check its capitals, use Z for UTC, or an offset such as +01:00"
+            );
     }
 
     /// <summary>Null for a place, and for an abbreviation that is ambiguous or unknown.</summary>
@@ -27,7 +29,8 @@ internal static partial class TypedZone
     {
         if (Offset().Match(text) is not { Success: true } offset)
             return Abbreviation(text) is { } known ? TimeSpan.FromHours(known.Hours) : null;
-        int Number(string name) => offset.Groups[name].Success ? int.Parse(offset.Groups[name].ValueSpan, CultureInfo.InvariantCulture) : 0;
+        int Number(string name) =>
+            offset.Groups[name].Success ? int.Parse(offset.Groups[name].ValueSpan, CultureInfo.InvariantCulture) : 0;
         var size = new TimeSpan(Number("hours"), Number("minutes"), 0);
         return offset.Groups["sign"].Value == "-" ? -size : size;
     }
@@ -36,46 +39,55 @@ internal static partial class TypedZone
     /// <exception cref="FormatException">The zone is an abbreviation that does not fit the season of the time.</exception>
     public static void CheckSeason(string text, DateTime time)
     {
-        if (Abbreviation(text) is (var hours, { } name) && TimeZoneInfo.TryFindSystemTimeZoneById(name, out var place)
-            && place.GetUtcOffset(time) != TimeSpan.FromHours(hours))
+        if (
+            Abbreviation(text) is (var hours, { } name)
+            && TimeZoneInfo.TryFindSystemTimeZoneById(name, out var place)
+            && place.GetUtcOffset(time) != TimeSpan.FromHours(hours)
+        )
         {
-            throw new FormatException($"the zone {text} is ambiguous, because {name} did not have it on that day; give a place, or an offset such as +01:00");
+            throw new FormatException(
+                $"the zone {text} is ambiguous, because {name} did not have it on that day; give a place, or an offset such as +01:00"
+            );
         }
     }
 
     /// <summary>With a place that has it for a part of the year. AST, BST, CDT, CST, IST and PST are missing: each means several zones.</summary>
-    private static (double Hours, string? Place)? Abbreviation(string text) => text.ToUpperInvariant() switch
-    {
-        "WET" => (0, "Europe/Lisbon"),
-        "WEST" => (1, "Europe/Lisbon"),
-        "CET" => (1, "Europe/Berlin"),
-        "CEST" => (2, "Europe/Berlin"),
-        "EET" => (2, "Europe/Athens"),
-        "EEST" => (3, "Europe/Athens"),
-        "EST" => (-5, "America/New_York"),
-        "EDT" => (-4, "America/New_York"),
-        "MST" => (-7, "America/Denver"),
-        "MDT" => (-6, "America/Denver"),
-        "PDT" => (-7, "America/Los_Angeles"),
-        "AKST" => (-9, "America/Anchorage"),
-        "AKDT" => (-8, "America/Anchorage"),
-        "ACST" => (9.5, "Australia/Adelaide"),
-        "ACDT" => (10.5, "Australia/Adelaide"),
-        "AEST" => (10, "Australia/Sydney"),
-        "AEDT" => (11, "Australia/Sydney"),
-        "NZST" => (12, "Pacific/Auckland"),
-        "NZDT" => (13, "Pacific/Auckland"),
-        "HST" => (-10, null),
-        "WAT" => (1, null),
-        "CAT" or "SAST" => (2, null),
-        "EAT" or "MSK" => (3, null),
-        "PKT" => (5, null),
-        "WIB" => (7, null),
-        "AWST" or "HKT" or "WITA" => (8, null),
-        "JST" or "KST" or "WIT" => (9, null),
-        _ => null,
-    };
+    private static (double Hours, string? Place)? Abbreviation(string text) =>
+        text.ToUpperInvariant() switch
+        {
+            "WET" => (0, "Europe/Lisbon"),
+            "WEST" => (1, "Europe/Lisbon"),
+            "CET" => (1, "Europe/Berlin"),
+            "CEST" => (2, "Europe/Berlin"),
+            "EET" => (2, "Europe/Athens"),
+            "EEST" => (3, "Europe/Athens"),
+            "EST" => (-5, "America/New_York"),
+            "EDT" => (-4, "America/New_York"),
+            "MST" => (-7, "America/Denver"),
+            "MDT" => (-6, "America/Denver"),
+            "PDT" => (-7, "America/Los_Angeles"),
+            "AKST" => (-9, "America/Anchorage"),
+            "AKDT" => (-8, "America/Anchorage"),
+            "ACST" => (9.5, "Australia/Adelaide"),
+            "ACDT" => (10.5, "Australia/Adelaide"),
+            "AEST" => (10, "Australia/Sydney"),
+            "AEDT" => (11, "Australia/Sydney"),
+            "NZST" => (12, "Pacific/Auckland"),
+            "NZDT" => (13, "Pacific/Auckland"),
+            "HST" => (-10, null),
+            "WAT" => (1, null),
+            "CAT" or "SAST" => (2, null),
+            "EAT" or "MSK" => (3, null),
+            "PKT" => (5, null),
+            "WIB" => (7, null),
+            "AWST" or "HKT" or "WITA" => (8, null),
+            "JST" or "KST" or "WIT" => (9, null),
+            _ => null,
+        };
 
-    [GeneratedRegex(@"^(Z|UTC|GMT|(UTC)?(?<sign>[+-])(?<hours>[0-9]{1,2})(:?(?<minutes>[0-5][0-9]))?)$", TypedTime.Plain)]
+    [GeneratedRegex(
+        @"^(Z|UTC|GMT|(UTC)?(?<sign>[+-])(?<hours>[0-9]{1,2})(:?(?<minutes>[0-5][0-9]))?)$",
+        TypedTime.Plain
+    )]
     private static partial Regex Offset();
 }

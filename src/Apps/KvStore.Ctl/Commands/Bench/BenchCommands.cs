@@ -8,45 +8,101 @@ namespace KvStore.Ctl;
 /// <summary>`kvctl bench`: loads for any endpoint of etcd's API.</summary>
 internal static class BenchCommands
 {
-    private static readonly Option<string> Consistency = Flag.Text("--consistency", "l", "linearizable (l) or serializable (s) reads", values: ["l", "s"]);
+    private static readonly Option<string> Consistency = Flag.Text(
+        "--consistency",
+        "l",
+        "linearizable (l) or serializable (s) reads",
+        values: ["l", "s"]
+    );
 
-    public static Command Group { get; } = new("bench", "Measures the performance of a cluster under load")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("bench", "Measures the performance of a cluster under load")
         {
-            Load("put", "Writes keys with values of one size", () => [.. BenchFlags.Keys(), Flag.Boolean("--sequential-keys", "write the keys in order instead of at random")],
-                (call, keys, options, _) => new PutWorkload(keys, options, call.Line.GetValue<bool>("--sequential-keys"))),
-            Load("range", "Reads single keys that `bench put` wrote", () => [.. BenchFlags.Keys(), Consistency],
-                (call, keys, options, _) => new RangeWorkload(keys, options, IsSerializable(call))),
-            Load("txn", "Updates each key if it is unchanged since the last call, else reads it", () => BenchFlags.Keys(),
-                (_, keys, options, plan) => new TxnWorkload(keys, plan, options)),
-            Load("mixed", "Mixes reads of single keys with writes", () => [.. BenchFlags.Keys(), Flag.Integer("--read-percent", "90", "percentage of reads")],
-                (call, keys, options, _) => new MixedWorkload(keys, options, (int)BenchFlags.Within(call, "read-percent", 0, 100))),
-            Load("list", "Reads all keys with a prefix, a page of them, or only their number",
-                () =>
-                [
-                    Flag.Text("--key-prefix", "", "prefix of the keys (empty: all keys)"), Consistency,
-                    Flag.Integer("--limit", "0", "maximum number of keys per answer (0: all)"), Flag.Integer("--rev", "0", "read at this revision (0: the newest)"),
-                    Flag.Boolean("--count-only", "read only the number of keys"), Flag.Boolean("--stream", "use the RangeStream RPC"),
-                ], List),
-            Load("lease-keepalive", "Renews leases; each client has its own stream",
-                () => [Flag.Integer("--leases", "1000", "number of leases"), Flag.Duration("--ttl", "60s", "time to live of the leases")],
-                (call, _, options, _) => new KeepAliveWorkload((int)BenchFlags.Within(call, "leases", 1, 10_000_000), BenchFlags.Time(call, "ttl"), options)),
-            BenchWatchCommands.FanOut,
-            BenchWatchCommands.Latency,
-            BenchKubernetesCommand.Definition,
-        },
-    };
+            Subcommands =
+            {
+                Load(
+                    "put",
+                    "Writes keys with values of one size",
+                    () =>
+                        [
+                            .. BenchFlags.Keys(),
+                            Flag.Boolean("--sequential-keys", "write the keys in order instead of at random"),
+                        ],
+                    (call, keys, options, _) =>
+                        new PutWorkload(keys, options, call.Line.GetValue<bool>("--sequential-keys"))
+                ),
+                Load(
+                    "range",
+                    "Reads single keys that `bench put` wrote",
+                    () => [.. BenchFlags.Keys(), Consistency],
+                    (call, keys, options, _) => new RangeWorkload(keys, options, IsSerializable(call))
+                ),
+                Load(
+                    "txn",
+                    "Updates each key if it is unchanged since the last call, else reads it",
+                    () => BenchFlags.Keys(),
+                    (_, keys, options, plan) => new TxnWorkload(keys, plan, options)
+                ),
+                Load(
+                    "mixed",
+                    "Mixes reads of single keys with writes",
+                    () => [.. BenchFlags.Keys(), Flag.Integer("--read-percent", "90", "percentage of reads")],
+                    (call, keys, options, _) =>
+                        new MixedWorkload(keys, options, (int)BenchFlags.Within(call, "read-percent", 0, 100))
+                ),
+                Load(
+                    "list",
+                    "Reads all keys with a prefix, a page of them, or only their number",
+                    () =>
+                        [
+                            Flag.Text("--key-prefix", "", "prefix of the keys (empty: all keys)"),
+                            Consistency,
+                            Flag.Integer("--limit", "0", "maximum number of keys per answer (0: all)"),
+                            Flag.Integer("--rev", "0", "read at this revision (0: the newest)"),
+                            Flag.Boolean("--count-only", "read only the number of keys"),
+                            Flag.Boolean("--stream", "use the RangeStream RPC"),
+                        ],
+                    List
+                ),
+                Load(
+                    "lease-keepalive",
+                    "Renews leases; each client has its own stream",
+                    () =>
+                        [
+                            Flag.Integer("--leases", "1000", "number of leases"),
+                            Flag.Duration("--ttl", "60s", "time to live of the leases"),
+                        ],
+                    (call, _, options, _) =>
+                        new KeepAliveWorkload(
+                            (int)BenchFlags.Within(call, "leases", 1, 10_000_000),
+                            BenchFlags.Time(call, "ttl"),
+                            options
+                        )
+                ),
+                BenchWatchCommands.FanOut,
+                BenchWatchCommands.Latency,
+                BenchKubernetesCommand.Definition,
+            },
+        };
 
     private static CtlCommand Load(
-        string name, string summary, Func<IEnumerable<Option>> flags, Func<Invocation, KeySpace, CallOptions, LoadPlan, IWorkload> workload) => new(name, summary)
-    {
-        Flags = () => [.. BenchFlags.Run(), .. flags()],
-        HasTimeout = false,
-        Run = call => RunAsync(call, call.Command.Options.Any(static flag => flag.Name == "--key-space"), workload),
-    };
+        string name,
+        string summary,
+        Func<IEnumerable<Option>> flags,
+        Func<Invocation, KeySpace, CallOptions, LoadPlan, IWorkload> workload
+    ) =>
+        new(name, summary)
+        {
+            Flags = () => [.. BenchFlags.Run(), .. flags()],
+            HasTimeout = false,
+            Run = call => RunAsync(call, call.Command.Options.Any(static flag => flag.Name == "--key-space"), workload),
+        };
 
-    private static async Task RunAsync(Invocation call, bool hasKeys, Func<Invocation, KeySpace, CallOptions, LoadPlan, IWorkload> workload)
+    private static async Task RunAsync(
+        Invocation call,
+        bool hasKeys,
+        Func<Invocation, KeySpace, CallOptions, LoadPlan, IWorkload> workload
+    )
     {
         BenchFlags.RefuseArguments(call);
         var output = BenchOutput.Of(call);
@@ -58,16 +114,17 @@ internal static class BenchCommands
         output.Show(await output.WhileAsync(run.Tally, run.RunAsync(call.Stopping)));
     }
 
-    internal static LoadPlan PlanOf(Invocation call, IReadOnlyList<GrpcChannel> channels) => new()
-    {
-        Channels = channels,
-        Clients = (int)BenchFlags.Within(call, "clients", 1, 1_000_000),
-        Duration = BenchFlags.Time(call, "duration"),
-        WarmUp = BenchFlags.Time(call, "warm-up"),
-        Total = BenchFlags.Within(call, "total", 0, long.MaxValue) is > 0 and var total ? total : null,
-        RatePerSecond = BenchFlags.Rate(call),
-        Seed = (ulong)call.Line.GetValue<long>("--seed"),
-    };
+    internal static LoadPlan PlanOf(Invocation call, IReadOnlyList<GrpcChannel> channels) =>
+        new()
+        {
+            Channels = channels,
+            Clients = (int)BenchFlags.Within(call, "clients", 1, 1_000_000),
+            Duration = BenchFlags.Time(call, "duration"),
+            WarmUp = BenchFlags.Time(call, "warm-up"),
+            Total = BenchFlags.Within(call, "total", 0, long.MaxValue) is > 0 and var total ? total : null,
+            RatePerSecond = BenchFlags.Rate(call),
+            Seed = (ulong)call.Line.GetValue<long>("--seed"),
+        };
 
     private static IWorkload List(Invocation call, KeySpace keys, CallOptions options, LoadPlan plan)
     {
@@ -83,13 +140,23 @@ internal static class BenchCommands
         };
         return call.Line.GetValue<bool>("--stream")
             ? new RangeStreamWorkload(request, options)
-            : new ListWorkload(request.CountOnly ? "count" : request.Limit > 0 ? "page" : "list", request, options);
+            : new ListWorkload(
+                request.CountOnly ? "count"
+                    : request.Limit > 0 ? "page"
+                    : "list",
+                request,
+                options
+            );
     }
 
-    private static bool IsSerializable(Invocation call) => call.Line.GetRequiredValue<string>("--consistency") switch
-    {
-        "l" => false,
-        "s" => true,
-        var other => throw new CtlException(ExitCode.BadArguments, $"unknown consistency flag {GoText.Quote(other)}"),
-    };
+    private static bool IsSerializable(Invocation call) =>
+        call.Line.GetRequiredValue<string>("--consistency") switch
+        {
+            "l" => false,
+            "s" => true,
+            var other => throw new CtlException(
+                ExitCode.BadArguments,
+                $"unknown consistency flag {GoText.Quote(other)}"
+            ),
+        };
 }

@@ -15,14 +15,19 @@ internal sealed class BenchConnections : IDisposable
     {
         for (var number = 0; number < count; number++)
         {
-            _channels.Add(new GrpcChannel(client.Endpoints[number % client.Endpoints.Count], options with
-            {
-                Tls = client.Tls,
-                ConnectTimeout = client.ConnectTimeout,
-                ReceiveBytesMax = client.ReceiveBytesMax,
-                KeepAliveTime = client.KeepAliveTime,
-                KeepAliveTimeout = client.KeepAliveTimeout,
-            }));
+            _channels.Add(
+                new GrpcChannel(
+                    client.Endpoints[number % client.Endpoints.Count],
+                    options with
+                    {
+                        Tls = client.Tls,
+                        ConnectTimeout = client.ConnectTimeout,
+                        ReceiveBytesMax = client.ReceiveBytesMax,
+                        KeepAliveTime = client.KeepAliveTime,
+                        KeepAliveTimeout = client.KeepAliveTimeout,
+                    }
+                )
+            );
         }
     }
 
@@ -37,9 +42,14 @@ internal sealed class BenchConnections : IDisposable
         var connections = new BenchConnections(call.ClientOptions, count, options ?? new GrpcChannelOptions());
         if (call.ClientOptions is { User: { } user, Password: { } password })
         {
-            var answer = await connections.Channels[0].UnaryAsync(
-                "/etcdserverpb.Auth/Authenticate", new AuthenticateRequest { Name = user, Password = password }, AuthenticateResponse.Parser,
-                cancellationToken: call.Stopping);
+            var answer = await connections
+                .Channels[0]
+                .UnaryAsync(
+                    "/etcdserverpb.Auth/Authenticate",
+                    new AuthenticateRequest { Name = user, Password = password },
+                    AuthenticateResponse.Parser,
+                    cancellationToken: call.Stopping
+                );
             var headers = new Metadata();
             headers.Add("token", answer.Token);
             connections.Options = connections.Options with { Headers = headers };

@@ -15,21 +15,41 @@ internal static class BenchKubernetesCommand
 
     private static readonly TimeSpan PeriodMax = TimeSpan.FromHours(1);
 
-    public static Command Definition { get; } = new CtlCommand("kubernetes", "Checks whether the cluster carries the load of a Kubernetes with --nodes nodes")
-    {
-        Flags = () =>
-        [
-            Flag.Integer("--nodes", "0", "number of Kubernetes nodes (required); 5000 nodes store 2.2 GB and write 4 MB a second"),
-            Flag.Duration("--period", "5m", "time between compactions; a shorter time also makes lists and counts more frequent"),
-            Flag.Duration("--duration", "0s", "how long to measure; more than two periods (0s: two and a half periods)"),
-            Flag.Duration("--warm-up", "5s", "how long to run the load before measuring"),
-            Flag.Text("--key-prefix", "/kvctl-bench-kubernetes/", "prefix of all keys; it must have no keys, and the keys are deleted afterwards"),
-            Flag.Boolean("--allow-other-keys", "run although the cluster has other keys; the compactions delete their old versions"),
-            Flag.Integer("--seed", "1", "seed of the random numbers; the same seed makes the same schedule"),
-        ],
-        HasTimeout = false,
-        Run = RunAsync,
-    };
+    public static Command Definition { get; } =
+        new CtlCommand("kubernetes", "Checks whether the cluster carries the load of a Kubernetes with --nodes nodes")
+        {
+            Flags = () =>
+                [
+                    Flag.Integer(
+                        "--nodes",
+                        "0",
+                        "number of Kubernetes nodes (required); 5000 nodes store 2.2 GB and write 4 MB a second"
+                    ),
+                    Flag.Duration(
+                        "--period",
+                        "5m",
+                        "time between compactions; a shorter time also makes lists and counts more frequent"
+                    ),
+                    Flag.Duration(
+                        "--duration",
+                        "0s",
+                        "how long to measure; more than two periods (0s: two and a half periods)"
+                    ),
+                    Flag.Duration("--warm-up", "5s", "how long to run the load before measuring"),
+                    Flag.Text(
+                        "--key-prefix",
+                        "/kvctl-bench-kubernetes/",
+                        "prefix of all keys; it must have no keys, and the keys are deleted afterwards"
+                    ),
+                    Flag.Boolean(
+                        "--allow-other-keys",
+                        "run although the cluster has other keys; the compactions delete their old versions"
+                    ),
+                    Flag.Integer("--seed", "1", "seed of the random numbers; the same seed makes the same schedule"),
+                ],
+            HasTimeout = false,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
@@ -39,7 +59,14 @@ internal static class BenchKubernetesCommand
         var count = Math.Max(KubernetesModel.ApiServers, call.ClientOptions.Endpoints.Count);
         using var calling = await BenchConnections.OpenAsync(call, count);
         using var listing = await BenchConnections.OpenAsync(call, count);
-        var run = new KubernetesRun(plan with { Channels = calling.Channels, ListChannels = listing.Channels, Options = calling.Options });
+        var run = new KubernetesRun(
+            plan with
+            {
+                Channels = calling.Channels,
+                ListChannels = listing.Channels,
+                Options = calling.Options,
+            }
+        );
         await RefuseSeveralClustersAsync(call, run);
         await RefuseKeysAsync(call, run);
         KubernetesResult result;
@@ -51,14 +78,18 @@ internal static class BenchKubernetesCommand
         catch (GrpcException full) when (full.Status.Message == EtcdErrors.NoSpace.Text)
         {
             throw new CtlException(
-                ExitCode.Error, $"{full.Status.Message}; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the {Amounts.Bytes(plan.Model.StoredBytes)} of this size");
+                ExitCode.Error,
+                $"{full.Status.Message}; run `kvctl alarm disarm`, and raise --quota-backend-bytes to twice the {Amounts.Bytes(plan.Model.StoredBytes)} of this size"
+            );
         }
         finally
         {
             isClean = await TryCleanUpAsync(call, run);
         }
 
-        call.Output.Write(isJson ? JsonSerializer.Serialize(result, BenchJson.Default.KubernetesResult) + "\n" : TextOf(result));
+        call.Output.Write(
+            isJson ? JsonSerializer.Serialize(result, BenchJson.Default.KubernetesResult) + "\n" : TextOf(result)
+        );
         if (!result.Passed || !isClean)
             throw new CtlException(ExitCode.Error, "");
     }
@@ -67,20 +98,32 @@ internal static class BenchKubernetesCommand
     private static KubernetesPlan PlanOf(Invocation call)
     {
         if (!call.Line.IsGiven("--nodes"))
-            throw new CtlException(ExitCode.BadArguments, "--nodes is missing; give the number of Kubernetes nodes, such as --nodes 500");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "--nodes is missing; give the number of Kubernetes nodes, such as --nodes 500"
+            );
         var nodes = (int)BenchFlags.Within(call, "nodes", 1, KubernetesModel.NodesMax);
         var period = call.Line.GetValue<TimeSpan>("--period");
         if (period < PeriodMin || period > PeriodMax)
             throw new CtlException(ExitCode.BadArguments, "--period must be from 500ms to 1h");
-        var duration = BenchFlags.Time(call, "duration") is { Ticks: > 0 } given ? given : period * KubernetesPlan.UsualPeriods;
+        var duration = BenchFlags.Time(call, "duration") is { Ticks: > 0 } given
+            ? given
+            : period * KubernetesPlan.UsualPeriods;
         if (duration <= 2 * period)
         {
             throw new CtlException(
-                ExitCode.BadArguments, Invariant($"--duration must be more than two periods ({2 * period.TotalSeconds}s), to include a full compaction; raise it or lower --period"));
+                ExitCode.BadArguments,
+                Invariant(
+                    $"--duration must be more than two periods ({2 * period.TotalSeconds}s), to include a full compaction; raise it or lower --period"
+                )
+            );
         }
 
         if (PrefixOf(call).Length == 0)
-            throw new CtlException(ExitCode.BadArguments, "--key-prefix must not be empty, because all keys with it are deleted");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "--key-prefix must not be empty, because all keys with it are deleted"
+            );
         return new KubernetesPlan
         {
             Model = KubernetesModel.Of(nodes),
@@ -98,7 +141,12 @@ internal static class BenchKubernetesCommand
     private static async Task RefuseSeveralClustersAsync(Invocation call, KubernetesRun run)
     {
         if (await run.ClusterIdsAsync(call.Stopping) is [var one, var other, ..])
-            throw new CtlException(ExitCode.InvalidInput, Invariant($"the endpoints belong to different clusters, {one:x} and {other:x}; give the members of one cluster"));
+            throw new CtlException(
+                ExitCode.InvalidInput,
+                Invariant(
+                    $"the endpoints belong to different clusters, {one:x} and {other:x}; give the members of one cluster"
+                )
+            );
     }
 
     private static async Task RefuseKeysAsync(Invocation call, KubernetesRun run)
@@ -106,11 +154,16 @@ internal static class BenchKubernetesCommand
         if (await run.PrefixHasKeysAsync(call.Stopping))
         {
             throw new CtlException(
-                ExitCode.InvalidInput, $"prefix {GoText.Quote(PrefixOf(call))} has keys, which the run would delete; choose another --key-prefix, or {DeleteAdvice(call)}");
+                ExitCode.InvalidInput,
+                $"prefix {GoText.Quote(PrefixOf(call))} has keys, which the run would delete; choose another --key-prefix, or {DeleteAdvice(call)}"
+            );
         }
 
         if (!AllowsOtherKeys(call) && await run.ClusterHasKeysAsync(call.Stopping))
-            throw new CtlException(ExitCode.InvalidInput, "the cluster has other keys, and the run would compact their history; use an empty cluster, or add --allow-other-keys");
+            throw new CtlException(
+                ExitCode.InvalidInput,
+                "the cluster has other keys, and the run would compact their history; use an empty cluster, or add --allow-other-keys"
+            );
     }
 
     /// <summary>Among other keys there is no last compaction, because it would leave their watchers no history at all.</summary>
@@ -123,7 +176,9 @@ internal static class BenchKubernetesCommand
         }
         catch (GrpcException failed)
         {
-            call.Errors.Write($"Error: cannot delete the keys of the run: {ErrorText.Of(failed)}; {DeleteAdvice(call)}\n");
+            call.Errors.Write(
+                $"Error: cannot delete the keys of the run: {ErrorText.Of(failed)}; {DeleteAdvice(call)}\n"
+            );
             return false;
         }
     }
@@ -149,18 +204,28 @@ internal static class BenchKubernetesCommand
 
     private static string TextOf(KubernetesResult result)
     {
-        var text = new StringBuilder(Invariant($"{result.Nodes:n0} nodes: {result.StoredKeys:n0} keys with {Amounts.Bytes(result.StoredBytes)}, "));
+        var text = new StringBuilder(
+            Invariant(
+                $"{result.Nodes:n0} nodes: {result.StoredKeys:n0} keys with {Amounts.Bytes(result.StoredBytes)}, "
+            )
+        );
         text.Append(Invariant($"measured for {result.Seconds:0.#} s with a period of {result.PeriodSeconds:0.#} s\n"));
-        text.Append($"  {"",-16}{"count",12}{"median",12}{"99 %",12}{"max",12}\n");
+        text.Append($"  {"", -16}{"count", 12}{"median", 12}{"99 %", 12}{"max", 12}\n");
         (string Name, LatencySummary Times)[] rows =
         [
-            ("writes", result.Writes), ("events", result.Events), ("progress", result.Progress), ("reads", result.Reads), ("counts", result.Counts),
-            (result.UsedRangeStream ? "lists (stream)" : "lists (pages)", result.Lists), ("compactions", result.Compactions), ("delay in kvctl", result.OwnDelay),
+            ("writes", result.Writes),
+            ("events", result.Events),
+            ("progress", result.Progress),
+            ("reads", result.Reads),
+            ("counts", result.Counts),
+            (result.UsedRangeStream ? "lists (stream)" : "lists (pages)", result.Lists),
+            ("compactions", result.Compactions),
+            ("delay in kvctl", result.OwnDelay),
         ];
         foreach (var (name, times) in rows)
         {
             string At(double percent) => times.Count == 0 ? "-" : BenchText.Time(times.Micros(percent));
-            text.Append(Invariant($"  {name,-16}{times.Count,12:n0}{At(50),12}{At(99),12}{At(100),12}\n"));
+            text.Append(Invariant($"  {name, -16}{times.Count, 12:n0}{At(50), 12}{At(99), 12}{At(100), 12}\n"));
         }
 
         foreach (var example in result.Faults.Examples)

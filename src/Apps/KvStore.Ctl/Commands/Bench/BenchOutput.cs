@@ -28,33 +28,41 @@ internal sealed class BenchOutput
         return new BenchOutput(call, IsJson(call));
     }
 
-    public static bool IsJson(Invocation call) => call.Line.GetRequiredValue<string>("--write-out") switch
-    {
-        "simple" => false,
-        "json" => true,
-        var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
-    };
+    public static bool IsJson(Invocation call) =>
+        call.Line.GetRequiredValue<string>("--write-out") switch
+        {
+            "simple" => false,
+            "json" => true,
+            var other => throw new CtlException(ExitCode.BadFeature, $"{other} not supported as output format"),
+        };
 
     /// <summary>Waits for a run and shows its progress on a terminal.</summary>
     public async Task<TResult> WhileAsync<TResult>(Tally tally, Task<TResult> run)
     {
         var started = Stopwatch.GetTimestamp();
-        return await _call.Progress
-            .WhileAsync(run, () => $"{tally.Total:n0} done, {tally.Total / Stopwatch.GetElapsedTime(started).TotalSeconds:n0}/s");
+        return await _call.Progress.WhileAsync(run, () =>
+            $"{tally.Total:n0} done, {tally.Total / Stopwatch.GetElapsedTime(started).TotalSeconds:n0}/s"
+        );
     }
 
     public void Show(LoadResult result)
     {
-        _call.Output.Write(_isJson ? JsonSerializer.Serialize(result, BenchJson.Default.LoadResult) + "\n" : BenchText.Of(result));
+        _call.Output.Write(
+            _isJson ? JsonSerializer.Serialize(result, BenchJson.Default.LoadResult) + "\n" : BenchText.Of(result)
+        );
         Page(result);
         Check(result);
     }
 
     public void Show(WatchResult result)
     {
-        _call.Output.Write(_isJson
-            ? JsonSerializer.Serialize(result, BenchJson.Default.WatchResult) + "\n"
-            : BenchText.Of(result.Events) + BenchText.Of(result.Puts) + (result.Missing > 0 ? $"{result.Missing:n0} events had not come at the end\n" : ""));
+        _call.Output.Write(
+            _isJson
+                ? JsonSerializer.Serialize(result, BenchJson.Default.WatchResult) + "\n"
+                : BenchText.Of(result.Events)
+                    + BenchText.Of(result.Puts)
+                    + (result.Missing > 0 ? $"{result.Missing:n0} events had not come at the end\n" : "")
+        );
         Page(result.Events, result.Puts);
         Check(result.Events, result.Puts);
     }
@@ -80,7 +88,10 @@ internal sealed class BenchOutput
     private static void Check(params LoadResult[] results)
     {
         if (results.FirstOrDefault(result => result.Done == 0) is { } empty)
-            throw new CtlException(ExitCode.Error, $"{empty.Workload}: no call succeeded{string.Concat(empty.Failures.Take(1).Select(failure => $" ({failure.Key})"))}");
+            throw new CtlException(
+                ExitCode.Error,
+                $"{empty.Workload}: no call succeeded{string.Concat(empty.Failures.Take(1).Select(failure => $" ({failure.Key})"))}"
+            );
     }
 }
 
@@ -101,7 +112,9 @@ internal static class BenchPage
     {
         var page = new StringBuilder();
         page.Append("<!doctype html>\n<html lang=\"en\"><meta charset=\"utf-8\"><title>kvctl bench</title>\n");
-        page.Append("<style>body{font:14px sans-serif;margin:2em;max-width:800px}td,th{padding:2px 12px;text-align:right}svg{display:block;margin:1em 0}</style>\n");
+        page.Append(
+            "<style>body{font:14px sans-serif;margin:2em;max-width:800px}td,th{padding:2px 12px;text-align:right}svg{display:block;margin:1em 0}</style>\n"
+        );
         foreach (var result in results)
             Append(page, result);
         return page.Append("</html>\n").ToString();
@@ -109,38 +122,82 @@ internal static class BenchPage
 
     private static void Append(StringBuilder page, LoadResult result)
     {
-        page.Append(CultureInfo.InvariantCulture, $"<h1>{WebUtility.HtmlEncode(result.Workload)}</h1>\n<p>{result.Done:n0} in {result.Seconds:f1} s: <b>{result.PerSecond:n0}/s</b></p>\n");
+        page.Append(
+            CultureInfo.InvariantCulture,
+            $"<h1>{WebUtility.HtmlEncode(result.Workload)}</h1>\n<p>{result.Done:n0} in {result.Seconds:f1} s: <b>{result.PerSecond:n0}/s</b></p>\n"
+        );
         foreach (var (reason, count) in result.Failures)
             page.Append(CultureInfo.InvariantCulture, $"<p>{count:n0} failed: {WebUtility.HtmlEncode(reason)}</p>\n");
         page.Append("<h2>Per second</h2>\n");
-        AppendChart(page, [.. result.Timeline.Select((done, second) => (second.ToString(CultureInfo.InvariantCulture), (double)done))], value => value.ToString("n0", CultureInfo.InvariantCulture));
+        AppendChart(
+            page,
+            [
+                .. result.Timeline.Select(
+                    (done, second) => (second.ToString(CultureInfo.InvariantCulture), (double)done)
+                ),
+            ],
+            value => value.ToString("n0", CultureInfo.InvariantCulture)
+        );
         if (result.Latency.Count == 0)
             return;
         page.Append("<h2>Latency</h2>\n");
-        AppendChart(page, [.. result.Latency.Percentiles.Select(each => (each.Percent.ToString(CultureInfo.InvariantCulture), each.Micros))], BenchText.Time);
+        AppendChart(
+            page,
+            [
+                .. result.Latency.Percentiles.Select(each =>
+                    (each.Percent.ToString(CultureInfo.InvariantCulture), each.Micros)
+                ),
+            ],
+            BenchText.Time
+        );
         page.Append("<table><tr><th>percent</th><th>latency</th></tr>\n");
         foreach (var (percent, micros) in result.Latency.Percentiles)
-            page.Append(CultureInfo.InvariantCulture, $"<tr><td>{percent}</td><td>{BenchText.Time(micros)}</td></tr>\n");
+            page.Append(
+                CultureInfo.InvariantCulture,
+                $"<tr><td>{percent}</td><td>{BenchText.Time(micros)}</td></tr>\n"
+            );
         page.Append("</table>\n");
     }
 
     /// <summary>A line chart. The points are evenly spaced, and the vertical axis starts at 0.</summary>
-    private static void AppendChart(StringBuilder page, List<(string Name, double Value)> points, Func<double, string> label)
+    private static void AppendChart(
+        StringBuilder page,
+        List<(string Name, double Value)> points,
+        Func<double, string> label
+    )
     {
         if (points.Count == 0)
             return;
         var top = Math.Max(points.Max(point => point.Value), 1e-9);
-        double X(int index) => Margin + ((Width - (2.0 * Margin)) * (points.Count == 1 ? 0.5 : index / (points.Count - 1.0)));
+        double X(int index) =>
+            Margin + ((Width - (2.0 * Margin)) * (points.Count == 1 ? 0.5 : index / (points.Count - 1.0)));
         double Y(double value) => Height - 30 - ((Height - 50) * value / top);
         page.Append(CultureInfo.InvariantCulture, $"<svg width=\"{Width}\" height=\"{Height}\" font-size=\"11\">\n");
-        page.Append(CultureInfo.InvariantCulture, $"<line x1=\"{Margin}\" y1=\"{Y(0):f1}\" x2=\"{Width - Margin}\" y2=\"{Y(0):f1}\" stroke=\"#888\"/>\n");
-        page.Append(CultureInfo.InvariantCulture, $"<text x=\"{Margin - 4}\" y=\"{Y(top):f1}\" text-anchor=\"end\">{label(top)}</text>\n");
-        var line = string.Join(' ', points.Select((point, index) => string.Create(CultureInfo.InvariantCulture, $"{X(index):f1},{Y(point.Value):f1}")));
-        page.Append(CultureInfo.InvariantCulture, $"<polyline fill=\"none\" stroke=\"#0a58ca\" stroke-width=\"2\" points=\"{line}\"/>\n");
+        page.Append(
+            CultureInfo.InvariantCulture,
+            $"<line x1=\"{Margin}\" y1=\"{Y(0):f1}\" x2=\"{Width - Margin}\" y2=\"{Y(0):f1}\" stroke=\"#888\"/>\n"
+        );
+        page.Append(
+            CultureInfo.InvariantCulture,
+            $"<text x=\"{Margin - 4}\" y=\"{Y(top):f1}\" text-anchor=\"end\">{label(top)}</text>\n"
+        );
+        var line = string.Join(
+            ' ',
+            points.Select(
+                (point, index) => string.Create(CultureInfo.InvariantCulture, $"{X(index):f1},{Y(point.Value):f1}")
+            )
+        );
+        page.Append(
+            CultureInfo.InvariantCulture,
+            $"<polyline fill=\"none\" stroke=\"#0a58ca\" stroke-width=\"2\" points=\"{line}\"/>\n"
+        );
         // Labels at most about a dozen points, because more would overlap.
         var step = Math.Max(1, points.Count / 12);
         for (var index = 0; index < points.Count; index += step)
-            page.Append(CultureInfo.InvariantCulture, $"<text x=\"{X(index):f1}\" y=\"{Height - 10}\" text-anchor=\"middle\">{points[index].Name}</text>\n");
+            page.Append(
+                CultureInfo.InvariantCulture,
+                $"<text x=\"{X(index):f1}\" y=\"{Height - 10}\" text-anchor=\"middle\">{points[index].Name}</text>\n"
+            );
         page.Append("</svg>\n");
     }
 }
@@ -153,9 +210,15 @@ internal static class BenchText
     public static string Of(LoadResult result)
     {
         var text = new StringBuilder();
-        text.Append(CultureInfo.InvariantCulture, $"{result.Workload}\n  {result.Done:n0} in {result.Seconds:f1} s: {result.PerSecond:n0}/s");
+        text.Append(
+            CultureInfo.InvariantCulture,
+            $"{result.Workload}\n  {result.Done:n0} in {result.Seconds:f1} s: {result.PerSecond:n0}/s"
+        );
         if (result.BytesReceived > 0)
-            text.Append(CultureInfo.InvariantCulture, $", {result.BytesReceived / result.Seconds / 1e6:n1} MB/s received");
+            text.Append(
+                CultureInfo.InvariantCulture,
+                $", {result.BytesReceived / result.Seconds / 1e6:n1} MB/s received"
+            );
         text.Append('\n');
         foreach (var (reason, count) in result.Failures)
             text.Append(CultureInfo.InvariantCulture, $"  {count:n0} failed: {GoText.Of(reason)}\n");
@@ -167,16 +230,19 @@ internal static class BenchText
     }
 
     /// <summary>Formats microseconds in a suitable unit.</summary>
-    public static string Time(double micros) => micros switch
-    {
-        < 1_000 => micros.ToString("f0", CultureInfo.InvariantCulture) + " us",
-        < 1_000_000 => (micros / 1_000).ToString("f2", CultureInfo.InvariantCulture) + " ms",
-        _ => (micros / 1_000_000).ToString("f2", CultureInfo.InvariantCulture) + " s",
-    };
+    public static string Time(double micros) =>
+        micros switch
+        {
+            < 1_000 => micros.ToString("f0", CultureInfo.InvariantCulture) + " us",
+            < 1_000_000 => (micros / 1_000).ToString("f2", CultureInfo.InvariantCulture) + " ms",
+            _ => (micros / 1_000_000).ToString("f2", CultureInfo.InvariantCulture) + " s",
+        };
 
     private static void AppendLatency(StringBuilder text, LatencySummary latency)
     {
-        text.Append($"  latency: mean {Time(latency.MeanMicros)}, standard deviation {Time(latency.StandardDeviationMicros)}\n");
+        text.Append(
+            $"  latency: mean {Time(latency.MeanMicros)}, standard deviation {Time(latency.StandardDeviationMicros)}\n"
+        );
         var longest = Math.Max(latency.Percentiles[^1].Micros, 1);
         foreach (var (percent, micros) in latency.Percentiles)
         {
@@ -186,7 +252,9 @@ internal static class BenchText
                 100 => "max",
                 _ => percent.ToString(CultureInfo.InvariantCulture) + " %",
             };
-            text.Append($"  {name,8} {Time(micros),10}  {new string('#', (int)Math.Round(BarWidth * micros / longest))}\n");
+            text.Append(
+                $"  {name, 8} {Time(micros), 10}  {new string('#', (int)Math.Round(BarWidth * micros / longest))}\n"
+            );
         }
     }
 }

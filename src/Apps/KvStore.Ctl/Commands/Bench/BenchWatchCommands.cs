@@ -7,26 +7,39 @@ internal static class BenchWatchCommands
 {
     private const string DefaultPrefix = "kvctl-bench-watch/";
 
-    public static Command FanOut { get; } = Definition(
-        "watch", "Measures how many events reach watchers while clients write as fast as they can", watchers: 1000, streams: 100, rate: "0");
+    public static Command FanOut { get; } =
+        Definition(
+            "watch",
+            "Measures how many events reach watchers while clients write as fast as they can",
+            watchers: 1000,
+            streams: 100,
+            rate: "0"
+        );
 
-    public static Command Latency { get; } = Definition(
-        "watch-latency", "Measures how long events take to reach watchers at a fixed rate", watchers: 100, streams: 100, rate: "100");
+    public static Command Latency { get; } =
+        Definition(
+            "watch-latency",
+            "Measures how long events take to reach watchers at a fixed rate",
+            watchers: 100,
+            streams: 100,
+            rate: "100"
+        );
 
-    private static CtlCommand Definition(string name, string summary, int watchers, int streams, string rate) => new(name, summary)
-    {
-        Flags = () =>
-        [
-            .. BenchFlags.Run(rate),
-            .. BenchFlags.Keys(DefaultPrefix),
-            Flag.Integer("--watchers", Text(watchers), "total number of watchers"),
-            Flag.Integer("--streams", Text(streams), "number of streams that the watchers share"),
-            Flag.Integer("--watch-conns", "10", "number of connections that the streams share"),
-            Flag.Integer("--stuck", "0", "number of additional watchers that never read their events"),
-        ],
-        HasTimeout = false,
-        Run = RunAsync,
-    };
+    private static CtlCommand Definition(string name, string summary, int watchers, int streams, string rate) =>
+        new(name, summary)
+        {
+            Flags = () =>
+                [
+                    .. BenchFlags.Run(rate),
+                    .. BenchFlags.Keys(DefaultPrefix),
+                    Flag.Integer("--watchers", Text(watchers), "total number of watchers"),
+                    Flag.Integer("--streams", Text(streams), "number of streams that the watchers share"),
+                    Flag.Integer("--watch-conns", "10", "number of connections that the streams share"),
+                    Flag.Integer("--stuck", "0", "number of additional watchers that never read their events"),
+                ],
+            HasTimeout = false,
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
@@ -34,8 +47,14 @@ internal static class BenchWatchCommands
         var output = BenchOutput.Of(call);
         var keys = BenchFlags.KeySpaceOf(call);
         if (keys.Prefix.Length == 0)
-            throw new CtlException(ExitCode.BadArguments, "--key-prefix must not be empty, because all keys with it are watched");
-        using var watching = await BenchConnections.OpenAsync(call, (int)BenchFlags.Within(call, "watch-conns", 1, 100_000));
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "--key-prefix must not be empty, because all keys with it are watched"
+            );
+        using var watching = await BenchConnections.OpenAsync(
+            call,
+            (int)BenchFlags.Within(call, "watch-conns", 1, 100_000)
+        );
         using var stuck = await BenchConnections.OpenAsync(call, watching.Channels.Count, WatchPlan.StuckOptions);
         using var writing = await BenchConnections.OpenAsync(call, (int)BenchFlags.Within(call, "conns", 1, 100_000));
         var watchers = (int)BenchFlags.Within(call, "watchers", 1, 10_000_000);

@@ -9,22 +9,49 @@ internal static class CheckCommands
 {
     private const double Megabyte = 1024 * 1024;
 
-    public static Command Group { get; } = new("check", "commands for checking properties of the etcd cluster")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("check", "commands for checking properties of the etcd cluster")
         {
-            new CtlCommand("datascale", "Check the memory usage of holding data for different workloads on a given server endpoint.", "[options]")
+            Subcommands =
             {
-                Flags = () => [.. Flags("The datascale check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)", "/etcdctl-check-datascale/", "datascale")],
-                Run = call => DatascaleAsync(call, DatascaleLoad.Named(call.Line.GetRequiredValue<string>("--load")) ?? throw UnknownLoad(call)),
+                new CtlCommand(
+                    "datascale",
+                    "Check the memory usage of holding data for different workloads on a given server endpoint.",
+                    "[options]"
+                )
+                {
+                    Flags = () =>
+                        [
+                            .. Flags(
+                                "The datascale check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+                                "/etcdctl-check-datascale/",
+                                "datascale"
+                            ),
+                        ],
+                    Run = call =>
+                        DatascaleAsync(
+                            call,
+                            DatascaleLoad.Named(call.Line.GetRequiredValue<string>("--load")) ?? throw UnknownLoad(call)
+                        ),
+                },
+                new CtlCommand("perf", "Check the performance of the etcd cluster", "[options]")
+                {
+                    Flags = () =>
+                        [
+                            .. Flags(
+                                "The performance check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)",
+                                "/etcdctl-check-perf/",
+                                "performance"
+                            ),
+                        ],
+                    Run = call =>
+                        PerfAsync(
+                            call,
+                            PerfLoad.Named(call.Line.GetRequiredValue<string>("--load")) ?? throw UnknownLoad(call)
+                        ),
+                },
             },
-            new CtlCommand("perf", "Check the performance of the etcd cluster", "[options]")
-            {
-                Flags = () => [.. Flags("The performance check's workload model. Accepted workloads: s(small), m(medium), l(large), xl(xLarge)", "/etcdctl-check-perf/", "performance")],
-                Run = call => PerfAsync(call, PerfLoad.Named(call.Line.GetRequiredValue<string>("--load")) ?? throw UnknownLoad(call)),
-            },
-        },
-    };
+        };
 
     internal static async Task PerfAsync(Invocation call, PerfLoad load)
     {
@@ -34,12 +61,22 @@ internal static class CheckCommands
         using var cluster = new CheckedCluster(call, load.Clients);
         await cluster.MustBeEmptyAsync(keys, $"'kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}'");
         var puts = new CheckPuts(cluster.Clients, keys);
-        var run = new LoadRun(puts, puts.Plan(call.Environment.Time) with { RatePerSecond = load.PutsPerSecond, Pace = Pace.SharedTurns, Duration = load.Duration });
+        var run = new LoadRun(
+            puts,
+            puts.Plan(call.Environment.Time) with
+            {
+                RatePerSecond = load.PutsPerSecond,
+                Pace = Pace.SharedTurns,
+                Duration = load.Duration,
+            }
+        );
         var expected = (long)(load.PutsPerSecond * load.Duration.TotalSeconds);
         LoadResult found;
         try
         {
-            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressLine.Bar(run.Tally.Total, expected));
+            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () =>
+                ProgressLine.Bar(run.Tally.Total, expected)
+            );
             call.Stopping.ThrowIfCancellationRequested();
         }
         finally
@@ -57,20 +94,29 @@ internal static class CheckCommands
 
     internal static async Task DatascaleAsync(Invocation call, DatascaleLoad load)
     {
-        var keys = new CheckKeys(GoText.ToBytes(call.Line.GetRequiredValue<string>("--prefix")), DatascaleLoad.PairBytes / 2, DatascaleLoad.PairBytes / 2);
+        var keys = new CheckKeys(
+            GoText.ToBytes(call.Line.GetRequiredValue<string>("--prefix")),
+            DatascaleLoad.PairBytes / 2,
+            DatascaleLoad.PairBytes / 2
+        );
         using var cluster = new CheckedCluster(call, load.Clients);
         await cluster.MustBeEmptyAsync(keys, $"kvctl del --prefix {call.Line.GetRequiredValue<string>("--prefix")}");
         var before = await MemoryAsync(call, cluster, "before");
-        call.Output.Write(string.Create(
-            CultureInfo.InvariantCulture,
-            $"Start data scale check for work load [{load.Pairs} key-value pairs, {DatascaleLoad.PairBytes} bytes per key-value, {load.Clients} concurrent clients].\n"));
+        call.Output.Write(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"Start data scale check for work load [{load.Pairs} key-value pairs, {DatascaleLoad.PairBytes} bytes per key-value, {load.Clients} concurrent clients].\n"
+            )
+        );
         var puts = new CheckPuts(cluster.Clients, keys);
         var run = new LoadRun(puts, puts.Plan(call.Environment.Time) with { Total = load.Pairs });
         LoadResult found;
         double after;
         try
         {
-            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () => ProgressLine.Bar(run.Tally.Total, load.Pairs));
+            found = await call.Progress.WhileAsync(run.RunAsync(call.Stopping), () =>
+                ProgressLine.Bar(run.Tally.Total, load.Pairs)
+            );
             call.Stopping.ThrowIfCancellationRequested();
             after = await MemoryAsync(call, cluster, "after");
         }
@@ -87,7 +133,12 @@ internal static class CheckCommands
             throw new CtlException(ExitCode.Error, "");
         }
 
-        call.Output.Write(string.Create(CultureInfo.InvariantCulture, $"PASS: Approximate system memory used : {(after - before) / Megabyte:F2} MB.\n"));
+        call.Output.Write(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"PASS: Approximate system memory used : {(after - before) / Megabyte:F2} MB.\n"
+            )
+        );
     }
 
     private static async Task<double> MemoryAsync(Invocation call, CheckedCluster cluster, string when)
@@ -114,12 +165,13 @@ internal static class CheckCommands
     }
 
     private static IReadOnlyList<Option> Flags(string loads, string prefix, string check) =>
-    [
-        Flag.Boolean("--auto-compact", "Compact storage with last revision after test is finished."),
-        Flag.Boolean("--auto-defrag", "Defragment storage after test is finished."),
-        Flag.Text("--load", "s", loads, values: ["s", "m", "l", "xl"]),
-        Flag.Text("--prefix", prefix, $"The prefix for writing the {check} check's keys."),
-    ];
+        [
+            Flag.Boolean("--auto-compact", "Compact storage with last revision after test is finished."),
+            Flag.Boolean("--auto-defrag", "Defragment storage after test is finished."),
+            Flag.Text("--load", "s", loads, values: ["s", "m", "l", "xl"]),
+            Flag.Text("--prefix", prefix, $"The prefix for writing the {check} check's keys."),
+        ];
 
-    private static CtlException UnknownLoad(Invocation call) => new(ExitCode.BadFeature, $"unknown load option {call.Line.GetRequiredValue<string>("--load")}");
+    private static CtlException UnknownLoad(Invocation call) =>
+        new(ExitCode.BadFeature, $"unknown load option {call.Line.GetRequiredValue<string>("--load")}");
 }

@@ -22,17 +22,23 @@ internal sealed class CheckPuts(IReadOnlyList<KvClient> clients, CheckKeys keys)
     public string ReasonOf(GrpcException failed) => ErrorText.Of(failed);
 
     /// <summary>Waits for every put at the end, so that none is applied after the keys are deleted.</summary>
-    public LoadPlan Plan(TimeProvider time) => new() { Clients = clients.Count, FinishesCalls = true, Time = time };
+    public LoadPlan Plan(TimeProvider time) =>
+        new()
+        {
+            Clients = clients.Count,
+            FinishesCalls = true,
+            Time = time,
+        };
 
     // The caller disposes the client.
     private sealed class Client(KvClient client, CheckKeys keys) : ILoadClient
     {
         public async ValueTask<long> CallAsync(CancellationToken cancellationToken) =>
-            (await client.Kv.PutAsync(new PutRequest { Key = keys.Next(), Value = keys.Value }, cancellationToken)).CalculateSize();
+            (
+                await client.Kv.PutAsync(new PutRequest { Key = keys.Next(), Value = keys.Value }, cancellationToken)
+            ).CalculateSize();
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }
 
@@ -65,14 +71,15 @@ internal sealed record PerfLoad(int PutsPerSecond, int Clients, TimeSpan Duratio
     private static readonly TimeSpan Minute = TimeSpan.FromSeconds(60);
 
     /// <summary>One of etcd's four loads, or null.</summary>
-    public static PerfLoad? Named(string name) => name switch
-    {
-        "s" or "small" => new PerfLoad(150, 50, Minute),
-        "m" or "medium" => new PerfLoad(1000, 200, Minute),
-        "l" or "large" => new PerfLoad(8000, 500, Minute),
-        "xl" or "xLarge" => new PerfLoad(15000, 1000, Minute),
-        _ => null,
-    };
+    public static PerfLoad? Named(string name) =>
+        name switch
+        {
+            "s" or "small" => new PerfLoad(150, 50, Minute),
+            "m" or "medium" => new PerfLoad(1000, 200, Minute),
+            "l" or "large" => new PerfLoad(8000, 500, Minute),
+            "xl" or "xLarge" => new PerfLoad(15000, 1000, Minute),
+            _ => null,
+        };
 }
 
 /// <summary>How much `check datascale` writes.</summary>
@@ -84,14 +91,15 @@ internal sealed record DatascaleLoad(int Pairs, int Clients)
     public const int PairBytes = 1024;
 
     /// <summary>One of etcd's four loads, or null.</summary>
-    public static DatascaleLoad? Named(string name) => name switch
-    {
-        "s" or "small" => new DatascaleLoad(10_000, 50),
-        "m" or "medium" => new DatascaleLoad(100_000, 200),
-        "l" or "large" => new DatascaleLoad(1_000_000, 500),
-        "xl" or "xLarge" => new DatascaleLoad(3_000_000, 1000),
-        _ => null,
-    };
+    public static DatascaleLoad? Named(string name) =>
+        name switch
+        {
+            "s" or "small" => new DatascaleLoad(10_000, 50),
+            "m" or "medium" => new DatascaleLoad(100_000, 200),
+            "l" or "large" => new DatascaleLoad(1_000_000, 500),
+            "xl" or "xLarge" => new DatascaleLoad(3_000_000, 1000),
+            _ => null,
+        };
 }
 
 /// <summary>Checks the result of a run by etcd's criteria, and prints a line for each.</summary>
@@ -110,9 +118,21 @@ internal static class PerfVerdict
         if (!passed)
             lines.AddRange(ErrorsOf(found));
         var rounded = (long)found.PerSecond + 1;
-        Report(found.PerSecond / putsPerSecond > ThroughputShareMin, $"PASS: Throughput is {rounded} writes/s", $"FAIL: Throughput too low: {rounded} writes/s");
-        Report(slowestSeconds <= SlowestSecondsMax, $"PASS: Slowest request took {Shown(slowestSeconds)}s", $"Slowest request took too long: {Shown(slowestSeconds)}s");
-        Report(deviationSeconds <= DeviationSecondsMax, $"PASS: Stddev is {Shown(deviationSeconds)}s", $"Stddev too high: {Shown(deviationSeconds)}s");
+        Report(
+            found.PerSecond / putsPerSecond > ThroughputShareMin,
+            $"PASS: Throughput is {rounded} writes/s",
+            $"FAIL: Throughput too low: {rounded} writes/s"
+        );
+        Report(
+            slowestSeconds <= SlowestSecondsMax,
+            $"PASS: Slowest request took {Shown(slowestSeconds)}s",
+            $"Slowest request took too long: {Shown(slowestSeconds)}s"
+        );
+        Report(
+            deviationSeconds <= DeviationSecondsMax,
+            $"PASS: Stddev is {Shown(deviationSeconds)}s",
+            $"Stddev too high: {Shown(deviationSeconds)}s"
+        );
         lines.Add(passed ? "PASS" : "FAIL");
         return (lines, passed);
 

@@ -27,16 +27,31 @@ internal sealed class CheckedCluster : IDisposable
     public async Task MustBeEmptyAsync(CheckKeys keys, string advice)
     {
         var range = KeyRange.Prefix(keys.Prefix.ToByteArray());
-        var found = await _clients[0].Kv.RangeAsync(new RangeRequest { Key = range.Key, RangeEnd = range.End, Limit = 1 }, _call.Stopping);
+        var found = await _clients[0]
+            .Kv.RangeAsync(
+                new RangeRequest
+                {
+                    Key = range.Key,
+                    RangeEnd = range.End,
+                    Limit = 1,
+                },
+                _call.Stopping
+            );
         if (found.Kvs.Count > 0)
-            throw new CtlException(ExitCode.InvalidInput, $"prefix {GoText.Quote(GoText.OfBytes(keys.Prefix))} has keys. Delete with {advice} first");
+            throw new CtlException(
+                ExitCode.InvalidInput,
+                $"prefix {GoText.Quote(GoText.OfBytes(keys.Prefix))} has keys. Delete with {advice} first"
+            );
     }
 
     /// <summary>Deletes the keys of the check, even after a signal. Returns the revision of the deletion.</summary>
     public async Task<long> DeleteAsync(CheckKeys keys)
     {
         var range = KeyRange.Prefix(keys.Prefix.ToByteArray());
-        var answer = await _cleaner.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End }, CancellationToken.None);
+        var answer = await _cleaner.Kv.DeleteRangeAsync(
+            new DeleteRangeRequest { Key = range.Key, RangeEnd = range.End },
+            CancellationToken.None
+        );
         return answer.Header.Revision;
     }
 
@@ -67,7 +82,13 @@ internal sealed class CheckedCluster : IDisposable
         {
             var page = await member.Maintenance.MetricsAsync(_call.Stopping);
             var line = page.Split('\n').FirstOrDefault(line => line.StartsWith(Metric, StringComparison.Ordinal)) ?? "";
-            return double.TryParse(line.AsSpan(Math.Min(Metric.Length, line.Length)), System.Globalization.CultureInfo.InvariantCulture, out var bytes) ? bytes : 0;
+            return double.TryParse(
+                line.AsSpan(Math.Min(Metric.Length, line.Length)),
+                System.Globalization.CultureInfo.InvariantCulture,
+                out var bytes
+            )
+                ? bytes
+                : 0;
         }
         catch (GrpcException failed)
         {

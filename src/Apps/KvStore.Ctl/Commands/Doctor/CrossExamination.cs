@@ -14,7 +14,10 @@ internal static class CrossExamination
     /// </summary>
     public static async Task ReadInTurnAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
-        var (readers, seen) = (visits.Where(static visit => visit.Reading.HasRead).ToList(), new Dictionary<ulong, long>());
+        var (readers, seen) = (
+            visits.Where(static visit => visit.Reading.HasRead).ToList(),
+            new Dictionary<ulong, long>()
+        );
         for (var round = 0; round < 2 && readers.Count > 1; round++)
         {
             foreach (var visit in readers.ToList())
@@ -30,10 +33,15 @@ internal static class CrossExamination
     /// <summary>Clients log in at one member, and send their token to all.</summary>
     public static async Task PassTokenAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
-        if (visits.Where(static visit => visit.Reading is { HasRead: true, HasUsers: true }).ToList() is [var first, _, ..] serving
-            && await first.LogInAsync(stopping) is { } token)
+        if (
+            visits.Where(static visit => visit.Reading is { HasRead: true, HasUsers: true }).ToList()
+                is [var first, _, ..] serving
+            && await first.LogInAsync(stopping) is { } token
+        )
         {
-            await Task.WhenAll(serving.Skip(1).Select(visit => visit.TryTokenAsync(token, first.Reading.Id!.Value, stopping)));
+            await Task.WhenAll(
+                serving.Skip(1).Select(visit => visit.TryTokenAsync(token, first.Reading.Id!.Value, stopping))
+            );
         }
     }
 
@@ -43,24 +51,52 @@ internal static class CrossExamination
         if (visits.Count < 2)
             return;
         var committed = visits.Max(static visit => visit.Reading.Earlier?.Status?.RaftIndex ?? 0);
-        var isTooLarge = hashing == Hashing.SmallStores && visits.Any(static visit => visit.Reading.UsedBytes > HashBytesMax);
-        var obstacle = hashing == Hashing.Never ? "`kvctl doctor` compares them" : isTooLarge ? "the store is large, so add --hash" : null;
+        var isTooLarge =
+            hashing == Hashing.SmallStores && visits.Any(static visit => visit.Reading.UsedBytes > HashBytesMax);
+        var obstacle =
+            hashing == Hashing.Never ? "`kvctl doctor` compares them"
+            : isTooLarge ? "the store is large, so add --hash"
+            : null;
         foreach (var visit in visits)
             visit.SkipHash(obstacle ?? ObstacleOf(visit.Reading, committed));
         var able = visits.Where(static visit => visit.Reading.WhyNoHash is null).ToList();
-        if (able.Count > 1 && await TryHashAsync(able, able.Min(static visit => visit.Reading.Status!.Header.Revision), hashing, stopping))
+        if (
+            able.Count > 1
+            && await TryHashAsync(
+                able,
+                able.Min(static visit => visit.Reading.Status!.Header.Revision),
+                hashing,
+                stopping
+            )
+        )
             return;
         // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd have kept an older hash.
         if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping))
             return;
-        await CompareCompactionsAsync(able.FindAll(static visit => visit.Reading is { HasRead: true, MayNotRead: false }), hashing, stopping);
-        able.ForEach(visit => visit.SkipHash(visit.Reading.WhyNoHash ?? (able.Count > 1 ? "no common revision; try again" : "no other member gives one")));
+        await CompareCompactionsAsync(
+            able.FindAll(static visit => visit.Reading is { HasRead: true, MayNotRead: false }),
+            hashing,
+            stopping
+        );
+        able.ForEach(visit =>
+            visit.SkipHash(
+                visit.Reading.WhyNoHash
+                    ?? (able.Count > 1 ? "no common revision; try again" : "no other member gives one")
+            )
+        );
     }
 
     /// <summary>After a linearizable read, a server has applied every compaction that another one showed before. Only a hash tells the last one.</summary>
-    private static async Task CompareCompactionsAsync(List<MemberVisit> visits, Hashing hashing, CancellationToken stopping)
+    private static async Task CompareCompactionsAsync(
+        List<MemberVisit> visits,
+        Hashing hashing,
+        CancellationToken stopping
+    )
     {
-        List<long?> Compactions() => visits.ConvertAll(static visit => visit.Reading.Hash is { } hash ? Math.Max(hash.CompactRevision, 0) : (long?)null);
+        List<long?> Compactions() =>
+            visits.ConvertAll(static visit =>
+                visit.Reading.Hash is { } hash ? Math.Max(hash.CompactRevision, 0) : (long?)null
+            );
 
         var before = Compactions();
         if (before.Contains(null) || before.Distinct().Count() < 2)
@@ -82,12 +118,22 @@ internal static class CrossExamination
         : !reading.HasRead && reading.Status.RaftAppliedIndex < committed ? "it is behind"
         : null;
 
-    private static async Task<bool> TryHashAsync(List<MemberVisit> visits, long revision, Hashing hashing, CancellationToken stopping)
+    private static async Task<bool> TryHashAsync(
+        List<MemberVisit> visits,
+        long revision,
+        Hashing hashing,
+        CancellationToken stopping
+    )
     {
         foreach (var visit in visits)
-            await visit.HashAsync(new HashKVRequest { Revision = revision }, isPatient: hashing == Hashing.Always, stopping);
+            await visit.HashAsync(
+                new HashKVRequest { Revision = revision },
+                isPatient: hashing == Hashing.Always,
+                stopping
+            );
         var hashes = visits.Select(static visit => visit.Reading.Hash).OfType<HashKVResponse>().ToList();
-        return hashes.Count > 1 && hashes.DistinctBy(static hash => (hash.HashRevision, Math.Max(hash.CompactRevision, 0))).Count() == 1;
+        return hashes.Count > 1
+            && hashes.DistinctBy(static hash => (hash.HashRevision, Math.Max(hash.CompactRevision, 0))).Count() == 1;
     }
 }
 

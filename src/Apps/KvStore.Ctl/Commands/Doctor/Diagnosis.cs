@@ -16,14 +16,23 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
         for (var i = 0; i < Findings.Count; i++)
         {
             var finding = Findings[i];
-            yield return Printable($"{NameOf(finding.Severity).ToUpperInvariant(),-8}  {finding.Name}: {finding.Text}");
+            yield return Printable(
+                $"{NameOf(finding.Severity).ToUpperInvariant(), -8}  {finding.Name}: {finding.Text}"
+            );
             // Members with the same problem get the advice once.
             if (i + 1 == Findings.Count || Findings[i + 1].Advice != finding.Advice)
-                yield return Printable($"{"",-8}  {finding.Advice} Manual: {finding.Page}");
+                yield return Printable($"{"", -8}  {finding.Advice} Manual: {finding.Page}");
         }
 
-        var count = Findings.Count switch { 0 => "No problems found", 1 => "1 finding", var many => $"{many} findings" };
-        yield return Printable($"{count}: {Summary}." + (Unchecked.Count > 0 ? $" Not checked: {string.Join("; ", Unchecked)}." : ""));
+        var count = Findings.Count switch
+        {
+            0 => "No problems found",
+            1 => "1 finding",
+            var many => $"{many} findings",
+        };
+        yield return Printable(
+            $"{count}: {Summary}." + (Unchecked.Count > 0 ? $" Not checked: {string.Join("; ", Unchecked)}." : "")
+        );
     }
 
     /// <summary>docs/reference/tools.md#doctor describes the fields.</summary>
@@ -58,13 +67,14 @@ internal sealed record Diagnosis(string Summary, IReadOnlyList<Finding> Findings
         json.WriteEndArray();
     }
 
-    private static string NameOf(Severity? severity) => severity switch
-    {
-        Severity.Critical => "critical",
-        Severity.Warning => "warning",
-        Severity.Notice => "notice",
-        _ => "sound",
-    };
+    private static string NameOf(Severity? severity) =>
+        severity switch
+        {
+            Severity.Critical => "critical",
+            Severity.Warning => "warning",
+            Severity.Notice => "notice",
+            _ => "sound",
+        };
 
     private static string Printable(string line) => string.Join('"', line.Split('"').Select(TopText.Escaped));
 }

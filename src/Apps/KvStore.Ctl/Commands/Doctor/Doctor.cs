@@ -14,12 +14,27 @@ internal static class Doctor
     {
         Symptom[] symptoms =
         [
-            .. AgreementChecks.Of(cluster), .. MembershipChecks.Of(cluster), .. PeerUrlChecks.Of(cluster), .. HealthChecks.Of(cluster),
-            .. DiskChecks.Of(cluster), .. SpaceChecks.Of(cluster), .. SpeedChecks.Of(cluster), .. SecurityChecks.Of(cluster),
+            .. AgreementChecks.Of(cluster),
+            .. MembershipChecks.Of(cluster),
+            .. PeerUrlChecks.Of(cluster),
+            .. HealthChecks.Of(cluster),
+            .. DiskChecks.Of(cluster),
+            .. SpaceChecks.Of(cluster),
+            .. SpeedChecks.Of(cluster),
+            .. SecurityChecks.Of(cluster),
         ];
-        var findings = symptoms.Where(symptom => !ignored.Contains(symptom.Ailment))
-            .Select(symptom => StopsOnlyItsMember(symptom.Ailment) && cluster.IsLearner(symptom.Member) ? symptom with { Severity = Severity.Warning } : symptom)
-            .OrderByDescending(static symptom => symptom.Severity).ThenBy(static symptom => Array.IndexOf(Ailment.All, symptom.Ailment))
+        var findings = symptoms
+            .Where(symptom => !ignored.Contains(symptom.Ailment))
+            .Select(symptom =>
+                StopsOnlyItsMember(symptom.Ailment) && cluster.IsLearner(symptom.Member)
+                    ? symptom with
+                    {
+                        Severity = Severity.Warning,
+                    }
+                    : symptom
+            )
+            .OrderByDescending(static symptom => symptom.Severity)
+            .ThenBy(static symptom => Array.IndexOf(Ailment.All, symptom.Ailment))
             .GroupBy(static symptom => symptom with { Member = null }, static symptom => symptom.Member)
             .Select(alike => FindingOf(cluster, alike.Key, [.. alike.OfType<string>().Distinct()]));
         return new Diagnosis(Summary(cluster), [.. findings], [.. Unchecked(cluster)]);
@@ -27,13 +42,30 @@ internal static class Doctor
 
     /// <summary>No write waits for a learner, so these are only warnings there.</summary>
     private static bool StopsOnlyItsMember(Ailment ailment) =>
-        ailment == Ailment.NoLeader || ailment == Ailment.MemberStalled || ailment == Ailment.MemberSick || ailment == Ailment.KeyMemoryLow
-        || ailment == Ailment.MemberCannotCatchUp || ailment == Ailment.DiskLow;
+        ailment == Ailment.NoLeader
+        || ailment == Ailment.MemberStalled
+        || ailment == Ailment.MemberSick
+        || ailment == Ailment.KeyMemoryLow
+        || ailment == Ailment.MemberCannotCatchUp
+        || ailment == Ailment.DiskLow;
 
     private static Finding FindingOf(ExaminedCluster cluster, Symptom symptom, string[] members)
     {
-        var names = string.Join(", ", members.Select(name => cluster.IsReadReplica(name) ? name + " (read replica)" : cluster.IsLearner(name) ? name + " (learner)" : name));
-        return new(symptom.Severity, symptom.Ailment.Name, (members.Length > 0 ? names + ": " : "") + symptom.Text, symptom.Advice, symptom.Ailment.Page)
+        var names = string.Join(
+            ", ",
+            members.Select(name =>
+                cluster.IsReadReplica(name) ? name + " (read replica)"
+                : cluster.IsLearner(name) ? name + " (learner)"
+                : name
+            )
+        );
+        return new(
+            symptom.Severity,
+            symptom.Ailment.Name,
+            (members.Length > 0 ? names + ": " : "") + symptom.Text,
+            symptom.Advice,
+            symptom.Ailment.Page
+        )
         {
             Members = members,
         };
@@ -41,17 +73,33 @@ internal static class Doctor
 
     private static string Summary(ExaminedCluster cluster)
     {
-        var leader = cluster.Readings.Select(static reading => reading.Status).Where(static status => status is { Leader: not 0 }).MaxBy(static status => status!.RaftTerm);
-        var fullest = cluster.Readings.Where(static reading => reading.SizeBytes is not null).MaxBy(static reading => reading.SizeBytes / reading.QuotaBytes ?? 0);
+        var leader = cluster
+            .Readings.Select(static reading => reading.Status)
+            .Where(static status => status is { Leader: not 0 })
+            .MaxBy(static status => status!.RaftTerm);
+        var fullest = cluster
+            .Readings.Where(static reading => reading.SizeBytes is not null)
+            .MaxBy(static reading => reading.SizeBytes / reading.QuotaBytes ?? 0);
         static string Counted(int count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
         var (all, learners) = (cluster.Members.Count, cluster.Members.Count(static member => member.Member.IsLearner));
         var replicas = cluster.Members.Count(static member => member.Member.IsReadReplica);
-        var kinds = new (int Count, string Noun)[] { (all - learners, "voter"), (learners - replicas, "learner"), (replicas, "read replica") }
-            .Where(static kind => kind.Count > 0).Select(static kind => Counted(kind.Count, kind.Noun));
+        var kinds = new (int Count, string Noun)[]
+        {
+            (all - learners, "voter"),
+            (learners - replicas, "learner"),
+            (replicas, "read replica"),
+        }
+            .Where(static kind => kind.Count > 0)
+            .Select(static kind => Counted(kind.Count, kind.Noun));
         string?[] parts =
         [
-            all == 0 ? "members unknown" : Counted(all, "member") + (learners > 0 ? $" ({string.Join(" and ", kinds)})" : ""),
-            string.Join(" and ", cluster.Readings.Select(static reading => reading.Release).OfType<string>().Distinct()),
+            all == 0
+                ? "members unknown"
+                : Counted(all, "member") + (learners > 0 ? $" ({string.Join(" and ", kinds)})" : ""),
+            string.Join(
+                " and ",
+                cluster.Readings.Select(static reading => reading.Release).OfType<string>().Distinct()
+            ),
             leader is null ? null : $"leader {cluster.NameOf(leader.Leader)}",
             fullest is null ? null : SpaceChecks.Use(fullest),
         ];
@@ -61,10 +109,11 @@ internal static class Doctor
     /// <summary>Members that do not answer at all are left out, because they are findings.</summary>
     private static IEnumerable<string> Unchecked(ExaminedCluster cluster)
     {
-        var ofMembers = from reading in cluster.Readings
-                        from subject in Unchecked(reading)
-                        group cluster.NameOf(reading) by subject into alike
-                        select $"{alike.Key.What} of {string.Join(", ", alike)} ({alike.Key.Why})";
+        var ofMembers =
+            from reading in cluster.Readings
+            from subject in Unchecked(reading)
+            group cluster.NameOf(reading) by subject into alike
+            select $"{alike.Key.What} of {string.Join(", ", alike)} ({alike.Key.Why})";
         var isAuthUnknown = cluster.Readings.Any() && cluster.Readings.All(static reading => reading.HasUsers is null);
         return isAuthUnknown ? ofMembers.Append("authentication (no member said whether it is on)") : ofMembers;
     }
@@ -74,7 +123,10 @@ internal static class Doctor
         if (reading.Status is null)
             yield return ("the status", reading.Error);
         if (reading.Metrics is null)
-            yield return ("disks, links, memory and compaction", $"no metrics: {MemberReading.Words(reading.MetricsFailure)}");
+            yield return (
+                "disks, links, memory and compaction",
+                $"no metrics: {MemberReading.Words(reading.MetricsFailure)}"
+            );
         else if (reading.Metrics.Value(HealthChecks.KeysRatio) is null)
             yield return ("the memory limit and free disk space", "not in the metrics");
         else if (reading.Metrics.Value(DiskChecks.FreeBytes) is null)
@@ -84,7 +136,9 @@ internal static class Doctor
         if (reading.WhyNoHash is { } why)
             yield return ("the hash of the keys", why);
         if (reading.Name.IsTls && reading.Metrics?.All(SecurityChecks.Expirations).Any() != true)
-            yield return reading.Tls is null ? ("certificates", "the handshake failed") : ("peer and CA certificates", "not in the metrics");
+            yield return reading.Tls is null
+                ? ("certificates", "the handshake failed")
+                : ("peer and CA certificates", "not in the metrics");
     }
 }
 

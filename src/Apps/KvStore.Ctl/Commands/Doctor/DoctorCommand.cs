@@ -6,23 +6,42 @@ namespace KvStore.Ctl;
 /// <summary>`doctor`: prints what is wrong with a cluster, or soon will be (docs/operate/monitor.md).</summary>
 internal static class DoctorCommand
 {
-    public static CtlCommand Definition { get; } = new("doctor", "Finds what is wrong with a cluster or soon will be, and says what to do")
-    {
-        Flags = () =>
-        [
-            Flag.Boolean("--hash", "compare the hashes of the keys also if the store is large; etcd delays writes meanwhile"),
-            Flag.TextList("--ignore", "", "names of findings to leave out, such as NoTls,NoAuthentication"),
-            Flag.Duration("--interval", GoNumbers.Duration(Doctor.IntervalDefault), "time over which the growth of the data is measured"),
-        ],
-        Run = RunAsync,
-    };
+    public static CtlCommand Definition { get; } =
+        new("doctor", "Finds what is wrong with a cluster or soon will be, and says what to do")
+        {
+            Flags = () =>
+                [
+                    Flag.Boolean(
+                        "--hash",
+                        "compare the hashes of the keys also if the store is large; etcd delays writes meanwhile"
+                    ),
+                    Flag.TextList("--ignore", "", "names of findings to leave out, such as NoTls,NoAuthentication"),
+                    Flag.Duration(
+                        "--interval",
+                        GoNumbers.Duration(Doctor.IntervalDefault),
+                        "time over which the growth of the data is measured"
+                    ),
+                ],
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
-        var (interval, format) = (call.Line.GetValue<TimeSpan>("--interval"), call.Line.GetRequiredValue<string>("--write-out"));
-        var ignored = call.Line.GetRequiredValue<string[]>("--ignore").Select(GoText.Trim).Where(static name => name.Length > 0).Select(AilmentOf).ToList();
+        var (interval, format) = (
+            call.Line.GetValue<TimeSpan>("--interval"),
+            call.Line.GetRequiredValue<string>("--write-out")
+        );
+        var ignored = call
+            .Line.GetRequiredValue<string[]>("--ignore")
+            .Select(GoText.Trim)
+            .Where(static name => name.Length > 0)
+            .Select(AilmentOf)
+            .ToList();
         if (call.Arguments.Count != 0)
-            throw new CtlException(ExitCode.BadArguments, "doctor accepts no arguments; give the cluster's address with --endpoints");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "doctor accepts no arguments; give the cluster's address with --endpoints"
+            );
         if (format is not ("simple" or "table" or "json"))
             throw new CtlException(ExitCode.BadFeature, "doctor supports only --write-out simple, table and json");
         if (interval.TotalSeconds is < 0.1 or > 3600)
@@ -30,7 +49,11 @@ internal static class DoctorCommand
 
         var hashing = call.Line.GetValue<bool>("--hash") ? Hashing.Always : Hashing.SmallStores;
         var diagnosis = Doctor.Judge(await Examination.RunAsync(call, interval, hashing, call.Stopping), ignored);
-        call.Output.Write(format == "json" ? JsonOf(diagnosis) + "\n" : GoText.Of(string.Concat(diagnosis.Lines().Select(static line => line + "\n"))));
+        call.Output.Write(
+            format == "json"
+                ? JsonOf(diagnosis) + "\n"
+                : GoText.Of(string.Concat(diagnosis.Lines().Select(static line => line + "\n")))
+        );
         if (diagnosis.Worst > Severity.Notice)
             throw new CtlException(diagnosis.Worst == Severity.Critical ? ExitCode.BadConnection : ExitCode.Error, "");
     }
@@ -38,7 +61,9 @@ internal static class DoctorCommand
     private static Ailment AilmentOf(string name) =>
         Ailment.All.FirstOrDefault(ailment => ailment.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
         ?? throw new CtlException(
-            ExitCode.BadArguments, $"--ignore: unknown finding {GoText.Quote(name)}; use {string.Join(", ", Ailment.All.Select(static ailment => ailment.Name))}");
+            ExitCode.BadArguments,
+            $"--ignore: unknown finding {GoText.Quote(name)}; use {string.Join(", ", Ailment.All.Select(static ailment => ailment.Name))}"
+        );
 
     private static string JsonOf(Diagnosis diagnosis)
     {

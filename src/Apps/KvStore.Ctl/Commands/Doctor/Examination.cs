@@ -17,7 +17,12 @@ internal sealed class Examination(Invocation call) : IDisposable
     private readonly List<MemberVisit> _visits = [];
 
     /// <exception cref="ArgumentException">A given endpoint is invalid.</exception>
-    public static async Task<ExaminedCluster> RunAsync(Invocation call, TimeSpan interval, Hashing hashing, CancellationToken stopping)
+    public static async Task<ExaminedCluster> RunAsync(
+        Invocation call,
+        TimeSpan interval,
+        Hashing hashing,
+        CancellationToken stopping
+    )
     {
         using var examination = new Examination(call);
         return await examination.ReadAsync(interval, hashing, stopping);
@@ -32,14 +37,28 @@ internal sealed class Examination(Invocation call) : IDisposable
         var incomplete = members.Where(member => !IsComplete(BestVisit(member, clusterId: null)?.Reading, member));
         await VisitAsync([.. incomplete.SelectMany(UrlsOf)], stopping);
 
-        var clusterId = given.Find(visit => ReferenceEquals(visit.Reading.Members, members))?.Reading.Status?.Header.ClusterId;
-        var chosen = members.OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => (Member: member, Visit: BestVisit(member, clusterId))).ToList();
-        var strays = given.FindAll(visit => !chosen.Exists(pair => pair.Visit == visit || IsOf(visit.Reading, pair.Member, clusterId)
-            || (visit.Reading.Id is null && IsAdvertised(visit, pair.Member))));
+        var clusterId = given
+            .Find(visit => ReferenceEquals(visit.Reading.Members, members))
+            ?.Reading.Status?.Header.ClusterId;
+        var chosen = members
+            .OrderBy(static member => member.Name, StringComparer.Ordinal)
+            .Select(member => (Member: member, Visit: BestVisit(member, clusterId)))
+            .ToList();
+        var strays = given.FindAll(visit =>
+            !chosen.Exists(pair =>
+                pair.Visit == visit
+                || IsOf(visit.Reading, pair.Member, clusterId)
+                || (visit.Reading.Id is null && IsAdvertised(visit, pair.Member))
+            )
+        );
         var watched = chosen.Select(static pair => pair.Visit).OfType<MemberVisit>().Union(given).ToList();
         await Task.WhenAll(watched.Select(visit => visit.WatchAsync(interval, stopping)));
 
-        for (var began = call.Environment.Time.GetTimestamp(); AgreementChecks.Of(Facts()).Any() && call.Environment.Time.GetElapsedTime(began) < SettlingMax;)
+        for (
+            var began = call.Environment.Time.GetTimestamp();
+            AgreementChecks.Of(Facts()).Any() && call.Environment.Time.GetElapsedTime(began) < SettlingMax;
+
+        )
         {
             await Task.WhenAll(Compared().Select(visit => visit.AskAsync(stopping)));
             await Task.WhenAll(Compared().Select(visit => visit.WatchAsync(SettlingMax / 4, stopping)));
@@ -51,18 +70,24 @@ internal sealed class Examination(Invocation call) : IDisposable
         stopping.ThrowIfCancellationRequested();
         return Facts() with { OwnCertificates = [.. OwnCertificates(call.ClientOptions.Tls)] };
 
-        List<MemberVisit> Compared() => watched.FindAll(visit => visit.Reading.Status is { } status && status.Header.ClusterId == clusterId);
+        List<MemberVisit> Compared() =>
+            watched.FindAll(visit => visit.Reading.Status is { } status && status.Header.ClusterId == clusterId);
 
-        ExaminedCluster Facts() => new(
-            call.Environment.Time.GetUtcNow(),
-            [.. chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading)
+        ExaminedCluster Facts() =>
+            new(
+                call.Environment.Time.GetUtcNow(),
+                [
+                    .. chosen.Select(pair => new ExaminedMember(pair.Member, pair.Visit?.Reading)
+                    {
+                        IsForeign = IsForeign(pair.Visit?.Reading, clusterId),
+                        IsGiven = given.Contains(pair.Visit!),
+                    }),
+                ],
+                [.. strays.Select(static visit => visit.Reading)]
+            )
             {
-                IsForeign = IsForeign(pair.Visit?.Reading, clusterId), IsGiven = given.Contains(pair.Visit!),
-            })],
-            [.. strays.Select(static visit => visit.Reading)])
-        {
-            Compared = [.. Compared().Select(static visit => visit.Reading)],
-        };
+                Compared = [.. Compared().Select(static visit => visit.Reading)],
+            };
     }
 
     /// <summary>Asks the addresses that were not asked yet.</summary>
@@ -78,27 +103,39 @@ internal sealed class Examination(Invocation call) : IDisposable
 
     /// <summary>The newest list of the cluster that most of the endpoints belong to.</summary>
     private static IReadOnlyList<Member> MembersOf(IEnumerable<MemberReading> given) =>
-        given.Where(static reading => reading.Members is not null).GroupBy(static reading => reading.Status?.Header.ClusterId)
-            .MaxBy(static cluster => cluster.Count())?.MaxBy(static reading => reading.Status?.RaftAppliedIndex ?? 0)?.Members ?? [];
+        given
+            .Where(static reading => reading.Members is not null)
+            .GroupBy(static reading => reading.Status?.Header.ClusterId)
+            .MaxBy(static cluster => cluster.Count())
+            ?.MaxBy(static reading => reading.Status?.RaftAppliedIndex ?? 0)
+            ?.Members
+        ?? [];
 
     /// <summary>Prefers the member's own answer, and of those the fullest. Otherwise what one of its advertised addresses has given.</summary>
     private MemberVisit? BestVisit(Member member, ulong? clusterId) =>
-        _visits.Where(visit => IsOf(visit.Reading, member, clusterId)).MaxBy(static visit => (visit.Reading.Status is not null, visit.Reading.Metrics is not null))
+        _visits
+            .Where(visit => IsOf(visit.Reading, member, clusterId))
+            .MaxBy(static visit => (visit.Reading.Status is not null, visit.Reading.Metrics is not null))
         ?? _visits.Find(visit => IsAdvertised(visit, member));
 
     private bool IsAdvertised(MemberVisit visit, Member member) => UrlsOf(member).Any(url => IsAt(visit, url));
 
-    private IEnumerable<string> UrlsOf(Member member) => AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints).Where(IsValid);
+    private IEnumerable<string> UrlsOf(Member member) =>
+        AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints).Where(IsValid);
 
-    private static bool IsOf(MemberReading reading, Member member, ulong? clusterId) => reading.Id == member.ID && !IsForeign(reading, clusterId);
+    private static bool IsOf(MemberReading reading, Member member, ulong? clusterId) =>
+        reading.Id == member.ID && !IsForeign(reading, clusterId);
 
     private static bool IsForeign(MemberReading? reading, ulong? clusterId) =>
         clusterId is not null && reading?.Status is { } status && status.Header.ClusterId != clusterId;
 
-    private static bool IsComplete(MemberReading? reading, Member member) => reading is { Status: not null, Metrics: not null } && reading.Id == member.ID;
+    private static bool IsComplete(MemberReading? reading, Member member) =>
+        reading is { Status: not null, Metrics: not null } && reading.Id == member.ID;
 
     private static bool IsAt(MemberVisit visit, string endpoint) =>
-        EndpointName.Parse(endpoint) is var name && name.Address == visit.Reading.Name.Address && name.SocketPath == visit.Reading.Name.SocketPath;
+        EndpointName.Parse(endpoint) is var name
+        && name.Address == visit.Reading.Name.Address
+        && name.SocketPath == visit.Reading.Name.SocketPath;
 
     private static bool IsValid(string url)
     {
@@ -128,7 +165,8 @@ internal sealed class Examination(Invocation call) : IDisposable
         {
             return [.. PemCertificates.Parse(File.ReadAllText(file)).Select(SeenHandshake.EndOf)];
         }
-        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException or CryptographicException)
+        catch (Exception unreadable)
+            when (unreadable is IOException or UnauthorizedAccessException or CryptographicException)
         {
             // The connections have needed the same file, and report it.
             return [];

@@ -88,7 +88,12 @@ internal sealed record MemberReading(EndpointName Name)
     public double? UsedBytes => Status is { DbSizeInUse: > 0 } ? Status.DbSizeInUse : SizeBytes;
 
     /// <summary>Null if there is no quota, or if it is not known. etcd has it in the status only since 3.6.</summary>
-    public double? QuotaBytes => (Status is { DbSizeQuota: not 0 } ? Status.DbSizeQuota : Metrics?.Value("etcd_server_quota_backend_bytes")) is > 0 and var bytes ? bytes : null;
+    public double? QuotaBytes =>
+        (Status is { DbSizeQuota: not 0 } ? Status.DbSizeQuota : Metrics?.Value("etcd_server_quota_backend_bytes"))
+            is > 0
+                and var bytes
+            ? bytes
+            : null;
 
     /// <summary>Null without metrics, because the status of KvStore names a version of etcd.</summary>
     public string? Release => Metrics?.Release;
@@ -97,25 +102,35 @@ internal sealed record MemberReading(EndpointName Name)
     public string Error => Words(StatusFailure);
 
     /// <summary>A frozen process gives no answer of any kind, while a wrong address or certificate gives an error.</summary>
-    public bool IsSilent => StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.TimedOut } or OperationCanceledException
-        or GrpcException { Code: StatusCode.DeadlineExceeded };
+    public bool IsSilent =>
+        StatusFailure?.GetBaseException()
+            is SocketException { SocketErrorCode: SocketError.TimedOut }
+                or OperationCanceledException
+                or GrpcException { Code: StatusCode.DeadlineExceeded };
 
     /// <summary>Only this shows that nothing runs at the address. A name or a route may be missing only from here.</summary>
-    public bool IsRefused => StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+    public bool IsRefused =>
+        StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 
-    public double? UptimeSeconds(DateTimeOffset now) => Metrics?.StartTime is { } start ? Math.Max(1, now.ToUnixTimeSeconds() - start) : null;
+    public double? UptimeSeconds(DateTimeOffset now) =>
+        Metrics?.StartTime is { } start ? Math.Max(1, now.ToUnixTimeSeconds() - start) : null;
 
     /// <summary>The error of a member without a vote that has stopped serving.</summary>
     public static string? WithdrawalIn(StatusResponse? status) =>
-        status?.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal));
+        status?.Errors.FirstOrDefault(static error =>
+            error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)
+        );
 
     public static string Words(Exception? failure)
     {
-        var text = ConnectionFailure.Of(failure)?.Reason ?? failure switch
-        {
-            null or OperationCanceledException or GrpcException { Code: StatusCode.DeadlineExceeded or StatusCode.Canceled } => "timed out",
-            _ => failure.Message,
-        };
+        var text = ConnectionFailure.Of(failure)?.Reason
+            ?? failure switch
+            {
+                null
+                or OperationCanceledException
+                or GrpcException { Code: StatusCode.DeadlineExceeded or StatusCode.Canceled } => "timed out",
+                _ => failure.Message,
+            };
         return string.Concat(text.EnumerateRunes().Take(ErrorLengthMax));
     }
 }

@@ -34,7 +34,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var members = TryAsync(_client.Cluster.ListAsync(new MemberListRequest(), limit.Token));
         var read = TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token));
         var auth = TryAsync(_client.Auth.StatusAsync(new AuthStatusRequest(), limit.Token));
-        var handshake = Reading.Name.IsTls ? HandshakeAsync(status, limit.Token) : Task.FromResult<SeenHandshake?>(null);
+        var handshake = Reading.Name.IsTls
+            ? HandshakeAsync(status, limit.Token)
+            : Task.FromResult<SeenHandshake?>(null);
         var (page, metricsFailure) = await metrics;
         // The client would dial a stopped member again until its time is over.
         var isStopped = Refusal(metricsFailure) is not null && !status.IsCompleted;
@@ -54,7 +56,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var isOfAnother = page is not null && answer.Value is not null && page.MemberId != answer.Value.Header.MemberId;
         var users = await auth;
         var isProxy = list.Value?.Members.Any(static member => member.ID == 0) == true;
-        var alarms = IsAboutUsers(answer.Failure) ? (await TryAsync(_client.Maintenance.AlarmsAsync(limit.Token))).Value : null;
+        var alarms = IsAboutUsers(answer.Failure)
+            ? (await TryAsync(_client.Maintenance.AlarmsAsync(limit.Token))).Value
+            : null;
         Reading = new MemberReading(Reading.Name)
         {
             Status = answer.Value,
@@ -82,13 +86,18 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         using var limit = Limited(interval, stopping);
         var (earlier, started) = (Reading, time.GetTimestamp());
         var growths = new List<double>();
-        for (var before = first; growths.Count < 2;)
+        for (var before = first; growths.Count < 2; )
         {
             await Task.Delay(interval / 2, time, stopping);
-            if ((await TryAsync(StatusAsync(limit.Token))).Value is not { } status || status.Header.MemberId != first.Header.MemberId)
+            if (
+                (await TryAsync(StatusAsync(limit.Token))).Value is not { } status
+                || status.Header.MemberId != first.Header.MemberId
+            )
                 return;
             growths.Add((status.DbSizeInUse - before.DbSizeInUse) / time.GetElapsedTime(started).TotalSeconds);
-            var isAtRest = (before.RaftAppliedIndex, before.Header.Revision) == (status.RaftIndex, status.Header.Revision) && status.RaftAppliedIndex == status.RaftIndex;
+            var isAtRest =
+                (before.RaftAppliedIndex, before.Header.Revision) == (status.RaftIndex, status.Header.Revision)
+                && status.RaftAppliedIndex == status.RaftIndex;
             (before, started) = (status, time.GetTimestamp());
             Reading = Reading with { Status = status, Earlier = earlier, IsAtRest = isAtRest };
         }
@@ -96,7 +105,10 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var page = earlier.Metrics is null ? null : (await TryAsync(MetricsAsync(limit.Token))).Value;
         Reading = Reading with
         {
-            Metrics = page is not null && page.MemberId == earlier.Id && page.StartTime == earlier.Metrics!.StartTime ? page : earlier.Metrics,
+            Metrics =
+                page is not null && page.MemberId == earlier.Id && page.StartTime == earlier.Metrics!.StartTime
+                    ? page
+                    : earlier.Metrics,
             Watched = interval,
             Growth = growths.Min() > 0 ? growths.Average() : 0,
         };
@@ -107,7 +119,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
         var (answer, failure) = await TryAsync(_client.Kv.RangeAsync(AnyRead, limit.Token));
-        var higher = seen.Where(earlier => earlier.Value > answer?.Header?.Revision).Select(static earlier => earlier.Key);
+        var higher = seen.Where(earlier => earlier.Value > answer?.Header?.Revision)
+            .Select(static earlier => earlier.Key);
         Reading = Reading with { LowerThan = [.. Reading.LowerThan.Union(higher)], MayNotRead = IsAboutUsers(failure) };
         return answer?.Header?.Revision;
     }
@@ -120,27 +133,54 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         using var limit = Limited(TimeSpan.Zero, stopping);
         using var channel = new GrpcChannel(endpoint, new GrpcChannelOptions { Tls = options.Tls });
         var request = new AuthenticateRequest { Name = user, Password = password };
-        var answer = channel.UnaryAsync("/etcdserverpb.Auth/Authenticate", request, AuthenticateResponse.Parser, cancellationToken: limit.Token);
+        var answer = channel.UnaryAsync(
+            "/etcdserverpb.Auth/Authenticate",
+            request,
+            AuthenticateResponse.Parser,
+            cancellationToken: limit.Token
+        );
         return (await TryAsync(answer)).Value?.Token;
     }
 
     public async Task TryTokenAsync(string token, ulong issuer, CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);
-        using var client = new KvClient(options with { Endpoints = [endpoint], FailsFast = true, User = null, Password = null, Token = token });
+        using var client = new KvClient(
+            options with
+            {
+                Endpoints = [endpoint],
+                FailsFast = true,
+                User = null,
+                Password = null,
+                Token = token,
+            }
+        );
         var (_, failure) = await TryAsync(client.Kv.RangeAsync(AnyRead, limit.Token));
-        Reading = Reading with { RefusesTokenOf = (failure as GrpcException)?.Status.Message == EtcdErrors.InvalidAuthToken.Text ? issuer : null };
+        Reading = Reading with
+        {
+            RefusesTokenOf =
+                (failure as GrpcException)?.Status.Message == EtcdErrors.InvalidAuthToken.Text ? issuer : null,
+        };
     }
 
     public async Task HashAsync(HashKVRequest request, bool isPatient, CancellationToken stopping)
     {
-        using var patient = isPatient ? new KvClient(options with { Endpoints = [endpoint], FailsFast = true, CallTimeout = HashTimeMax }) : null;
+        using var patient = isPatient
+            ? new KvClient(options with { Endpoints = [endpoint], FailsFast = true, CallTimeout = HashTimeMax })
+            : null;
         using var limit = Limited(isPatient ? HashTimeMax : TimeSpan.Zero, stopping);
         var (hash, failure) = await TryAsync((patient ?? _client).Maintenance.HashKvAsync(request, limit.Token));
         // Before 3.6, etcd does not say which revision it has hashed.
         if (hash is { HashRevision: 0 })
             hash.HashRevision = request.Revision > 0 ? request.Revision : hash.Header?.Revision ?? 0;
-        Reading = Reading with { Hash = hash, WhyNoHash = hash is not null ? null : IsAboutUsers(failure) ? "it needs the role root" : MemberReading.Words(failure) };
+        Reading = Reading with
+        {
+            Hash = hash,
+            WhyNoHash =
+                hash is not null ? null
+                : IsAboutUsers(failure) ? "it needs the role root"
+                : MemberReading.Words(failure),
+        };
     }
 
     public void NoteOddCompaction(long? revision) => Reading = Reading with { OddCompaction = revision };
@@ -157,7 +197,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
     }
 
     private async Task<StatusResponse> StatusAsync(CancellationToken cancellation) =>
-        await _client.Maintenance.StatusAsync(cancellation) is { Header: not null } status ? status : throw new IOException("the status has no header");
+        await _client.Maintenance.StatusAsync(cancellation) is { Header: not null } status
+            ? status
+            : throw new IOException("the status has no header");
 
     private async Task<MetricsPage> MetricsAsync(CancellationToken cancellation) =>
         new MetricsPage(await _client.Maintenance.MetricsAsync(cancellation)) is { MemberId: not null } page
@@ -165,17 +207,22 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             : throw new IOException("/metrics is not that of a member");
 
     /// <summary>Only after an answer, which shows that the client has verified this server.</summary>
-    private async Task<SeenHandshake?> HandshakeAsync(Task<(StatusResponse? Value, Exception? Failure)> status, CancellationToken cancellation) =>
-        (await status).Value is null ? null : await SeenHandshake.RunAsync(Reading.Name, options.Tls, cancellation);
+    private async Task<SeenHandshake?> HandshakeAsync(
+        Task<(StatusResponse? Value, Exception? Failure)> status,
+        CancellationToken cancellation
+    ) => (await status).Value is null ? null : await SeenHandshake.RunAsync(Reading.Name, options.Tls, cancellation);
 
     /// <summary>The system's words if nothing listens at the address, or if its name is unknown.</summary>
-    private static string? Refusal(Exception? failure) => failure?.GetBaseException() is SocketException
-    {
-        SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound,
-    } refused ? refused.Message.ToLowerInvariant() : null;
+    private static string? Refusal(Exception? failure) =>
+        failure?.GetBaseException()
+            is SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound } refused
+            ? refused.Message.ToLowerInvariant()
+            : null;
 
     private static bool IsAboutUsers(Exception? failure) =>
-        failure is GrpcException { Code: StatusCode.PermissionDenied } or GrpcException { Status.Message: "etcdserver: user name is empty" };
+        failure
+            is GrpcException { Code: StatusCode.PermissionDenied }
+                or GrpcException { Status.Message: "etcdserver: user name is empty" };
 
     private static async Task<(T? Value, Exception? Failure)> TryAsync<T>(Task<T> call)
         where T : class

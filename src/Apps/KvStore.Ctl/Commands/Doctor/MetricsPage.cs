@@ -6,29 +6,36 @@ namespace KvStore.Ctl;
 /// <summary>The samples of a /metrics page in Prometheus' text format. Lines that are not samples with a finite value are skipped.</summary>
 internal sealed partial class MetricsPage(string text)
 {
-    private readonly ILookup<string, MetricSample> _samples = text.Split('\n').Select(Parse).OfType<MetricSample>().ToLookup(static sample => sample.Name);
+    private readonly ILookup<string, MetricSample> _samples = text.Split('\n')
+        .Select(Parse)
+        .OfType<MetricSample>()
+        .ToLookup(static sample => sample.Name);
 
     /// <summary>The member that wrote the page. Null if it is not a member's page.</summary>
     public ulong? MemberId => All("etcd_server_id").Select(static sample => sample.Id("server_id")).FirstOrDefault();
 
     public double? StartTime => Value("process_start_time_seconds");
 
-    public string Release => All("kvstore_build_info").FirstOrDefault() switch
-    {
-        { } build => $"KvStore {build.Label("release")}",
-        _ when Value("go_goroutines") is null => "an early release of KvStore",
-        _ => $"etcd {All("etcd_server_version").FirstOrDefault()?.Label("server_version")}",
-    };
+    public string Release =>
+        All("kvstore_build_info").FirstOrDefault() switch
+        {
+            { } build => $"KvStore {build.Label("release")}",
+            _ when Value("go_goroutines") is null => "an early release of KvStore",
+            _ => $"etcd {All("etcd_server_version").FirstOrDefault()?.Label("server_version")}",
+        };
 
     public IEnumerable<MetricSample> All(string name) => _samples[name];
 
     public double? Value(string name) => _samples[name].FirstOrDefault()?.Value;
 
     /// <summary>A histogram, or the one of its series whose label `To` names a peer.</summary>
-    public Timings Timings(string name, ulong? peer = null) => new([.. _samples[name + "_bucket"]
-        .Where(bucket => bucket.Id("To") == peer)
-        .Select(static bucket => (Seconds: Number(bucket.Label("le")) ?? double.PositiveInfinity, bucket.Value))
-        .OrderBy(static bucket => bucket.Seconds)]);
+    public Timings Timings(string name, ulong? peer = null) =>
+        new([
+            .. _samples[name + "_bucket"]
+                .Where(bucket => bucket.Id("To") == peer)
+                .Select(static bucket => (Seconds: Number(bucket.Label("le")) ?? double.PositiveInfinity, bucket.Value))
+                .OrderBy(static bucket => bucket.Seconds),
+        ]);
 
     private static MetricSample? Parse(string line)
     {
@@ -36,11 +43,15 @@ internal sealed partial class MetricsPage(string text)
         if (open <= 0 || line[0] == '#')
             return null;
         var end = Math.Max(open, close + 1);
-        return Number(line[end..].Trim().Split(' ')[0]) is { } value ? new MetricSample(line[..open], line[open..end], value) : null;
+        return Number(line[end..].Trim().Split(' ')[0]) is { } value
+            ? new MetricSample(line[..open], line[open..end], value)
+            : null;
     }
 
     private static double? Number(string? text) =>
-        double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value) && double.IsFinite(value) ? value : null;
+        double.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value) && double.IsFinite(value)
+            ? value
+            : null;
 
     [GeneratedRegex("""[{,](\w+)="((?>[^"\\]|\\.)*)" """, RegexOptions.IgnorePatternWhitespace)]
     private static partial Regex LabelPattern();
@@ -50,12 +61,19 @@ internal sealed partial class MetricsPage(string text)
 
     internal sealed record MetricSample(string Name, string Labels, double Value)
     {
-        public string? Label(string name) => LabelPattern().Matches(Labels).FirstOrDefault(label => label.Groups[1].Value == name) is { } found
-            ? EscapePattern().Replace(found.Groups[2].Value, static escape => escape.Value == @"\n" ? "\n" : escape.Groups[1].Value)
-            : null;
+        public string? Label(string name) =>
+            LabelPattern().Matches(Labels).FirstOrDefault(label => label.Groups[1].Value == name) is { } found
+                ? EscapePattern()
+                    .Replace(found.Groups[2].Value, static escape =>
+                        escape.Value == @"\n" ? "\n" : escape.Groups[1].Value
+                    )
+                : null;
 
         /// <summary>A label that holds a member's ID.</summary>
-        public ulong? Id(string name) => ulong.TryParse(Label(name), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
+        public ulong? Id(string name) =>
+            ulong.TryParse(Label(name), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
+                ? id
+                : null;
     }
 }
 
@@ -65,7 +83,9 @@ internal sealed record Timings((double Seconds, double Count)[] Buckets)
     public double Count => Buckets.Length > 0 ? Buckets[^1].Count : 0;
 
     /// <summary>The samples that certainly took longer. Those in the bucket that contains the limit do not count.</summary>
-    public double Above(double seconds) => Count - Buckets.FirstOrDefault(bucket => bucket.Seconds >= seconds, (Seconds: seconds, Count)).Count;
+    public double Above(double seconds) =>
+        Count - Buckets.FirstOrDefault(bucket => bucket.Seconds >= seconds, (Seconds: seconds, Count)).Count;
 
-    public Timings Since(Timings earlier) => new([.. Buckets.Zip(earlier.Buckets, static (now, then) => (now.Seconds, now.Count - then.Count))]);
+    public Timings Since(Timings earlier) =>
+        new([.. Buckets.Zip(earlier.Buckets, static (now, then) => (now.Seconds, now.Count - then.Count))]);
 }

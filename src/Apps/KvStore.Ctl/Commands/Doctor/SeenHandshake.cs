@@ -18,29 +18,51 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
     /// Null if no certificate arrived. Nothing is sent on the connection, so the certificate is not verified. The handshake is finished, with the
     /// client's certificate, because members log those that fail.
     /// </summary>
-    public static async Task<SeenHandshake?> RunAsync(EndpointName name, TlsClientOptions? tls, CancellationToken cancellation)
+    public static async Task<SeenHandshake?> RunAsync(
+        EndpointName name,
+        TlsClientOptions? tls,
+        CancellationToken cancellation
+    )
     {
         var (expires, isAsked) = ((DateTimeOffset?)null, false);
         try
         {
-            var files = new TlsMaterialSource(new TlsFiles(tls?.CertificateFile, tls?.KeyFile, CaFile: null, CrlFile: null));
+            var files = new TlsMaterialSource(
+                new TlsFiles(tls?.CertificateFile, tls?.KeyFile, CaFile: null, CrlFile: null)
+            );
             var own = (await files.CurrentAsync(cancellation)).Certificate;
-            using var socket = name.SocketPath is null ? new Socket(SocketType.Stream, ProtocolType.Tcp) : new(AddressFamily.Unix, SocketType.Stream, default);
+            using var socket = name.SocketPath is null
+                ? new Socket(SocketType.Stream, ProtocolType.Tcp)
+                : new(AddressFamily.Unix, SocketType.Stream, default);
             await socket.ConnectAsync(AddressOf(name), cancellation);
             using var stream = new SslStream(new NetworkStream(socket));
-            await stream.AuthenticateAsClientAsync(new SslClientAuthenticationOptions
-            {
-                TargetHost = tls?.ServerName ?? name.Address.Host,
-                ApplicationProtocols = [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
-                AllowTlsResume = false,
-                CertificateChainPolicy = HandshakePolicy.Create(),
-                RemoteCertificateValidationCallback = (_, shown, _, _) => (expires = shown is X509Certificate2 leaf ? EndOf(leaf) : null) is not null,
-                // .NET calls this before the handshake, and again with the server's certificate if the server asks for ours.
-                LocalCertificateSelectionCallback = (_, _, _, server, issuers) => (isAsked |= server is not null || issuers.Length > 0) ? own! : null!,
-            }, cancellation);
+            await stream.AuthenticateAsClientAsync(
+                new SslClientAuthenticationOptions
+                {
+                    TargetHost = tls?.ServerName ?? name.Address.Host,
+                    ApplicationProtocols = [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
+                    AllowTlsResume = false,
+                    CertificateChainPolicy = HandshakePolicy.Create(),
+                    RemoteCertificateValidationCallback = (_, shown, _, _) =>
+                        (expires = shown is X509Certificate2 leaf ? EndOf(leaf) : null) is not null,
+                    // .NET calls this before the handshake, and again with the server's certificate if the server asks for ours.
+                    LocalCertificateSelectionCallback = (_, _, _, server, issuers) =>
+                        (isAsked |= server is not null || issuers.Length > 0) ? own! : null!,
+                },
+                cancellation
+            );
         }
-        catch (Exception failed) when (failed is SocketException or IOException or AuthenticationException or CryptographicException
-            or InvalidDataException or UnauthorizedAccessException or ArgumentException or OperationCanceledException)
+        catch (Exception failed)
+            when (failed
+                    is SocketException
+                        or IOException
+                        or AuthenticationException
+                        or CryptographicException
+                        or InvalidDataException
+                        or UnauthorizedAccessException
+                        or ArgumentException
+                        or OperationCanceledException
+            )
         {
             // What was seen before the failure still counts.
         }
@@ -50,10 +72,13 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
 
     public static DateTimeOffset EndOf(X509Certificate2 certificate) => new(certificate.NotAfter.ToUniversalTime());
 
-    private static EndPoint AddressOf(EndpointName name) => name switch
-    {
-        { SocketPath: { } path } => new UnixDomainSocketEndPoint(path),
-        { Host: "0.0.0.0" or "[::]" } => new DnsEndPoint("localhost", name.Port),
-        _ => IPAddress.TryParse(name.Host, out var address) ? new IPEndPoint(address, name.Port) : new DnsEndPoint(name.Host, name.Port),
-    };
+    private static EndPoint AddressOf(EndpointName name) =>
+        name switch
+        {
+            { SocketPath: { } path } => new UnixDomainSocketEndPoint(path),
+            { Host: "0.0.0.0" or "[::]" } => new DnsEndPoint("localhost", name.Port),
+            _ => IPAddress.TryParse(name.Host, out var address)
+                ? new IPEndPoint(address, name.Port)
+                : new DnsEndPoint(name.Host, name.Port),
+        };
 }

@@ -5,17 +5,44 @@ internal static class CertCommands
 {
     private const int WithinDaysMax = 100_000;
 
-    private static readonly Option<long> Within = Flag.Unsigned("--within", "0", "Renew only certificates that end within this many days (all if none given)");
+    private static readonly Option<long> Within = Flag.Unsigned(
+        "--within",
+        "0",
+        "Renew only certificates that end within this many days (all if none given)"
+    );
 
-    public static Command Group { get; } = new("cert", "Makes and renews the certificates in a cluster's folder (KvStore only)")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("cert", "Makes and renews the certificates in a cluster's folder (KvStore only)")
         {
-            Outcome.Local("client", "Makes a certificate for a client; its name is also its user's name", "<name>", Client, ClusterFolder.Flag, FolderAuthority.Days),
-            Outcome.Local("new-ca", "Changes the CA in three steps; install the members' files after each", "trust|switch|finish", NewAuthority, ClusterFolder.Flag, FolderAuthority.Days),
-            Outcome.Local("renew", "Gives members and clients new keys and certificates, with the same names", "[<name>...]", Renew, ClusterFolder.Flag, FolderAuthority.Days, Within),
-        },
-    };
+            Subcommands =
+            {
+                Outcome.Local(
+                    "client",
+                    "Makes a certificate for a client; its name is also its user's name",
+                    "<name>",
+                    Client,
+                    ClusterFolder.Flag,
+                    FolderAuthority.Days
+                ),
+                Outcome.Local(
+                    "new-ca",
+                    "Changes the CA in three steps; install the members' files after each",
+                    "trust|switch|finish",
+                    NewAuthority,
+                    ClusterFolder.Flag,
+                    FolderAuthority.Days
+                ),
+                Outcome.Local(
+                    "renew",
+                    "Gives members and clients new keys and certificates, with the same names",
+                    "[<name>...]",
+                    Renew,
+                    ClusterFolder.Flag,
+                    FolderAuthority.Days,
+                    Within
+                ),
+            },
+        };
 
     private static Outcome Client(Invocation call)
     {
@@ -30,7 +57,9 @@ internal static class CertCommands
     private static Outcome Renew(Invocation call)
     {
         var names = call.Arguments.ConvertAll(static word => FolderAuthority.CheckName(GoText.ToUnicode(word)));
-        TimeSpan? within = call.Line.IsGiven(Within.Name) ? TimeSpan.FromDays(Math.Min(call.Line.GetValue(Within), WithinDaysMax)) : null;
+        TimeSpan? within = call.Line.IsGiven(Within.Name)
+            ? TimeSpan.FromDays(Math.Min(call.Line.GetValue(Within), WithinDaysMax))
+            : null;
         return Change(call, "no certificate is due", authority =>
         {
             foreach (var name in names.Count > 0 ? names : authority.OwnHolders)
@@ -38,13 +67,16 @@ internal static class CertCommands
         });
     }
 
-    private static Outcome NewAuthority(Invocation call) => call.Arguments switch
-    {
-        ["trust"] => Change(call, "ca.crt already has the new CA", static authority => authority.TrustNext()),
-        ["switch"] => Change(call, "the certificates are already those of the new CA", static authority => authority.SwitchToNext()),
-        ["finish"] => Change(call, "no change of the CA is under way", static authority => authority.DropOld()),
-        _ => throw new CtlException(ExitCode.BadArguments, "cert new-ca needs its step: trust, switch or finish"),
-    };
+    private static Outcome NewAuthority(Invocation call) =>
+        call.Arguments switch
+        {
+            ["trust"] => Change(call, "ca.crt already has the new CA", static authority => authority.TrustNext()),
+            ["switch"] => Change(call, "the certificates are already those of the new CA", static authority =>
+                authority.SwitchToNext()
+            ),
+            ["finish"] => Change(call, "no change of the CA is under way", static authority => authority.DropOld()),
+            _ => throw new CtlException(ExitCode.BadArguments, "cert new-ca needs its step: trust, switch or finish"),
+        };
 
     private static Outcome Change(Invocation call, string unchanged, Action<FolderAuthority> change)
     {

@@ -7,28 +7,57 @@ internal static class ClusterCommands
 {
     private static readonly TimeSpan ConnectMax = TimeSpan.FromSeconds(1);
 
-    private static readonly Option<bool> Correct = Flag.Boolean("--correct", "Replace the folder's members with these, if no member has started yet");
-    private static readonly Option<bool> Offline = Flag.Boolean("--offline", "Change only the folder, and call no cluster: before a restore onto other machines");
-    private static readonly Option<string> Replace = Flag.Text("--replace", "", "The name of a member that is removed when the new one has caught up; with --offline, at once");
+    private static readonly Option<bool> Correct = Flag.Boolean(
+        "--correct",
+        "Replace the folder's members with these, if no member has started yet"
+    );
+    private static readonly Option<bool> Offline = Flag.Boolean(
+        "--offline",
+        "Change only the folder, and call no cluster: before a restore onto other machines"
+    );
+    private static readonly Option<string> Replace = Flag.Text(
+        "--replace",
+        "",
+        "The name of a member that is removed when the new one has caught up; with --offline, at once"
+    );
 
-    public static Command Group { get; } = new("cluster", "Makes the files for a secure cluster, and for further members (KvStore only)")
-    {
-        Subcommands =
+    public static Command Group { get; } =
+        new("cluster", "Makes the files for a secure cluster, and for further members (KvStore only)")
         {
-            new CtlCommand("add", "Adds a member to the cluster, and makes the file for its machine", MemberAddress.Syntax)
+            Subcommands =
             {
-                Flags = static () => Outcome.Sorted(ClusterFolder.Flag, FolderAuthority.Days, Offline, MemberCommands.ReadReplica, Replace),
-                Run = static call => Outcome.ReportAsync(call, () => AddAsync(call)),
+                new CtlCommand(
+                    "add",
+                    "Adds a member to the cluster, and makes the file for its machine",
+                    MemberAddress.Syntax
+                )
+                {
+                    Flags = static () =>
+                        Outcome.Sorted(
+                            ClusterFolder.Flag,
+                            FolderAuthority.Days,
+                            Offline,
+                            MemberCommands.ReadReplica,
+                            Replace
+                        ),
+                    Run = static call => Outcome.ReportAsync(call, () => AddAsync(call)),
+                },
+                Outcome.Local(
+                    "create",
+                    "Makes a CA, certificates for clients, and one file for each member",
+                    MemberAddress.Syntax + "...",
+                    Create,
+                    Correct,
+                    ClusterFolder.Flag,
+                    FolderAuthority.Days
+                ),
+                new CtlCommand("remove", "Removes a member from the cluster, and its files from the folder", "<name>")
+                {
+                    Flags = static () => Outcome.Sorted(ClusterFolder.Flag, Offline),
+                    Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
+                },
             },
-            Outcome.Local("create", "Makes a CA, certificates for clients, and one file for each member", MemberAddress.Syntax + "...", Create,
-                Correct, ClusterFolder.Flag, FolderAuthority.Days),
-            new CtlCommand("remove", "Removes a member from the cluster, and its files from the folder", "<name>")
-            {
-                Flags = static () => Outcome.Sorted(ClusterFolder.Flag, Offline),
-                Run = static call => Outcome.ReportAsync(call, () => RemoveAsync(call)),
-            },
-        },
-    };
+        };
 
     private static Outcome Create(Invocation call)
     {
@@ -43,18 +72,22 @@ internal static class ClusterCommands
             {
                 throw Outcome.Refusal(
                     $"{folder.Shown} is the folder of a cluster with other members: {record.InitialCluster}. "
-                    + (record.HasRun ? "Change" : "If none has started yet, add --correct. Otherwise change")
-                    + " them with \"kvctl cluster add\" and \"remove\"; for a new cluster, choose another --dir");
+                        + (record.HasRun ? "Change" : "If none has started yet, add --correct. Otherwise change")
+                        + " them with \"kvctl cluster add\" and \"remove\"; for a new cluster, choose another --dir"
+                );
             }
 
             if (record.Members.Find(IsListening) is { } running)
             {
                 throw Outcome.Refusal(
                     $"{running.Name} has started already. If a majority runs, take the wrong member out with \"kvctl cluster remove\", and add the right one with \"add\". "
-                    + "Otherwise stop the members, move their data away, and run this again");
+                        + "Otherwise stop the members, move their data away, and run this again"
+                );
             }
 
-            record.Members.FindAll(known => !members.Exists(member => Is(known, member))).ForEach(known => DropFiles(folder, known.Name));
+            record
+                .Members.FindAll(known => !members.Exists(member => Is(known, member)))
+                .ForEach(known => DropFiles(folder, known.Name));
             record = null;
         }
 
@@ -73,31 +106,42 @@ internal static class ClusterCommands
         members.ForEach(authority.EnsureMember);
         ClusterRecord.Refresh(folder, authority, record);
         if (members.Count % 2 == 0)
-            call.Errors.Write(FormattableString.Invariant($"warning: {members.Count} members survive no more failures than {members.Count - 1}\n"));
+            call.Errors.Write(
+                FormattableString.Invariant(
+                    $"warning: {members.Count} members survive no more failures than {members.Count - 1}\n"
+                )
+            );
         WarnOfSettings(call, folder);
         var outcome = folder.Commit($"{folder.Shown} has the files of these members");
-        const string Next = "; next, copy each NAME.member to its machine, and run \"kvctl member install NAME.member\" there";
+        const string Next =
+            "; next, copy each NAME.member to its machine, and run \"kvctl member install NAME.member\" there";
         return isNew ? outcome with { Text = outcome.Text + Next } : outcome;
     }
 
     /// <summary>A member that waits for a majority has opened only its peer port, and a firewall may leave only the client port open to this machine.</summary>
-    private static bool IsListening(RecordedMember member) => member.PeerUrls.Concat(member.ClientUrls).Select(static url => new Uri(url)).Any(static url =>
-    {
-        using var client = new TcpClient();
-        try
-        {
-            return client.ConnectAsync(url.IdnHost, url.Port).Wait(ConnectMax);
-        }
-        catch (AggregateException failed) when (failed.InnerException is SocketException)
-        {
-            return false;
-        }
-    });
+    private static bool IsListening(RecordedMember member) =>
+        member
+            .PeerUrls.Concat(member.ClientUrls)
+            .Select(static url => new Uri(url))
+            .Any(static url =>
+            {
+                using var client = new TcpClient();
+                try
+                {
+                    return client.ConnectAsync(url.IdnHost, url.Port).Wait(ConnectMax);
+                }
+                catch (AggregateException failed) when (failed.InnerException is SocketException)
+                {
+                    return false;
+                }
+            });
 
     private static bool HasJust(ClusterRecord record, List<MemberAddress> members) =>
-        record.Members.Count == members.Count && members.TrueForAll(member => record.Members.Exists(known => Is(known, member)));
+        record.Members.Count == members.Count
+        && members.TrueForAll(member => record.Members.Exists(known => Is(known, member)));
 
-    private static bool Is(RecordedMember known, MemberAddress member) => known.Name == member.Name && known.IsAt([member.PeerUrl]);
+    private static bool Is(RecordedMember known, MemberAddress member) =>
+        known.Name == member.Name && known.IsAt([member.PeerUrl]);
 
     /// <summary>Only a warning, because the members may run a newer release than this machine. `member install` refuses what they do not know.</summary>
     private static void WarnOfSettings(Invocation call, ClusterFolder folder)
@@ -111,12 +155,26 @@ internal static class ClusterCommands
     private static void CheckFounders(List<MemberAddress> members)
     {
         if (members.Count == 0)
-            throw new CtlException(ExitCode.BadArguments, "cluster create needs the members, such as m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "cluster create needs the members, such as m1=10.0.0.1 m2=10.0.0.2 m3=10.0.0.3"
+            );
         foreach (var (at, member) in members.Index())
         {
             // Some file systems ignore the case of names.
-            if (members.Take(at).FirstOrDefault(other => other.Name.Equals(member.Name, StringComparison.OrdinalIgnoreCase) || other.SharesPortWith(member)) is { } other)
-                throw Outcome.Refusal($"{other.Name} and {member.Name} have the same name or address; on one machine, each needs three ports", ExitCode.BadArguments);
+            if (
+                members
+                    .Take(at)
+                    .FirstOrDefault(other =>
+                        other.Name.Equals(member.Name, StringComparison.OrdinalIgnoreCase)
+                        || other.SharesPortWith(member)
+                    ) is
+                { } other
+            )
+                throw Outcome.Refusal(
+                    $"{other.Name} and {member.Name} have the same name or address; on one machine, each needs three ports",
+                    ExitCode.BadArguments
+                );
         }
     }
 
@@ -124,13 +182,19 @@ internal static class ClusterCommands
     {
         if (call.Arguments is not [var word])
             throw new CtlException(ExitCode.BadArguments, "cluster add needs one member, such as m4=10.0.0.4");
-        var (member, replaced) = (MemberAddress.Parse(word), call.Line.IsGiven(Replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(Replace)) : null);
+        var (member, replaced) = (
+            MemberAddress.Parse(word),
+            call.Line.IsGiven(Replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(Replace)) : null
+        );
         var isOffline = call.Line.GetValue(Offline);
         if (replaced is "" || (replaced == member.Name && !isOffline))
             throw new CtlException(ExitCode.BadArguments, "--replace needs the name of another member");
         var isReplica = call.Line.GetValue(MemberCommands.ReadReplica);
         if (isReplica && (isOffline || replaced is not null))
-            throw new CtlException(ExitCode.BadArguments, "--read-replica adds a further member to a running cluster; leave out --offline and --replace");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "--read-replica adds a further member to a running cluster; leave out --offline and --replace"
+            );
         using var folder = new ClusterFolder(call);
         var (authority, record) = (new FolderAuthority(folder, call), RecordOf(call, folder));
         if (isOffline && replaced is not null)
@@ -146,7 +210,11 @@ internal static class ClusterCommands
             record.Describe(member, joins: true);
         ClusterRecord.Refresh(folder, authority, record);
         var files = folder.Commit($"{member.Name} is already a member");
-        return isAdded ? Outcome.Changed($"{member.Name} is added; install {folder.ShownOf(member.Name + MemberFile.Suffix)} on its machine, and start it") : files;
+        return isAdded
+            ? Outcome.Changed(
+                $"{member.Name} is added; install {folder.ShownOf(member.Name + MemberFile.Suffix)} on its machine, and start it"
+            )
+            : files;
     }
 
     /// <summary>Takes the replaced member out of the folder. Its name may be unknown only if an earlier run has done that.</summary>
@@ -195,7 +263,13 @@ internal static class ClusterCommands
         return isRemoved ? Outcome.Changed($"{name} is removed from the cluster and from {folder.Shown}") : files;
     }
 
-    private static ClusterRecord RecordOf(Invocation call, ClusterFolder folder) => ClusterRecord.Read(folder) ?? (call.Line.GetValue(Offline)
-        ? throw Outcome.Refusal($"there is no {folder.ShownOf(ClusterRecord.FileName)}; check --dir, or first run \"kvctl cluster create\" with the present members")
-        : ClusterRecord.New());
+    private static ClusterRecord RecordOf(Invocation call, ClusterFolder folder) =>
+        ClusterRecord.Read(folder)
+        ?? (
+            call.Line.GetValue(Offline)
+                ? throw Outcome.Refusal(
+                    $"there is no {folder.ShownOf(ClusterRecord.FileName)}; check --dir, or first run \"kvctl cluster create\" with the present members"
+                )
+                : ClusterRecord.New()
+        );
 }

@@ -10,17 +10,33 @@ namespace KvStore.Ctl;
 internal static class MemberMachineCommands
 {
     private static readonly Option<string[]> Unset = Flag.Repeated("--unset", "Remove this variable; can be repeated");
-    private static readonly Option<bool> Undo = Flag.Boolean("--undo", "Put back the settings from before the last change");
+    private static readonly Option<bool> Undo = Flag.Boolean(
+        "--undo",
+        "Put back the settings from before the last change"
+    );
 
-    public static Option<string> Directory { get; } = Flag.Text("--config-dir", "/etc/kvstore", "The directory with the member's kvstore.env and certs");
+    public static Option<string> Directory { get; } =
+        Flag.Text("--config-dir", "/etc/kvstore", "The directory with the member's kvstore.env and certs");
 
-    public static Command Configure { get; } = Outcome.Local(
-        "configure", "Changes settings of the member on this machine, if it would start with them (KvStore only)", "[<variable>=<value>...]",
-        static call => OperatingSystem.IsLinux() ? RunConfigure(call) : throw OnlyLinux(), Directory, Undo, Unset);
+    public static Command Configure { get; } =
+        Outcome.Local(
+            "configure",
+            "Changes settings of the member on this machine, if it would start with them (KvStore only)",
+            "[<variable>=<value>...]",
+            static call => OperatingSystem.IsLinux() ? RunConfigure(call) : throw OnlyLinux(),
+            Directory,
+            Undo,
+            Unset
+        );
 
-    public static Command Install { get; } = Outcome.Local(
-        "install", "Installs a member's file of `cluster` or `cert` on this machine (KvStore only)", "<file>",
-        static call => OperatingSystem.IsLinux() ? RunInstall(call) : throw OnlyLinux(), Directory);
+    public static Command Install { get; } =
+        Outcome.Local(
+            "install",
+            "Installs a member's file of `cluster` or `cert` on this machine (KvStore only)",
+            "<file>",
+            static call => OperatingSystem.IsLinux() ? RunInstall(call) : throw OnlyLinux(),
+            Directory
+        );
 
     private static CtlException OnlyLinux() => new(ExitCode.BadFeature, "this command works only on Linux");
 
@@ -42,32 +58,51 @@ internal static class MemberMachineCommands
         else
         {
             if (file.Settings.Count == 0)
-                throw Outcome.Refusal($"{path} has only certificates, and this machine has no member's data; make its file with \"kvctl cluster add\"");
+                throw Outcome.Refusal(
+                    $"{path} has only certificates, and this machine has no member's data; make its file with \"kvctl cluster add\""
+                );
             present.RefuseForcedStart(directory.SettingsPath);
             RefuseOtherMachine(file, path);
             foreach (var (name, value) in file.Settings)
             {
                 if (!present.Keeps(name, file))
-                    settings = settings.With(name, value.Replace(MemberFile.CertificatesDirectory + "/", directory.CertificatesPath + "/", StringComparison.Ordinal));
+                    settings = settings.With(
+                        name,
+                        value.Replace(
+                            MemberFile.CertificatesDirectory + "/",
+                            directory.CertificatesPath + "/",
+                            StringComparison.Ordinal
+                        )
+                    );
                 else if (present[name] != value)
-                    call.Errors.Write(GoText.Of($"warning: {name} stays {present[name]}; \"kvctl member configure\" changes it\n"));
+                    call.Errors.Write(
+                        GoText.Of($"warning: {name} stays {present[name]}; \"kvctl member configure\" changes it\n")
+                    );
             }
         }
 
-        var changed = directory.Change(settings, new Dictionary<string, string>(StringComparer.Ordinal)
-        {
-            [FolderAuthority.Bundle] = file.Authorities,
-            [file.Name + ".crt"] = file.Certificate,
-            [file.Name + ".key"] = file.Key,
-        });
+        var changed = directory.Change(
+            settings,
+            new Dictionary<string, string>(StringComparer.Ordinal)
+            {
+                [FolderAuthority.Bundle] = file.Authorities,
+                [file.Name + ".crt"] = file.Certificate,
+                [file.Name + ".key"] = file.Key,
+            }
+        );
         var note = hasData ? "; the member has data, so its settings stay" : "";
-        return changed.Count == 0 ? Outcome.Unchanged($"{path} is installed{note}") : Outcome.Changed($"{string.Join(" and ", changed)} for {file.Name}{note}");
+        return changed.Count == 0
+            ? Outcome.Unchanged($"{path} is installed{note}")
+            : Outcome.Changed($"{string.Join(" and ", changed)} for {file.Name}{note}");
     }
 
     /// <summary>A member with a DNS name listens on all addresses, so it passes everywhere.</summary>
     private static void RefuseOtherMachine(MemberFile file, string path)
     {
-        if (!Uri.TryCreate(file.Settings.GetValueOrDefault("ETCD_LISTEN_PEER_URLS"), UriKind.Absolute, out var url) || !IPAddress.TryParse(url.IdnHost, out var address))
+        if (
+            !Uri.TryCreate(file.Settings.GetValueOrDefault("ETCD_LISTEN_PEER_URLS"), UriKind.Absolute, out var url)
+            || !IPAddress.TryParse(url.IdnHost, out var address)
+        )
             return;
         try
         {
@@ -78,7 +113,8 @@ internal static class MemberMachineCommands
         {
             throw Outcome.Refusal(
                 $"{path} is for {file.Name} at {address}, and this machine does not have that address; install its own file. "
-                + "If the address is mistyped, correct it with \"kvctl cluster remove\" and \"add\", or with \"kvctl cluster create --correct\" if no member has started");
+                    + "If the address is mistyped, correct it with \"kvctl cluster remove\" and \"add\", or with \"kvctl cluster create --correct\" if no member has started"
+            );
         }
         catch (SocketException)
         {
@@ -94,20 +130,33 @@ internal static class MemberMachineCommands
         {
             throw Outcome.Refusal(
                 $"{path} is for {file.Name}, but this machine has the data of {present.Name} in {present.Directories.DataDirectory}; "
-                + "use that member's file, or stop it and move its data away");
+                    + "use that member's file, or stop it and move its data away"
+            );
         }
 
         var own = Path.Combine(directory.CertificatesPath, file.Name + ".crt");
         if (present["ETCD_CERT_FILE"] != own && present["ETCD_PEER_CERT_FILE"] != own)
             throw Outcome.Refusal($"the member's settings do not use {own}, so {path} would have no effect");
-        if (directory.ReadCertificate(file.Name + ".crt") is not { } certificate || directory.ReadCertificate(FolderAuthority.Bundle) is not { } authorities)
+        if (
+            directory.ReadCertificate(file.Name + ".crt") is not { } certificate
+            || directory.ReadCertificate(FolderAuthority.Bundle) is not { } authorities
+        )
             return;
-        if (!Certificates.IsIssuedBy(Certificates.Parse(file.Certificate, path)[0], Certificates.Parse(authorities, Path.Combine(directory.CertificatesPath, FolderAuthority.Bundle)))
-            || !Certificates.IsIssuedBy(Certificates.Parse(certificate, own)[0], Certificates.Parse(file.Authorities, path)))
+        if (
+            !Certificates.IsIssuedBy(
+                Certificates.Parse(file.Certificate, path)[0],
+                Certificates.Parse(authorities, Path.Combine(directory.CertificatesPath, FolderAuthority.Bundle))
+            )
+            || !Certificates.IsIssuedBy(
+                Certificates.Parse(certificate, own)[0],
+                Certificates.Parse(file.Authorities, path)
+            )
+        )
         {
             throw Outcome.Refusal(
                 $"the certificates in {path} and in {directory.CertificatesPath} do not trust each other: the file is of another cluster, or this member has "
-                + $"missed a step of \"kvctl cert new-ca\". If the other members already have the file's CA, move {directory.CertificatesPath} away and run this again");
+                    + $"missed a step of \"kvctl cert new-ca\". If the other members already have the file's CA, move {directory.CertificatesPath} away and run this again"
+            );
         }
     }
 
@@ -117,7 +166,10 @@ internal static class MemberMachineCommands
         var changes = Changes(call);
         var undoes = call.Line.GetValue(Undo);
         if (undoes == changes.Count > 0)
-            throw new CtlException(ExitCode.BadArguments, "member configure needs either settings, such as ETCD_QUOTA_BACKEND_BYTES=8GiB, or --undo");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "member configure needs either settings, such as ETCD_QUOTA_BACKEND_BYTES=8GiB, or --undo"
+            );
         using var directory = new ConfigDirectory(call);
         // A forced start is for one time. Repeated, it would remove the members that were added since.
         var settings = undoes
@@ -125,15 +177,23 @@ internal static class MemberMachineCommands
             : changes.Aggregate(directory.Settings, static (file, change) => file.With(change.Name, change.Value));
         var (before, after) = (new MemberSettings(directory.Settings), new MemberSettings(settings));
         var mark = new ForceMark(new OsFileSystem(), after.Directories);
-        var arms = after.IsForced && changes.Exists(static change => change.Name == MemberSettings.ForceVariable) && mark.IsSpent;
+        var arms =
+            after.IsForced
+            && changes.Exists(static change => change.Name == MemberSettings.ForceVariable)
+            && mark.IsSpent;
         if (settings.Text == directory.Settings.Text && !arms)
             return Outcome.Unchanged($"{directory.SettingsPath} has these settings");
         after.RefuseConfigFile(directory.SettingsPath);
-        if ((before.HasStore && !after.HasStore) || (before.HasLog && !after.HasLog) || (before.HasData && after.Name != before.Name))
+        if (
+            (before.HasStore && !after.HasStore)
+            || (before.HasLog && !after.HasLog)
+            || (before.HasData && after.Name != before.Name)
+        )
         {
             throw Outcome.Refusal(
                 $"{before.Name} has its data in {before.Directories.DataDirectory}, and would start without it or under another name; "
-                + "to move the data, stop the member and copy it first");
+                    + "to move the data, stop the member and copy it first"
+            );
         }
 
         directory.OutdatedWarning = arms ? ForceMark.Ignored : null;
@@ -161,17 +221,28 @@ internal static class MemberMachineCommands
 
     private static List<(string Name, string? Value)> Changes(Invocation call)
     {
-        static CtlException Invalid(string name) => Outcome.Refusal($"invalid setting \"{name}\": write it as in ETCD_LOG_LEVEL=debug, on one line", ExitCode.BadArguments);
+        static CtlException Invalid(string name) =>
+            Outcome.Refusal(
+                $"invalid setting \"{name}\": write it as in ETCD_LOG_LEVEL=debug, on one line",
+                ExitCode.BadArguments
+            );
 
         List<(string Name, string? Value)> changes =
         [
             .. call.Line.GetRequiredValue(Unset).Select(static name => (GoText.ToUnicode(name), (string?)null)),
-            .. call.Arguments.Select(static word => GoText.ToUnicode(word).Split('=', 2)).Select(static parts => parts is [var name, var value] ? (name, (string?)value) : throw Invalid(parts[0])),
+            .. call
+                .Arguments.Select(static word => GoText.ToUnicode(word).Split('=', 2))
+                .Select(static parts =>
+                    parts is [var name, var value] ? (name, (string?)value) : throw Invalid(parts[0])
+                ),
         ];
         foreach (var (name, value) in changes)
         {
             // "quota=1" would be a valid variable without effect.
-            if (!EnvironmentFile.IsName(name) || (value is not null && (!char.IsAsciiLetterUpper(name[0]) || value.Any(char.IsControl))))
+            if (
+                !EnvironmentFile.IsName(name)
+                || (value is not null && (!char.IsAsciiLetterUpper(name[0]) || value.Any(char.IsControl)))
+            )
                 throw Invalid(name);
         }
 

@@ -14,23 +14,39 @@ namespace KvStore.Ctl;
 internal static class MemberRecoverCommand
 {
     private static readonly Option<string> Bump = Flag.Text(
-        "--bump-revision", "", "Raise the revision by this number, instead of to the time in microseconds; 0 keeps it, and its history");
+        "--bump-revision",
+        "",
+        "Raise the revision by this number, instead of to the time in microseconds; 0 keeps it, and its history"
+    );
 
-    public static Command Definition { get; } = Outcome.Local(
-        "recover", "Makes the stopped member on this machine a cluster of one, and keeps its old data (KvStore only)", "", Run,
-        Bump, MemberMachineCommands.Directory, DataDirectory.Flag, DataDirectory.WalFlag);
+    public static Command Definition { get; } =
+        Outcome.Local(
+            "recover",
+            "Makes the stopped member on this machine a cluster of one, and keeps its old data (KvStore only)",
+            "",
+            Run,
+            Bump,
+            MemberMachineCommands.Directory,
+            DataDirectory.Flag,
+            DataDirectory.WalFlag
+        );
 
     private static Outcome Run(Invocation call)
     {
         if (call.Arguments.Count > 0)
-            throw new CtlException(ExitCode.BadArguments, "member recover takes no argument; name a data directory with --data-dir");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "member recover takes no argument; name a data directory with --data-dir"
+            );
         var (bump, given, files) = (GivenBump(call.Line), Directories(call), new OsFileSystem());
         if (!Directory.Exists(given.MemberDirectory))
             throw Outcome.Refusal($"there is no member's data in {given.DataDirectory}");
         return new DataReplacement(call, given) { IsRecovery = true }.RunOnOwnData(replace =>
         {
             if (TakeoverFiles.Find(files, given) == DirectoryOwner.Etcd)
-                throw Outcome.Refusal($"{given.DataDirectory} has the data of etcd; to continue with it alone, start kvstore once with --force-new-cluster");
+                throw Outcome.Refusal(
+                    $"{given.DataDirectory} has the data of etcd; to continue with it alone, start kvstore once with --force-new-cluster"
+                );
             var own = TakeoverFiles.InUse(files, given);
             if (!MemberData.HasLog(files, own))
                 throw Outcome.Refusal($"there is no member's data in {given.DataDirectory}");
@@ -38,7 +54,9 @@ internal static class MemberRecoverCommand
             using var data = Open(files, copy, own);
             call.Errors.Write(GoText.Of(Describe(data)));
             if (File.Exists(given.DiffersMark))
-                call.Errors.Write("warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n");
+                call.Errors.Write(
+                    "warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n"
+                );
             if (data.IsUnusedRestore)
                 return Outcome.Unchanged($"{given.DataDirectory} is already a new cluster of one; start the member");
             var revision = NewRevision(data.Revision, bump, call.Environment.Time);
@@ -56,17 +74,26 @@ internal static class MemberRecoverCommand
         {
             var given = DataDirectory.Options(call.Line);
             var options = new NodeOptions { DataDirectory = Path.TrimEndingDirectorySeparator(given.DataDirectory) };
-            return call.Line.GetRequiredValue(DataDirectory.WalFlag).Length > 0 ? options with { WalDirectory = Path.TrimEndingDirectorySeparator(given.WalDirectory) } : options;
+            return call.Line.GetRequiredValue(DataDirectory.WalFlag).Length > 0
+                ? options with
+                {
+                    WalDirectory = Path.TrimEndingDirectorySeparator(given.WalDirectory),
+                }
+                : options;
         }
 
         if (call.Line.GetRequiredValue(DataDirectory.WalFlag).Length > 0)
             throw new CtlException(ExitCode.BadArguments, "--wal-dir needs --data-dir");
-        var path = Path.GetFullPath(Path.Combine(GoText.ToUnicode(call.Line.GetRequiredValue(MemberMachineCommands.Directory)), "kvstore.env"));
+        var path = Path.GetFullPath(
+            Path.Combine(GoText.ToUnicode(call.Line.GetRequiredValue(MemberMachineCommands.Directory)), "kvstore.env")
+        );
         if (!File.Exists(path))
             throw Outcome.Refusal($"cannot read {path}; use sudo, or name the member's directory with --data-dir");
         var settings = new MemberSettings(EnvironmentFile.Read(path));
         return settings["ETCD_CONFIG_FILE"] is { } other
-            ? throw Outcome.Refusal($"the member's settings are in {other}; name its directories with --data-dir and --wal-dir")
+            ? throw Outcome.Refusal(
+                $"the member's settings are in {other}; name its directories with --data-dir and --wal-dir"
+            )
             : settings.Directories;
     }
 
@@ -77,7 +104,10 @@ internal static class MemberRecoverCommand
             return null;
         return GoNumbers.TryParseUnsigned(text, out var number, out var error)
             ? number
-            : throw new CtlException(ExitCode.BadArguments, $"invalid argument {GoText.Quote(text)} for \"--bump-revision\" flag: {error}");
+            : throw new CtlException(
+                ExitCode.BadArguments,
+                $"invalid argument {GoText.Quote(text)} for \"--bump-revision\" flag: {error}"
+            );
     }
 
     /// <summary>Errors name the member's own files, because the copy is gone when they are read.</summary>
@@ -90,10 +120,12 @@ internal static class MemberRecoverCommand
         catch (StorageException failed)
         {
             var message = failed.Failure == StorageFailure.Corrupt ? Remedies.AddedTo(failed.Message) : failed.Message;
-            throw Outcome.Refusal(message
-                .Replace(copy.Directories.WalDirectory, own.WalDirectory, StringComparison.Ordinal)
-                .Replace(copy.Directories.StoreDirectory, own.StoreDirectory, StringComparison.Ordinal)
-                .Replace(Remedies.Rejoin, "recover another member, or restore a backup", StringComparison.Ordinal));
+            throw Outcome.Refusal(
+                message
+                    .Replace(copy.Directories.WalDirectory, own.WalDirectory, StringComparison.Ordinal)
+                    .Replace(copy.Directories.StoreDirectory, own.StoreDirectory, StringComparison.Ordinal)
+                    .Replace(Remedies.Rejoin, "recover another member, or restore a backup", StringComparison.Ordinal)
+            );
         }
     }
 
@@ -107,14 +139,23 @@ internal static class MemberRecoverCommand
 
     private static string Describe(RecoveredData data)
     {
-        var others = data.Members.Where(member => member.Id != data.Self.Id).Select(static member => member.Name.Length > 0 ? member.Name : member.Id.ToString()).ToList();
-        var text = $"member:        {data.Self.Name} ({data.Self.Id}) of cluster {data.Cluster}, at {string.Join(',', data.Self.PeerUrls)}\n"
+        var others = data
+            .Members.Where(member => member.Id != data.Self.Id)
+            .Select(static member => member.Name.Length > 0 ? member.Name : member.Id.ToString())
+            .ToList();
+        var text =
+            $"member:        {data.Self.Name} ({data.Self.Id}) of cluster {data.Cluster}, at {string.Join(',', data.Self.PeerUrls)}\n"
             + $"other members: {(others.Count > 0 ? string.Join(", ", others) : "none")}\n"
             + $"last entry:    term {data.Last.Term}, index {data.Last.Index}\n"
             + $"revision:      {data.Revision}\n"
-            + (others.Count > 1 ? "warning: the other members must not start again with their old data or settings, or they could form a second cluster\n" : "");
+            + (
+                others.Count > 1
+                    ? "warning: the other members must not start again with their old data or settings, or they could form a second cluster\n"
+                    : ""
+            );
         return StateMachine.AlarmTable.Names(data.Alarms, data.Self.Id)
-            ? text + "warning: the alarm CORRUPT names this member, so its data may be wrong; prefer another member or a backup\n"
+            ? text
+                + "warning: the alarm CORRUPT names this member, so its data may be wrong; prefer another member or a backup\n"
             : text;
     }
 }

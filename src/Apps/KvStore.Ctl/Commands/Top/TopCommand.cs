@@ -3,24 +3,43 @@ namespace KvStore.Ctl;
 /// <summary>`top`: live on a terminal, otherwise one report (docs/operate/top.md).</summary>
 internal static class TopCommand
 {
-    public static CtlCommand Definition { get; } = new("top", "Shows the busiest prefixes, users and clients, and the slowest calls", "[prefix]")
-    {
-        Flags = () =>
-        [
-            Flag.Text("--delimiter", "/", "text that separates the parts of a key"),
-            Flag.Integer("--depth", "1", "number of parts after the prefix that make a row (2 for the keys of Kubernetes)"),
-            Flag.Duration("--interval", "2s", "time between two readings, over which growth is measured (0: print at once, without growth)"),
-            Flag.Boolean("--once", "print one report, also on a terminal"),
-            Flag.Integer("--rows", "20", "maximum number of rows in each table (0: all)"),
-            Flag.Text("--sort", "busy", "order of the rows: " + string.Join(", ", TopQuery.Sorts), letter: null, TopQuery.Sorts),
-            Flag.Duration("--window", "10s", "how far back calls count, up to 5m"),
-        ],
-        Run = RunAsync,
-    };
+    public static CtlCommand Definition { get; } =
+        new("top", "Shows the busiest prefixes, users and clients, and the slowest calls", "[prefix]")
+        {
+            Flags = () =>
+                [
+                    Flag.Text("--delimiter", "/", "text that separates the parts of a key"),
+                    Flag.Integer(
+                        "--depth",
+                        "1",
+                        "number of parts after the prefix that make a row (2 for the keys of Kubernetes)"
+                    ),
+                    Flag.Duration(
+                        "--interval",
+                        "2s",
+                        "time between two readings, over which growth is measured (0: print at once, without growth)"
+                    ),
+                    Flag.Boolean("--once", "print one report, also on a terminal"),
+                    Flag.Integer("--rows", "20", "maximum number of rows in each table (0: all)"),
+                    Flag.Text(
+                        "--sort",
+                        "busy",
+                        "order of the rows: " + string.Join(", ", TopQuery.Sorts),
+                        letter: null,
+                        TopQuery.Sorts
+                    ),
+                    Flag.Duration("--window", "10s", "how far back calls count, up to 5m"),
+                ],
+            Run = RunAsync,
+        };
 
     private static async Task RunAsync(Invocation call)
     {
-        var (query, interval, format) = (QueryOf(call), call.Line.GetValue<TimeSpan>("--interval"), call.Line.GetRequiredValue<string>("--write-out"));
+        var (query, interval, format) = (
+            QueryOf(call),
+            call.Line.GetValue<TimeSpan>("--interval"),
+            call.Line.GetRequiredValue<string>("--write-out")
+        );
         if (format is not ("simple" or "table" or "json"))
             throw new CtlException(ExitCode.BadFeature, "top supports only --write-out simple, table and json");
         if (interval != TimeSpan.Zero && interval.TotalSeconds is < 0.1 or > 3600)
@@ -42,19 +61,31 @@ internal static class TopCommand
             report = await gatherer.GatherAsync(query, call.Stopping);
         }
 
-        call.Output.Write((format == "json" ? TopJson.Of(report) : GoText.Of(string.Join('\n', TopText.Lines(report)))) + "\n");
-        var missing = report.Members.Where(static member => member.Answer is null).Select(static member => TopText.Escaped(member.Name)).ToList();
+        call.Output.Write(
+            (format == "json" ? TopJson.Of(report) : GoText.Of(string.Join('\n', TopText.Lines(report)))) + "\n"
+        );
+        var missing = report
+            .Members.Where(static member => member.Answer is null)
+            .Select(static member => TopText.Escaped(member.Name))
+            .ToList();
         if (missing.Count > 0)
-            throw new CtlException(ExitCode.Error, GoText.Of($"the figures are incomplete: no report from {string.Join(", ", missing)}"));
+            throw new CtlException(
+                ExitCode.Error,
+                GoText.Of($"the figures are incomplete: no report from {string.Join(", ", missing)}")
+            );
     }
 
-    private static TopQuery QueryOf(Invocation call) => new()
-    {
-        Prefix = call.Arguments.Count <= 1 ? GoText.ToBytes(call.Arguments.FirstOrDefault("")) : throw new CtlException(ExitCode.BadArguments, "top accepts at most one prefix"),
-        Delimiter = GoText.ToBytes(call.Line.GetRequiredValue<string>("--delimiter")),
-        Depth = int.CreateSaturating(call.Line.GetValue<long>("--depth")),
-        WindowSeconds = int.CreateSaturating(call.Line.GetValue<TimeSpan>("--window").TotalSeconds),
-        Rows = int.CreateSaturating(call.Line.GetValue<long>("--rows")),
-        Sort = call.Line.GetRequiredValue<string>("--sort"),
-    };
+    private static TopQuery QueryOf(Invocation call) =>
+        new()
+        {
+            Prefix =
+                call.Arguments.Count <= 1
+                    ? GoText.ToBytes(call.Arguments.FirstOrDefault(""))
+                    : throw new CtlException(ExitCode.BadArguments, "top accepts at most one prefix"),
+            Delimiter = GoText.ToBytes(call.Line.GetRequiredValue<string>("--delimiter")),
+            Depth = int.CreateSaturating(call.Line.GetValue<long>("--depth")),
+            WindowSeconds = int.CreateSaturating(call.Line.GetValue<TimeSpan>("--window").TotalSeconds),
+            Rows = int.CreateSaturating(call.Line.GetValue<long>("--rows")),
+            Sort = call.Line.GetRequiredValue<string>("--sort"),
+        };
 }

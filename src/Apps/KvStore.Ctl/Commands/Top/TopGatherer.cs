@@ -20,21 +20,35 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
     public async Task<TopReport> GatherAsync(TopQuery query, CancellationToken cancellationToken)
     {
         var request = query.ToRequest();
-        var given = await Task.WhenAll(call.ClientOptions.Endpoints.Distinct().Select(endpoint => AskAsync([endpoint], request, cancellationToken)));
+        var given = await Task.WhenAll(
+            call.ClientOptions.Endpoints.Distinct().Select(endpoint => AskAsync([endpoint], request, cancellationToken))
+        );
         cancellationToken.ThrowIfCancellationRequested();
         var answers = given.Select(static asked => asked.Answer).OfType<TopResponse>().ToList();
         // A refusal says more than a member that is down.
         var newest = answers.MaxBy(static answer => answer.Header.Revision)
-            ?? throw given.Select(static asked => asked.Failure).MinBy(static failure => failure is GrpcException { Code: StatusCode.DeadlineExceeded })!;
+            ?? throw given
+                .Select(static asked => asked.Failure)
+                .MinBy(static failure => failure is GrpcException { Code: StatusCode.DeadlineExceeded })!;
         if (answers.Exists(answer => answer.Header.ClusterId != newest.Header.ClusterId))
-            throw new CtlException(ExitCode.BadArguments, "the endpoints belong to different clusters; give only endpoints of one cluster");
+            throw new CtlException(
+                ExitCode.BadArguments,
+                "the endpoints belong to different clusters; give only endpoints of one cluster"
+            );
 
         // A member without client URLs has never run.
-        var members = await Task.WhenAll(newest.Members.Where(member => member.ClientURLs.Count > 0 || member.ID == newest.Header.MemberId)
-            .OrderBy(static member => member.Name, StringComparer.Ordinal).Select(member => FindAsync(member, given, request, cancellationToken)));
+        var members = await Task.WhenAll(
+            newest
+                .Members.Where(member => member.ClientURLs.Count > 0 || member.ID == newest.Header.MemberId)
+                .OrderBy(static member => member.Name, StringComparer.Ordinal)
+                .Select(member => FindAsync(member, given, request, cancellationToken))
+        );
         cancellationToken.ThrowIfCancellationRequested();
         if (members.All(static member => member.Answer is null))
-            throw new CtlException(ExitCode.Error, "the endpoint was removed from its cluster; give the endpoint of a member");
+            throw new CtlException(
+                ExitCode.Error,
+                "the endpoint was removed from its cluster; give the endpoint of a member"
+            );
         return _previous = new TopReport(query, call.Environment.Time.GetUtcNow(), members, _previous);
     }
 
@@ -47,20 +61,45 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         }
     }
 
-    private async Task<TopMember> FindAsync(Member member, TopMember[] given, TopRequest request, CancellationToken cancellationToken)
+    private async Task<TopMember> FindAsync(
+        Member member,
+        TopMember[] given,
+        TopRequest request,
+        CancellationToken cancellationToken
+    )
     {
         var found = given.FirstOrDefault(asked => asked.Answer?.Header.MemberId == member.ID)
-            ?? given.FirstOrDefault(asked => asked.Answer is null && member.ClientURLs.Any(url => url == asked.Endpoint || url == "http://" + asked.Endpoint))
+            ?? given.FirstOrDefault(asked =>
+                asked.Answer is null
+                && member.ClientURLs.Any(url => url == asked.Endpoint || url == "http://" + asked.Endpoint)
+            )
             ?? await AskAdvertisedAsync(member, request, cancellationToken);
         if (found.Answer is { } answer && answer.Header.MemberId != member.ID)
-            found = found with { Answer = null, Failure = new CtlException(ExitCode.Error, "another member answers at its URL; add its own address to --endpoints") };
+            found = found with
+            {
+                Answer = null,
+                Failure = new CtlException(
+                    ExitCode.Error,
+                    "another member answers at its URL; add its own address to --endpoints"
+                ),
+            };
         return found with { Id = member.ID, Name = member.Name };
     }
 
-    private async Task<TopMember> AskAdvertisedAsync(Member member, TopRequest request, CancellationToken cancellationToken) =>
+    private async Task<TopMember> AskAdvertisedAsync(
+        Member member,
+        TopRequest request,
+        CancellationToken cancellationToken
+    ) =>
         AdvertisedUrls.Usable(member, call.ClientOptions.Endpoints) is { Length: > 0 } urls
             ? await AskAsync(urls, request, cancellationToken)
-            : new TopMember(string.Join(',', member.ClientURLs)) { Failure = new CtlException(ExitCode.Error, AdvertisedUrls.NoneWithTls + "; add its address to --endpoints") };
+            : new TopMember(string.Join(',', member.ClientURLs))
+            {
+                Failure = new CtlException(
+                    ExitCode.Error,
+                    AdvertisedUrls.NoneWithTls + "; add its address to --endpoints"
+                ),
+            };
 
     private async Task<TopMember> AskAsync(string[] endpoints, TopRequest request, CancellationToken cancellationToken)
     {
@@ -72,7 +111,13 @@ internal sealed class TopGatherer(Invocation call) : IDisposable
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.Unimplemented)
         {
-            return asked with { Failure = new CtlException(ExitCode.BadFeature, "the server does not support top: it is etcd, a gRPC proxy or an older KvStore") };
+            return asked with
+            {
+                Failure = new CtlException(
+                    ExitCode.BadFeature,
+                    "the server does not support top: it is etcd, a gRPC proxy or an older KvStore"
+                ),
+            };
         }
         catch (Exception failed) when (failed is GrpcException or ArgumentException)
         {

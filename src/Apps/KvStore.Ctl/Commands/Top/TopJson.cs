@@ -31,7 +31,12 @@ internal static class TopJson
         return Encoding.ASCII.GetString(bytes.WrittenSpan);
     }
 
-    private static void WriteList<T>(Utf8JsonWriter json, string name, IEnumerable<T> items, Action<Utf8JsonWriter, T> write)
+    private static void WriteList<T>(
+        Utf8JsonWriter json,
+        string name,
+        IEnumerable<T> items,
+        Action<Utf8JsonWriter, T> write
+    )
     {
         json.WriteStartArray(name);
         foreach (var item in items)
@@ -102,7 +107,10 @@ internal static class TopJson
     }
 
     private static void WriteTime(Utf8JsonWriter json, DateTimeOffset time) =>
-        json.WriteString("time", time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture));
+        json.WriteString(
+            "time",
+            time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture)
+        );
 
     private static void WriteRounded(Utf8JsonWriter json, string name, double? number)
     {

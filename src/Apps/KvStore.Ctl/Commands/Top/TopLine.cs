@@ -46,21 +46,24 @@ internal sealed class TopLine(TopRow newest)
         WrittenBytes = Sum(WrittenBytes, row.WrittenBytes);
         ReadBytes = Sum(ReadBytes, row.ReadBytes);
 
-        TopFigure Sum(TopFigure figure, long count) => new(figure.Count + count, figure.PerSecond + (count * 1e6 / Math.Max(1, windowMicros)));
+        TopFigure Sum(TopFigure figure, long count) =>
+            new(figure.Count + count, figure.PerSecond + (count * 1e6 / Math.Max(1, windowMicros)));
     }
 
     /// <summary>The figure for one of <see cref="TopQuery.Sorts"/>.</summary>
-    public double Rank(string sort) => sort switch
-    {
-        "writes" => Writes.PerSecond,
-        "reads" => Reads.PerSecond,
-        "keys" => Keys,
-        "bytes" => Bytes,
-        "growth" => Growth?.Bytes ?? 0,
-        "watchers" => Watchers,
-        "new-watchers" => NewWatchers.PerSecond,
-        _ => Math.Max(Calls.PerSecond, Writes.PerSecond + Reads.PerSecond + Errors.PerSecond) + NewWatchers.PerSecond,
-    };
+    public double Rank(string sort) =>
+        sort switch
+        {
+            "writes" => Writes.PerSecond,
+            "reads" => Reads.PerSecond,
+            "keys" => Keys,
+            "bytes" => Bytes,
+            "growth" => Growth?.Bytes ?? 0,
+            "watchers" => Watchers,
+            "new-watchers" => NewWatchers.PerSecond,
+            _ => Math.Max(Calls.PerSecond, Writes.PerSecond + Reads.PerSecond + Errors.PerSecond)
+                + NewWatchers.PerSecond,
+        };
 }
 
 internal readonly record struct TopFigure(long Count, double PerSecond);

@@ -10,7 +10,17 @@ internal sealed record TopQuery
     public const int PrefixBytesMax = 254;
     public const int DelimiterBytesMax = 16;
 
-    public static readonly string[] Sorts = ["busy", "writes", "reads", "keys", "bytes", "growth", "watchers", "new-watchers"];
+    public static readonly string[] Sorts =
+    [
+        "busy",
+        "writes",
+        "reads",
+        "keys",
+        "bytes",
+        "growth",
+        "watchers",
+        "new-watchers",
+    ];
 
     public ByteString Prefix { get; init; } = ByteString.Empty;
 
@@ -39,7 +49,13 @@ internal sealed record TopQuery
             _ => Sorts.Contains(Sort) ? null : $"--sort must be one of {string.Join(", ", Sorts)}",
         };
         return problem is null
-            ? new TopRequest { Prefix = Prefix, Delimiter = Delimiter, Depth = Depth, WindowSeconds = WindowSeconds }
+            ? new TopRequest
+            {
+                Prefix = Prefix,
+                Delimiter = Delimiter,
+                Depth = Depth,
+                WindowSeconds = WindowSeconds,
+            }
             : throw new CtlException(ExitCode.BadArguments, problem);
     }
 }

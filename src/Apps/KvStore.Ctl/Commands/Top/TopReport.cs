@@ -17,19 +17,31 @@ internal sealed class TopReport
     public TopReport(TopQuery query, DateTimeOffset time, IReadOnlyList<TopMember> members, TopReport? previous)
     {
         (Query, Time, Members) = (query, time, members);
-        var answered = members.Where(static member => member.Answer is not null).OrderByDescending(static member => member.Answer!.Header.Revision).ToList();
+        var answered = members
+            .Where(static member => member.Answer is not null)
+            .OrderByDescending(static member => member.Answer!.Header.Revision)
+            .ToList();
         _answers = answered.ConvertAll(static member => member.Answer!);
         _measured = answered[0].Answered;
         _prefixes = Sum(static answer => answer.Prefixes);
         Total = Sum(static answer => [answer.Total]).Values.Single();
-        if (previous is { Query: var old } && (old.Prefix, old.Delimiter, old.Depth) == (query.Prefix, query.Delimiter, query.Depth) && previous._measured < _measured)
+        if (
+            previous is { Query: var old }
+            && (old.Prefix, old.Delimiter, old.Depth) == (query.Prefix, query.Delimiter, query.Depth)
+            && previous._measured < _measured
+        )
             MeasureGrowth(previous);
         Prefixes = Sorted(_prefixes);
         Users = Sorted(Sum(static answer => answer.Users));
         Clients = Sorted(Sum(static answer => answer.Clients));
         // A member reports ten calls, so only the first ten of all members are certain.
-        Slowest = [.. answered.SelectMany(static member => member.Answer!.Slowest.Select(call => new TopCall(member.Name, call)))
-            .OrderByDescending(static call => call.Micros).Take(Math.Min(10, RowsMax))];
+        Slowest =
+        [
+            .. answered
+                .SelectMany(static member => member.Answer!.Slowest.Select(call => new TopCall(member.Name, call)))
+                .OrderByDescending(static call => call.Micros)
+                .Take(Math.Min(10, RowsMax)),
+        ];
     }
 
     public TopQuery Query { get; }
@@ -45,7 +57,10 @@ internal sealed class TopReport
     public TopLine Total { get; }
 
     /// <summary>Whether one row has most keys, and is the prefix of Kubernetes or of OpenShift. Their kinds of objects are one part deeper.</summary>
-    public bool IsOfKubernetes => _prefixes.Values.Any(line => line.Name.ToStringUtf8() is "/registry/" or "/kubernetes.io/" && line.Keys * 2 > Total.Keys);
+    public bool IsOfKubernetes =>
+        _prefixes.Values.Any(line =>
+            line.Name.ToStringUtf8() is "/registry/" or "/kubernetes.io/" && line.Keys * 2 > Total.Keys
+        );
 
     public IReadOnlyList<TopLine> Prefixes { get; }
 
@@ -83,14 +98,21 @@ internal sealed class TopReport
         foreach (var (name, line) in _prefixes)
             Measure(line, previous._prefixes.GetValueOrDefault(name) ?? absent);
 
-        void Measure(TopLine now, TopLine? before) => now.Growth = before is null ? null : ((now.Keys - before.Keys) / seconds, (now.Bytes - before.Bytes) / seconds);
+        void Measure(TopLine now, TopLine? before) =>
+            now.Growth = before is null
+                ? null
+                : ((now.Keys - before.Keys) / seconds, (now.Bytes - before.Bytes) / seconds);
     }
 
     private List<TopLine> Sorted(Dictionary<ByteString, TopLine> lines) =>
-    [
-        .. lines.Values.OrderByDescending(line => line.Rank(Query.Sort)).ThenByDescending(static line => line.Rank("busy"))
-            .ThenByDescending(static line => line.Rank("bytes")).ThenBy(static line => GoText.OfBytes(line.Name), StringComparer.Ordinal).Take(RowsMax),
-    ];
+        [
+            .. lines
+                .Values.OrderByDescending(line => line.Rank(Query.Sort))
+                .ThenByDescending(static line => line.Rank("busy"))
+                .ThenByDescending(static line => line.Rank("bytes"))
+                .ThenBy(static line => GoText.OfBytes(line.Name), StringComparer.Ordinal)
+                .Take(RowsMax),
+        ];
 }
 
 /// <summary>A member with its answer, or with the reason why it gave none.</summary>
@@ -115,7 +137,8 @@ internal sealed record TopCall(string Member, SlowCall Call)
 {
     public static readonly string[] StageNames = ["receive", "disk", "consensus", "apply", "answer"];
 
-    public long[] StageMicros => [Call.ReceiveMicros, Call.DiskMicros, Call.ConsensusMicros, Call.ApplyMicros, Call.AnswerMicros];
+    public long[] StageMicros =>
+        [Call.ReceiveMicros, Call.DiskMicros, Call.ConsensusMicros, Call.ApplyMicros, Call.AnswerMicros];
 
     public long Micros => StageMicros.Sum();
 }

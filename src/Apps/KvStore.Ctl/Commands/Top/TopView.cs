@@ -35,14 +35,18 @@ internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport f
     }
 
     /// <summary>The query after a key; null to quit.</summary>
-    private static TopQuery? After(char key, TopQuery query) => key switch
-    {
-        'q' or 'Q' => null,
-        's' => query with { Sort = TopQuery.Sorts[(Array.IndexOf(TopQuery.Sorts, query.Sort) + 1) % TopQuery.Sorts.Length] },
-        '+' => query with { Depth = Math.Min(query.Depth + 1, TopQuery.DepthMax) },
-        '-' => query with { Depth = Math.Max(query.Depth - 1, 1) },
-        _ => query,
-    };
+    private static TopQuery? After(char key, TopQuery query) =>
+        key switch
+        {
+            'q' or 'Q' => null,
+            's' => query with
+            {
+                Sort = TopQuery.Sorts[(Array.IndexOf(TopQuery.Sorts, query.Sort) + 1) % TopQuery.Sorts.Length],
+            },
+            '+' => query with { Depth = Math.Min(query.Depth + 1, TopQuery.DepthMax) },
+            '-' => query with { Depth = Math.Max(query.Depth - 1, 1) },
+            _ => query,
+        };
 
     private async Task ReadAsync(TopQuery query, TimeSpan pause, CancellationToken outdated)
     {

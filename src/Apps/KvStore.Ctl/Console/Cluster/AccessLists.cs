@@ -14,13 +14,15 @@ internal sealed class AccessLists(KvClient client)
     private const int PermissionsMax = 100;
 
     /// <summary>The name from `--user`, or else from the certificate. Null if there is none, or if only the server can read it from a token.</summary>
-    public string? OwnName { get; } = client.Options.Token is null ? client.Options.User ?? CommonName(client.Options.Tls?.CertificateFile) : null;
+    public string? OwnName { get; } =
+        client.Options.Token is null ? client.Options.User ?? CommonName(client.Options.Tls?.CertificateFile) : null;
 
     public async Task<JsonObject> UsersAsync(ConsoleRequest request, CancellationToken cancellation)
     {
         var all = await UnlessDeniedAsync(client.Auth.UserListAsync(new AuthUserListRequest(), cancellation));
         var page = await PageJson.PageAsync(all?.Users ?? [OwnName!], request, async name =>
-            new() { ["name"] = name, ["roles"] = PageJson.Texts(await RolesOfAsync(name, cancellation)) });
+            new() { ["name"] = name, ["roles"] = PageJson.Texts(await RolesOfAsync(name, cancellation)) }
+        );
         page["isRestricted"] = all is null;
         page["isEnabled"] = all is null ? true : await IsEnabledAsync(cancellation);
         return page;
@@ -32,7 +34,12 @@ internal sealed class AccessLists(KvClient client)
         return await PageJson.PageAsync(all?.Roles ?? await RolesOfAsync(OwnName!, cancellation), request, async name =>
         {
             var permissions = await PermissionsOfAsync(name, cancellation);
-            return new() { ["name"] = name, ["total"] = permissions.Count, ["permissions"] = PageJson.List(permissions.Take(PermissionsMax), Describe) };
+            return new()
+            {
+                ["name"] = name,
+                ["total"] = permissions.Count,
+                ["permissions"] = PageJson.List(permissions.Take(PermissionsMax), Describe),
+            };
         });
     }
 
@@ -42,9 +49,11 @@ internal sealed class AccessLists(KvClient client)
         var permissions = new List<Permission>();
         foreach (var role in OwnName is null ? [] : await RolesOfAsync(OwnName, cancellation))
             permissions.AddRange(await PermissionsOfAsync(role, cancellation));
-        return ScanRange.Union(from permission in permissions
-                                 where permission.PermType != Permission.Types.Type.Write
-                                 select ScanRange.Of(permission.Key, permission.RangeEnd));
+        return ScanRange.Union(
+            from permission in permissions
+            where permission.PermType != Permission.Types.Type.Write
+            select ScanRange.Of(permission.Key, permission.RangeEnd)
+        );
     }
 
     private static string? CommonName(string? file)
@@ -85,18 +94,25 @@ internal sealed class AccessLists(KvClient client)
     private async Task<IReadOnlyList<Permission>> PermissionsOfAsync(string role, CancellationToken cancellation) =>
         (await client.Auth.RoleGetAsync(new AuthRoleGetRequest { Role = role }, cancellation)).Perm;
 
-    private static JsonObject Describe(Permission permission) => new()
-    {
-        ["access"] = permission.PermType switch { Permission.Types.Type.Read => "read", Permission.Types.Type.Write => "write", _ => "read and write" },
-        ["shape"] = ShapeOf(permission),
-        ["key"] = PageJson.Excerpt(permission.Key, PageJson.KeyExcerptBytes),
-        ["end"] = PageJson.Excerpt(permission.RangeEnd, PageJson.KeyExcerptBytes),
-    };
+    private static JsonObject Describe(Permission permission) =>
+        new()
+        {
+            ["access"] = permission.PermType switch
+            {
+                Permission.Types.Type.Read => "read",
+                Permission.Types.Type.Write => "write",
+                _ => "read and write",
+            },
+            ["shape"] = ShapeOf(permission),
+            ["key"] = PageJson.Excerpt(permission.Key, PageJson.KeyExcerptBytes),
+            ["end"] = PageJson.Excerpt(permission.RangeEnd, PageJson.KeyExcerptBytes),
+        };
 
-    private static string ShapeOf(Permission permission) => permission.RangeEnd.Span switch
-    {
-        [] => "key",
-        [0] => permission.Key.Span is [] or [0] ? "all" : "from",
-        _ => permission.RangeEnd.Equals(KeyRanges.PrefixEnd(permission.Key.Span)) ? "prefix" : "range",
-    };
+    private static string ShapeOf(Permission permission) =>
+        permission.RangeEnd.Span switch
+        {
+            [] => "key",
+            [0] => permission.Key.Span is [] or [0] ? "all" : "from",
+            _ => permission.RangeEnd.Equals(KeyRanges.PrefixEnd(permission.Key.Span)) ? "prefix" : "range",
+        };
 }

@@ -31,7 +31,11 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
             var time = client.Options.Time.GetUtcNow();
             var members = await _survey.AskAsync(stopping);
             var error = await UpdateAlarmsAsync(members, stopping);
-            _samples = [.. _samples.TakeLast(SamplesMax - 1), new(number, time, members, _alarms, _survey.ListError ?? error)];
+            _samples =
+            [
+                .. _samples.TakeLast(SamplesMax - 1),
+                new(number, time, members, _alarms, _survey.ListError ?? error),
+            ];
             _sampled.TrySetResult();
             await timer.WaitForNextTickAsync(stopping);
         }
@@ -49,7 +53,9 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
         await _sampled.Task.WaitAsync(cancellation);
         var samples = _samples;
         var report = samples[^1].State();
-        report["samples"] = PageJson.List(samples.Where(sample => sample.Number > after), static sample => sample.Figures());
+        report["samples"] = PageJson.List(samples.Where(sample => sample.Number > after), static sample =>
+            sample.Figures()
+        );
         return report;
     }
 
@@ -61,9 +67,13 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
     /// </summary>
     private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<SurveyedMember> members, CancellationToken stopping)
     {
-        var errors = members.SelectMany(static state => (state.Status?.Errors ?? [])
-            .Where(static error => !error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))
-            .Select(error => $"{state.Member.ID} {error}")).ToHashSet();
+        var errors = members
+            .SelectMany(static state =>
+                (state.Status?.Errors ?? [])
+                    .Where(static error => !error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))
+                    .Select(error => $"{state.Member.ID} {error}")
+            )
+            .ToHashSet();
         if (errors.SetEquals(_errorsOfAlarms) || !members.Any(static state => state.Status is { Leader: not 0 }))
             return null;
         try

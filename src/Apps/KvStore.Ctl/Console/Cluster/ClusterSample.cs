@@ -6,25 +6,41 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>The cluster at one moment, and how the page gets it.</summary>
-internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnlyList<SurveyedMember> Members, IReadOnlyList<AlarmMember> Alarms, string? Error)
+internal sealed record ClusterSample(
+    long Number,
+    DateTimeOffset Time,
+    IReadOnlyList<SurveyedMember> Members,
+    IReadOnlyList<AlarmMember> Alarms,
+    string? Error
+)
 {
     public bool IsLeaderless => Statuses.Any() && Leader is null;
 
-    private IEnumerable<StatusResponse> Statuses => Members.Select(static state => state.Status).OfType<StatusResponse>();
+    private IEnumerable<StatusResponse> Statuses =>
+        Members.Select(static state => state.Status).OfType<StatusResponse>();
 
     /// <summary>A member that is cut off may still name the leader of an earlier term.</summary>
-    private string? Leader => Statuses.Where(static status => status.Leader != 0).MaxBy(static status => status.RaftTerm) is { } latest ? PageJson.Id(latest.Leader) : null;
+    private string? Leader =>
+        Statuses.Where(static status => status.Leader != 0).MaxBy(static status => status.RaftTerm) is { } latest
+            ? PageJson.Id(latest.Leader)
+            : null;
 
-    private string? Revision => Statuses.Any() ? PageJson.Integer(Statuses.Max(static status => status.Header.Revision)) : null;
+    private string? Revision =>
+        Statuses.Any() ? PageJson.Integer(Statuses.Max(static status => status.Header.Revision)) : null;
 
-    public JsonObject State() => new()
-    {
-        ["leader"] = Leader,
-        ["revision"] = Revision,
-        ["error"] = Error,
-        ["members"] = PageJson.List(Members, Describe),
-        ["alarms"] = PageJson.List(Alarms, static alarm => new JsonObject { ["member"] = PageJson.Id(alarm.MemberID), ["alarm"] = SimplePrinter.AlarmName(alarm.Alarm) }),
-    };
+    public JsonObject State() =>
+        new()
+        {
+            ["leader"] = Leader,
+            ["revision"] = Revision,
+            ["error"] = Error,
+            ["members"] = PageJson.List(Members, Describe),
+            ["alarms"] = PageJson.List(Alarms, static alarm => new JsonObject
+            {
+                ["member"] = PageJson.Id(alarm.MemberID),
+                ["alarm"] = SimplePrinter.AlarmName(alarm.Alarm),
+            }),
+        };
 
     public JsonObject Figures()
     {
@@ -41,49 +57,69 @@ internal sealed record ClusterSample(long Number, DateTimeOffset Time, IReadOnly
             };
         }
 
-        return new() { ["number"] = Number, ["time"] = Time.ToUnixTimeMilliseconds(), ["leader"] = Leader, ["revision"] = Revision, ["members"] = members };
+        return new()
+        {
+            ["number"] = Number,
+            ["time"] = Time.ToUnixTimeMilliseconds(),
+            ["leader"] = Leader,
+            ["revision"] = Revision,
+            ["members"] = members,
+        };
     }
 
     /// <summary>The committed entries that a member has not applied.</summary>
-    private ulong Behind(StatusResponse status) => Math.Max(Statuses.Max(static other => other.RaftIndex), status.RaftAppliedIndex) - status.RaftAppliedIndex;
+    private ulong Behind(StatusResponse status) =>
+        Math.Max(Statuses.Max(static other => other.RaftIndex), status.RaftAppliedIndex) - status.RaftAppliedIndex;
 
     private static JsonObject? Describe(Durations? durations) =>
         durations is null ? null : new() { ["mean"] = durations.MeanMillis, ["p99"] = durations.P99Millis };
 
-    private JsonObject Describe(SurveyedMember state) => new()
-    {
-        ["id"] = PageJson.Id(state.Member.ID),
-        ["name"] = state.Member.Name,
-        ["isLearner"] = state.Member.IsLearner,
-        ["isReadReplica"] = state.Member.IsReadReplica,
-        ["endpoint"] = state.Endpoint,
-        ["error"] = state.Error,
-        ["isDenied"] = state.IsDenied,
-        ["catchUp"] = CatchUpLines.About(state.Member.ID, Statuses) is { } line ? new JsonObject { ["text"] = line.Text, ["hasProblem"] = line.HasProblem } : null,
-        ["status"] = state.Status is not { } status ? null : new JsonObject
+    private JsonObject Describe(SurveyedMember state) =>
+        new()
         {
-            ["version"] = status.Version,
-            ["release"] = state.Reading?.Release,
-            ["reportsCalls"] = state.Reading?.ReportsCalls,
-            ["reportsSyncs"] = state.Reading?.ReportsSyncs,
-            ["hasLeader"] = status.Leader != 0,
-            ["stall"] = status.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))
-                ?[KvStoreErrors.StalledPrefix.Length..],
-            ["hasWithdrawn"] = MemberReading.WithdrawalIn(status) is not null,
-            ["placement"] = status.Placement is { } placement ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority } : null,
-            ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
-            ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
-            ["behind"] = Behind(status),
-            ["size"] = status.DbSize,
-            ["sizeInUse"] = status.DbSizeInUse,
-            ["quota"] = status.DbSizeQuota,
-            ["archive"] = status.Archive is not { } archive ? null : new JsonObject
-            {
-                ["isWriter"] = archive.IsWriter,
-                ["lagSeconds"] = archive.LagMs / 1000.0,
-                ["problem"] = archive.Problem,
-                ["gaps"] = archive.Gaps,
-            },
-        },
-    };
+            ["id"] = PageJson.Id(state.Member.ID),
+            ["name"] = state.Member.Name,
+            ["isLearner"] = state.Member.IsLearner,
+            ["isReadReplica"] = state.Member.IsReadReplica,
+            ["endpoint"] = state.Endpoint,
+            ["error"] = state.Error,
+            ["isDenied"] = state.IsDenied,
+            ["catchUp"] = CatchUpLines.About(state.Member.ID, Statuses) is { } line
+                ? new JsonObject { ["text"] = line.Text, ["hasProblem"] = line.HasProblem }
+                : null,
+            ["status"] = state.Status is not { } status
+                ? null
+                : new JsonObject
+                {
+                    ["version"] = status.Version,
+                    ["release"] = state.Reading?.Release,
+                    ["reportsCalls"] = state.Reading?.ReportsCalls,
+                    ["reportsSyncs"] = state.Reading?.ReportsSyncs,
+                    ["hasLeader"] = status.Leader != 0,
+                    ["stall"] = status
+                        .Errors.FirstOrDefault(static error =>
+                            error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal)
+                        )
+                        ?[KvStoreErrors.StalledPrefix.Length..],
+                    ["hasWithdrawn"] = MemberReading.WithdrawalIn(status) is not null,
+                    ["placement"] = status.Placement is { } placement
+                        ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority }
+                        : null,
+                    ["term"] = status.RaftTerm.ToString(CultureInfo.InvariantCulture),
+                    ["applied"] = status.RaftAppliedIndex.ToString(CultureInfo.InvariantCulture),
+                    ["behind"] = Behind(status),
+                    ["size"] = status.DbSize,
+                    ["sizeInUse"] = status.DbSizeInUse,
+                    ["quota"] = status.DbSizeQuota,
+                    ["archive"] = status.Archive is not { } archive
+                        ? null
+                        : new JsonObject
+                        {
+                            ["isWriter"] = archive.IsWriter,
+                            ["lagSeconds"] = archive.LagMs / 1000.0,
+                            ["problem"] = archive.Problem,
+                            ["gaps"] = archive.Gaps,
+                        },
+                },
+        };
 }

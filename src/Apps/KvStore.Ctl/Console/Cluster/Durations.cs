@@ -10,13 +10,22 @@ internal sealed record Durations(double MeanMillis, double P99Millis)
     /// <summary>Adds up a histogram over all its labels. Null if nothing happened, or if the member has restarted and counts anew.</summary>
     public static Durations? Between(MetricsPage earlier, MetricsPage later, string histogram)
     {
-        var added = (from side in new[] { (Page: earlier, Sign: -1), (Page: later, Sign: 1) }
-                     from bucket in side.Page.All(histogram + "_bucket")
-                     group side.Sign * bucket.Value by BoundOf(bucket) into counts
-                     orderby counts.Key
-                     select (Bound: counts.Key, Count: counts.Sum())).ToList();
-        var seconds = later.All(histogram + "_sum").Sum(static sum => sum.Value) - earlier.All(histogram + "_sum").Sum(static sum => sum.Value);
-        if (added is not [.., (_, > 0 and var total)] || seconds < 0 || earlier.StartTime != later.StartTime || added.Exists(static bucket => bucket.Count < 0))
+        var added = (
+            from side in new[] { (Page: earlier, Sign: -1), (Page: later, Sign: 1) }
+            from bucket in side.Page.All(histogram + "_bucket")
+            group side.Sign * bucket.Value by BoundOf(bucket) into counts
+            orderby counts.Key
+            select (Bound: counts.Key, Count: counts.Sum())
+        ).ToList();
+        var seconds =
+            later.All(histogram + "_sum").Sum(static sum => sum.Value)
+            - earlier.All(histogram + "_sum").Sum(static sum => sum.Value);
+        if (
+            added is not [.., (_, > 0 and var total)]
+            || seconds < 0
+            || earlier.StartTime != later.StartTime
+            || added.Exists(static bucket => bucket.Count < 0)
+        )
             return null;
         // As Prometheus does, this assumes that the durations in a bucket are spread evenly.
         var index = added.FindIndex(bucket => bucket.Count >= Percentile * total);
@@ -27,7 +36,8 @@ internal sealed record Durations(double MeanMillis, double P99Millis)
     }
 
     private static double BoundOf(MetricsPage.MetricSample bucket) =>
-        double.TryParse(bucket.Label("le"), NumberStyles.Float, CultureInfo.InvariantCulture, out var bound) && double.IsFinite(bound)
+        double.TryParse(bucket.Label("le"), NumberStyles.Float, CultureInfo.InvariantCulture, out var bound)
+        && double.IsFinite(bound)
             ? bound
             : double.PositiveInfinity;
 }

@@ -18,14 +18,31 @@ internal sealed class LeaseLists(KvClient client)
         var all = await client.Lease.ListAsync(cancellation);
         return await PageJson.PageAsync(all.Leases.Select(static lease => Name(lease.ID)), request, async name =>
         {
-            var lease = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = Convert.ToInt64(name, 16) }, cancellation);
-            return new() { ["id"] = name, ["secondsLeft"] = lease.TTL, ["secondsGranted"] = lease.GrantedTTL };
+            var lease = await client.Lease.TimeToLiveAsync(
+                new LeaseTimeToLiveRequest { ID = Convert.ToInt64(name, 16) },
+                cancellation
+            );
+            return new()
+            {
+                ["id"] = name,
+                ["secondsLeft"] = lease.TTL,
+                ["secondsGranted"] = lease.GrantedTTL,
+            };
         });
     }
 
     public async Task<JsonObject> KeysAsync(ulong id, CancellationToken cancellation)
     {
-        var lease = await client.Lease.TimeToLiveAsync(new LeaseTimeToLiveRequest { ID = unchecked((long)id), Keys = true }, cancellation);
-        return new() { ["total"] = lease.Keys.Count, ["keys"] = PageJson.List(lease.Keys.Take(KeysMax), static key => PageJson.Excerpt(key, PageJson.KeyExcerptBytes)) };
+        var lease = await client.Lease.TimeToLiveAsync(
+            new LeaseTimeToLiveRequest { ID = unchecked((long)id), Keys = true },
+            cancellation
+        );
+        return new()
+        {
+            ["total"] = lease.Keys.Count,
+            ["keys"] = PageJson.List(lease.Keys.Take(KeysMax), static key =>
+                PageJson.Excerpt(key, PageJson.KeyExcerptBytes)
+            ),
+        };
     }
 }

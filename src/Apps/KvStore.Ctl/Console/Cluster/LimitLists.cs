@@ -12,17 +12,14 @@ internal static class LimitLists
         try
         {
             var answer = await client.Limits.ListAsync(cancellation);
-            return new()
-            {
-                ["limits"] = PageJson.List(answer.Limits, static use => new JsonObject
+            return new() { ["limits"] = PageJson.List(answer.Limits, static use => new JsonObject
                 {
                     ["prefix"] = use.Limit.Prefix.ToBase64(),
                     ["keys"] = new JsonObject { ["used"] = use.UsedKeys, ["max"] = use.Limit.Keys },
                     ["bytes"] = new JsonObject { ["used"] = use.UsedBytes, ["max"] = use.Limit.Bytes },
                     ["writesPerSecond"] = use.Limit.WritesPerSecond,
                     ["bytesPerSecond"] = use.Limit.BytesPerSecond,
-                }),
-            };
+                }) };
         }
         catch (GrpcException refused) when (refused.Code == StatusCode.Unimplemented)
         {

@@ -15,8 +15,9 @@ internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor
     public async Task<JsonObject> DisarmAsync(ulong member, string name, CancellationToken cancellation)
     {
         var raised = await client.Maintenance.AlarmsAsync(cancellation);
-        var alarm = raised.Alarms.FirstOrDefault(alarm => alarm.MemberID == member && SimplePrinter.AlarmName(alarm.Alarm) == name)
-            ?? throw new ConsoleException(HttpStatusCode.Conflict, "this alarm is not raised");
+        var alarm = raised.Alarms.FirstOrDefault(alarm =>
+            alarm.MemberID == member && SimplePrinter.AlarmName(alarm.Alarm) == name
+        ) ?? throw new ConsoleException(HttpStatusCode.Conflict, "this alarm is not raised");
         await client.Maintenance.DisarmAsync(alarm, cancellation);
         return [];
     }
@@ -34,10 +35,19 @@ internal sealed class MaintenanceActions(KvClient client, ClusterMonitor monitor
         var members = await monitor.MembersAsync(cancellation);
         var endpoint = members.FirstOrDefault(state => state.Member.ID == member && state.Status is not null)?.Endpoint
             ?? throw new ConsoleException(HttpStatusCode.Conflict, $"member {member:x} is unknown or does not answer");
-        using var direct = new KvClient(client.Options with { Endpoints = [endpoint], CallTimeout = DefragmentTimeMax });
+        using var direct = new KvClient(
+            client.Options with
+            {
+                Endpoints = [endpoint],
+                CallTimeout = DefragmentTimeMax,
+            }
+        );
         // Behind a load balancer, a new connection may lead to another member.
         if ((await direct.Maintenance.StatusAsync(cancellation)).Header.MemberId != member)
-            throw new ConsoleException(HttpStatusCode.Conflict, $"another member answers at {endpoint}; give the members' own addresses in --endpoints");
+            throw new ConsoleException(
+                HttpStatusCode.Conflict,
+                $"another member answers at {endpoint}; give the members' own addresses in --endpoints"
+            );
         await direct.Maintenance.DefragmentAsync(cancellation);
         return [];
     }

@@ -48,7 +48,9 @@ internal sealed class MemberMeter(KvClient client)
     private async Task<double?> TimeReadAsync(CancellationToken cancellation)
     {
         var startedAt = client.Options.Time.GetTimestamp();
-        var list = await UnlessFailedAsync(client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, cancellation));
+        var list = await UnlessFailedAsync(
+            client.Cluster.ListAsync(new MemberListRequest { Linearizable = true }, cancellation)
+        );
         return list is null ? null : client.Options.Time.GetElapsedTime(startedAt).TotalMilliseconds;
     }
 

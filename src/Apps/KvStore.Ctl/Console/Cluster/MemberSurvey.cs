@@ -23,7 +23,11 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
         var listing = ListAsync(cancellation);
         var replies = await Task.WhenAll(Endpoints().Select(endpoint => AskAsync(endpoint, cancellation)));
         _members = await listing;
-        foreach (var reply in replies.Where(reply => reply.Status is not null && client.Options.Endpoints.Contains(reply.Endpoint)))
+        foreach (
+            var reply in replies.Where(reply =>
+                reply.Status is not null && client.Options.Endpoints.Contains(reply.Endpoint)
+            )
+        )
             _memberAtGiven[reply.Endpoint] = reply.Status!.Header.MemberId;
         var added = Endpoints().Except(replies.Select(static reply => reply.Endpoint));
         replies = [.. replies, .. await Task.WhenAll(added.Select(endpoint => AskAsync(endpoint, cancellation)))];
@@ -67,12 +71,19 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
         var other = replies.FirstOrDefault(reply => EndpointsOf(member).Contains(reply.Endpoint));
         var error = other switch
         {
-            _ when CatchUpLines.About(member.ID, replies.Select(static reply => reply.Status)) is not null => "the member serves clients when it has caught up",
+            _ when CatchUpLines.About(member.ID, replies.Select(static reply => reply.Status)) is not null =>
+                "the member serves clients when it has caught up",
             { Failure: { } failure } => PageJson.Error(failure),
             not null => "another member answers at this address",
             _ => member.ClientURLs.Count == 0 ? "the member has not started yet" : AdvertisedUrls.NoneWithTls,
         };
-        return new(member, other?.Endpoint, Status: null, error, other?.Failure is GrpcException { Code: StatusCode.PermissionDenied });
+        return new(
+            member,
+            other?.Endpoint,
+            Status: null,
+            error,
+            other?.Failure is GrpcException { Code: StatusCode.PermissionDenied }
+        );
     }
 
     private void Close(IEnumerable<string> endpoints)
@@ -86,7 +97,13 @@ internal sealed class MemberSurvey(KvClient client) : IDisposable
 }
 
 /// <summary>A member with its status, or with the reason why there is none.</summary>
-internal sealed record SurveyedMember(Member Member, string? Endpoint, StatusResponse? Status, string? Error, bool IsDenied)
+internal sealed record SurveyedMember(
+    Member Member,
+    string? Endpoint,
+    StatusResponse? Status,
+    string? Error,
+    bool IsDenied
+)
 {
     public MeterReading? Reading { get; init; }
 }

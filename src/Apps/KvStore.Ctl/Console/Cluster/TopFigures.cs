@@ -6,7 +6,11 @@ namespace KvStore.Ctl;
 /// <summary>Gives the console's page the JSON of `kvctl top`.</summary>
 internal static class TopFigures
 {
-    public static async Task<JsonObject> ReadAsync(TopGatherer gatherer, ConsoleRequest request, CancellationToken cancellation)
+    public static async Task<JsonObject> ReadAsync(
+        TopGatherer gatherer,
+        ConsoleRequest request,
+        CancellationToken cancellation
+    )
     {
         var query = new TopQuery
         {
@@ -21,7 +25,11 @@ internal static class TopFigures
         }
         catch (CtlException refused) when (refused.Code == ExitCode.BadFeature)
         {
-            return new() { ["unavailable"] = "The server has no such figures: it is etcd, a gRPC proxy or an older KvStore. The Keys page counts the keys of each prefix." };
+            return new()
+            {
+                ["unavailable"] =
+                    "The server has no such figures: it is etcd, a gRPC proxy or an older KvStore. The Keys page counts the keys of each prefix.",
+            };
         }
         catch (CtlException refused)
         {

@@ -12,7 +12,8 @@ internal sealed class ConsoleGuard(Uri root)
 {
     private const int TokenDigits = 48;
 
-    private const string ContentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
+    private const string ContentPolicy =
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
         + "form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
 
     public string Token { get; } = RandomNumberGenerator.GetHexString(TokenDigits, lowercase: true);
@@ -32,14 +33,25 @@ internal sealed class ConsoleGuard(Uri root)
     {
         // On Windows, the system's HTTP driver owns the socket and may listen on all addresses.
         if (!IPAddress.IsLoopback(request.RemoteEndPoint.Address) || request.Headers["Host"] != root.Authority)
-            throw new ConsoleException(HttpStatusCode.Forbidden, $"the console answers only at {root}; a tunnel must use the same port");
+            throw new ConsoleException(
+                HttpStatusCode.Forbidden,
+                $"the console answers only at {root}; a tunnel must use the same port"
+            );
         if (request.Headers["Origin"] is { } origin && origin != root.GetLeftPart(UriPartial.Authority))
             throw new ConsoleException(HttpStatusCode.Forbidden, "other pages may not use the console");
     }
 
     public void CheckToken(HttpListenerRequest request)
     {
-        if (!CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(request.Headers["Authorization"] ?? ""), Encoding.UTF8.GetBytes("Bearer " + Token)))
-            throw new ConsoleException(HttpStatusCode.Unauthorized, "missing or invalid token; open the address that kvctl console printed");
+        if (
+            !CryptographicOperations.FixedTimeEquals(
+                Encoding.UTF8.GetBytes(request.Headers["Authorization"] ?? ""),
+                Encoding.UTF8.GetBytes("Bearer " + Token)
+            )
+        )
+            throw new ConsoleException(
+                HttpStatusCode.Unauthorized,
+                "missing or invalid token; open the address that kvctl console printed"
+            );
     }
 }

@@ -17,13 +17,19 @@ internal sealed class ConsoleRequest(Dictionary<string, string> fields)
     public static async Task<ConsoleRequest> ReadAsync(HttpListenerRequest request, CancellationToken cancellation)
     {
         if (request.ContentLength64 is < 0 or > BytesMax)
-            throw new ConsoleException(HttpStatusCode.RequestEntityTooLarge, $"a request needs a Content-Length of at most {BytesMax}");
+            throw new ConsoleException(
+                HttpStatusCode.RequestEntityTooLarge,
+                $"a request needs a Content-Length of at most {BytesMax}"
+            );
         var body = new byte[request.ContentLength64];
         await request.InputStream.ReadExactlyAsync(body, cancellation);
         try
         {
             using var json = JsonDocument.Parse(body);
-            return new(json.RootElement.EnumerateObject().ToDictionary(static field => field.Name, static field => field.Value.GetString() ?? ""));
+            return new(
+                json.RootElement.EnumerateObject()
+                    .ToDictionary(static field => field.Name, static field => field.Value.GetString() ?? "")
+            );
         }
         catch (Exception invalid) when (invalid is JsonException or InvalidOperationException or ArgumentException)
         {
@@ -31,7 +37,8 @@ internal sealed class ConsoleRequest(Dictionary<string, string> fields)
         }
     }
 
-    public static ConsoleException Invalid(string name, string expected) => new(HttpStatusCode.BadRequest, $"invalid {name}: expected {expected}");
+    public static ConsoleException Invalid(string name, string expected) =>
+        new(HttpStatusCode.BadRequest, $"invalid {name}: expected {expected}");
 
     public string Text(string name) => fields.GetValueOrDefault(name, "");
 
@@ -44,19 +51,22 @@ internal sealed class ConsoleRequest(Dictionary<string, string> fields)
     public ByteString Key() => Bytes("key") is { IsEmpty: false } key ? key : throw Invalid("key", "at least one byte");
 
     /// <summary>The argument `folders`: paths in base64, with commas between them.</summary>
-    public List<ByteString> Folders() => Text("folders").Split(',', FoldersMax + 1, StringSplitOptions.RemoveEmptyEntries) switch
-    {
-        { Length: > 0 and <= FoldersMax } paths => [.. paths.Select(static path => FromBase64("folders", path))],
-        _ => throw Invalid("folders", $"1 to {FoldersMax} paths"),
-    };
+    public List<ByteString> Folders() =>
+        Text("folders").Split(',', FoldersMax + 1, StringSplitOptions.RemoveEmptyEntries) switch
+        {
+            { Length: > 0 and <= FoldersMax } paths => [.. paths.Select(static path => FromBase64("folders", path))],
+            _ => throw Invalid("folders", $"1 to {FoldersMax} paths"),
+        };
 
-    public long Integer(string name) => long.TryParse("0" + Text(name), NumberStyles.None, CultureInfo.InvariantCulture, out var value)
-        ? value
-        : throw Invalid(name, $"a number from 0 to {long.MaxValue}");
+    public long Integer(string name) =>
+        long.TryParse("0" + Text(name), NumberStyles.None, CultureInfo.InvariantCulture, out var value)
+            ? value
+            : throw Invalid(name, $"a number from 0 to {long.MaxValue}");
 
-    public ulong Id(string name) => ulong.TryParse(Text(name), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var value)
-        ? value
-        : throw Invalid(name, "up to 16 hexadecimal digits");
+    public ulong Id(string name) =>
+        ulong.TryParse(Text(name), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var value)
+            ? value
+            : throw Invalid(name, "up to 16 hexadecimal digits");
 
     private static ByteString FromBase64(string name, string text)
     {

@@ -77,7 +77,10 @@ internal sealed class ConsoleServer : IDisposable
             {
                 listener.Close();
                 if (port != 0 || attempt == PortAttemptsMax)
-                    throw new CtlException(ExitCode.Error, $"cannot listen on 127.0.0.1:{port} ({GoText.Of(failed.Message)}); choose another --port");
+                    throw new CtlException(
+                        ExitCode.Error,
+                        $"cannot listen on 127.0.0.1:{port} ({GoText.Of(failed.Message)}); choose another --port"
+                    );
             }
         }
     }
@@ -105,13 +108,24 @@ internal sealed class ConsoleServer : IDisposable
 
             response.Close();
         }
-        catch (Exception gone) when (gone is HttpListenerException or IOException or InvalidOperationException or OperationCanceledException or TimeoutException)
+        catch (Exception gone)
+            when (gone
+                    is HttpListenerException
+                        or IOException
+                        or InvalidOperationException
+                        or OperationCanceledException
+                        or TimeoutException
+            )
         {
             response.Abort();
         }
     }
 
-    private async Task RouteAsync(HttpListenerRequest request, HttpListenerResponse response, CancellationToken stopping)
+    private async Task RouteAsync(
+        HttpListenerRequest request,
+        HttpListenerResponse response,
+        CancellationToken stopping
+    )
     {
         ConsoleGuard.Protect(response);
         _guard.CheckSource(request);
@@ -130,13 +144,23 @@ internal sealed class ConsoleServer : IDisposable
         await SendAsync(response, type, content, stopping);
     }
 
-    private async Task CallAsync(string name, HttpListenerRequest request, HttpListenerResponse response, CancellationToken stopping)
+    private async Task CallAsync(
+        string name,
+        HttpListenerRequest request,
+        HttpListenerResponse response,
+        CancellationToken stopping
+    )
     {
         try
         {
             if (Interlocked.Increment(ref _calls) > CallsMax)
-                throw new ConsoleException(HttpStatusCode.TooManyRequests, $"{CallsMax} requests are already running; close some tabs of the console");
-            var arguments = await ConsoleRequest.ReadAsync(request, stopping).WaitAsync(TransferTimeMax, Time, stopping);
+                throw new ConsoleException(
+                    HttpStatusCode.TooManyRequests,
+                    $"{CallsMax} requests are already running; close some tabs of the console"
+                );
+            var arguments = await ConsoleRequest
+                .ReadAsync(request, stopping)
+                .WaitAsync(TransferTimeMax, Time, stopping);
             if (_api.LinesOf(name, arguments, stopping) is { } lines)
                 await StreamAsync(response, lines, stopping);
             else
@@ -149,7 +173,11 @@ internal sealed class ConsoleServer : IDisposable
     }
 
     /// <summary>Takes the next line only when the browser has accepted the last one, so there is no queue.</summary>
-    private async Task StreamAsync(HttpListenerResponse response, IAsyncEnumerable<JsonObject> lines, CancellationToken stopping)
+    private async Task StreamAsync(
+        HttpListenerResponse response,
+        IAsyncEnumerable<JsonObject> lines,
+        CancellationToken stopping
+    )
     {
         await foreach (var line in lines)
         {
@@ -161,19 +189,26 @@ internal sealed class ConsoleServer : IDisposable
 
     private Task SendErrorAsync(HttpListenerResponse response, Exception failed, CancellationToken stopping)
     {
-        var error = Line(new() { ["error"] = stopping.IsCancellationRequested ? "kvctl console was stopped" : PageJson.Error(failed) });
+        var error = Line(
+            new()
+            {
+                ["error"] = stopping.IsCancellationRequested ? "kvctl console was stopped" : PageJson.Error(failed),
+            }
+        );
         if (response.SendChunked)
             return WriteAsync(response, error, CancellationToken.None);
         // The body of the request may be unread.
         response.KeepAlive = false;
-        response.StatusCode = (int)(failed switch
-        {
-            ConsoleException refusal => refusal.Status,
-            GrpcException { Code: StatusCode.PermissionDenied } => HttpStatusCode.Forbidden,
-            GrpcException => HttpStatusCode.BadGateway,
-            OperationCanceledException => HttpStatusCode.GatewayTimeout,
-            _ => HttpStatusCode.InternalServerError,
-        });
+        response.StatusCode = (int)(
+            failed switch
+            {
+                ConsoleException refusal => refusal.Status,
+                GrpcException { Code: StatusCode.PermissionDenied } => HttpStatusCode.Forbidden,
+                GrpcException => HttpStatusCode.BadGateway,
+                OperationCanceledException => HttpStatusCode.GatewayTimeout,
+                _ => HttpStatusCode.InternalServerError,
+            }
+        );
         return SendAsync(response, JsonType, error, CancellationToken.None);
     }
 

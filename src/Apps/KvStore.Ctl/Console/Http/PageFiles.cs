@@ -8,7 +8,8 @@ internal static class PageFiles
     public static (string Type, byte[] Content) Read(string path)
     {
         var name = path == "/" ? "/index.html" : path;
-        using var file = typeof(PageFiles).Assembly.GetManifestResourceStream("console" + name) ?? throw new ConsoleException(HttpStatusCode.NotFound, "file not found");
+        using var file = typeof(PageFiles).Assembly.GetManifestResourceStream("console" + name)
+            ?? throw new ConsoleException(HttpStatusCode.NotFound, "file not found");
         var content = new byte[file.Length];
         file.ReadExactly(content);
         var type = Path.GetExtension(name) switch

@@ -21,26 +21,44 @@ internal static class PageJson
 
     public static string Integer(long value) => value.ToString(CultureInfo.InvariantCulture);
 
-    public static JsonArray List<T>(IEnumerable<T> items, Func<T, JsonNode?> convert) => new([.. items.Select(convert)]);
+    public static JsonArray List<T>(IEnumerable<T> items, Func<T, JsonNode?> convert) =>
+        new([.. items.Select(convert)]);
 
     public static JsonArray Texts(IEnumerable<string> texts) => List(texts, static text => text);
 
     public static JsonObject Excerpt(ByteString bytes, int bytesMax) =>
-        new() { ["start"] = Convert.ToBase64String(bytes.Span[..Math.Min(bytes.Length, bytesMax)]), ["size"] = bytes.Length };
+        new()
+        {
+            ["start"] = Convert.ToBase64String(bytes.Span[..Math.Min(bytes.Length, bytesMax)]),
+            ["size"] = bytes.Length,
+        };
 
-    public static string Error(Exception failure) => failure switch
-    {
-        GrpcException { Code: StatusCode.DeadlineExceeded, InnerException: GrpcException cause } => cause.Message,
-        OperationCanceledException => "the request took too long",
-        _ => failure.Message,
-    };
+    public static string Error(Exception failure) =>
+        failure switch
+        {
+            GrpcException { Code: StatusCode.DeadlineExceeded, InnerException: GrpcException cause } => cause.Message,
+            OperationCanceledException => "the request took too long",
+            _ => failure.Message,
+        };
 
     /// <summary>Describes the page of names that the request's `filter` and `skip` select.</summary>
-    public static async Task<JsonObject> PageAsync(IEnumerable<string> names, ConsoleRequest request, Func<string, Task<JsonObject>> describe)
+    public static async Task<JsonObject> PageAsync(
+        IEnumerable<string> names,
+        ConsoleRequest request,
+        Func<string, Task<JsonObject>> describe
+    )
     {
-        var found = names.Where(name => name.Contains(request.Text("filter"), StringComparison.OrdinalIgnoreCase)).Order(StringComparer.Ordinal).ToList();
+        var found = names
+            .Where(name => name.Contains(request.Text("filter"), StringComparison.OrdinalIgnoreCase))
+            .Order(StringComparer.Ordinal)
+            .ToList();
         var skipped = (int)Math.Min(request.Integer("skip"), found.Count);
         var rows = await Task.WhenAll(found.Skip(skipped).Take(RowsMax).Select(describe));
-        return new() { ["total"] = found.Count, ["pageSize"] = RowsMax, ["rows"] = List(rows, static row => row) };
+        return new()
+        {
+            ["total"] = found.Count,
+            ["pageSize"] = RowsMax,
+            ["rows"] = List(rows, static row => row),
+        };
     }
 }

@@ -15,7 +15,13 @@ internal static class DeletionSearch
     private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The revisions of the last deletions up to a revision, oldest first.</summary>
-    public static async Task<IReadOnlyCollection<long>> FindAsync(KvClient client, ByteString key, long until, int count, CancellationToken cancellation)
+    public static async Task<IReadOnlyCollection<long>> FindAsync(
+        KvClient client,
+        ByteString key,
+        long until,
+        int count,
+        CancellationToken cancellation
+    )
     {
         using var patience = new CancellationTokenSource(SearchTimeMax, client.Options.Time);
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
@@ -24,7 +30,12 @@ internal static class DeletionSearch
         {
             try
             {
-                var options = new WatchOptions { From = from, IgnoresPuts = true, RequiresLeader = false };
+                var options = new WatchOptions
+                {
+                    From = from,
+                    IgnoresPuts = true,
+                    RequiresLeader = false,
+                };
                 await using var watch = await client.Watch.StartAsync(KeyRange.One(key), options, limited.Token);
                 return await CollectAsync(watch, until, count, client.Options.Time, limited.Token);
             }
@@ -34,12 +45,21 @@ internal static class DeletionSearch
             }
             catch (OperationCanceledException) when (patience.IsCancellationRequested)
             {
-                throw new ConsoleException(HttpStatusCode.GatewayTimeout, $"the member did not finish the search within {SearchTimeMax.TotalSeconds} seconds");
+                throw new ConsoleException(
+                    HttpStatusCode.GatewayTimeout,
+                    $"the member did not finish the search within {SearchTimeMax.TotalSeconds} seconds"
+                );
             }
         }
     }
 
-    private static async Task<Queue<long>> CollectAsync(KeyWatch watch, long until, int count, TimeProvider time, CancellationToken cancellation)
+    private static async Task<Queue<long>> CollectAsync(
+        KeyWatch watch,
+        long until,
+        int count,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
     {
         var found = new Queue<long>();
         while (true)

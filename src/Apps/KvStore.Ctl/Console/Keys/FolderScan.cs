@@ -13,7 +13,13 @@ namespace KvStore.Ctl;
 /// etcd visits every key of a range to count it, whatever the limit. Asking for "the rest of the folder" after each of a hundred subfolders would visit
 /// a million keys a hundred times. So the scan first asks for short ranges in which the next name probably is. A wrong guess costs a call, never a key.
 /// </remarks>
-internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString delimiter, IReadOnlyList<ScanRange> readable, TimeProvider time)
+internal sealed class FolderScan(
+    KeyReader read,
+    ByteString prefix,
+    ByteString delimiter,
+    IReadOnlyList<ScanRange> readable,
+    TimeProvider time
+)
 {
     /// <summary>About three screens.</summary>
     public const int ChildrenMax = 100;
@@ -53,7 +59,8 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
             // Time does not end a page of one child: the tree opens an only child by itself, and must know that it is the only one.
             if (IsFull || (_children.Count > 1 && time.GetElapsedTime(started) > PageTime))
                 return new(_children, cursor);
-            var guess = GuessedEnds().FirstOrDefault(end => ScanRange.Compare(rest.First, end) < 0 && ScanRange.Compare(end, rest.End) < 0);
+            var guess = GuessedEnds()
+                .FirstOrDefault(end => ScanRange.Compare(rest.First, end) < 0 && ScanRange.Compare(end, rest.End) < 0);
             cursor = await StepAsync(guess is null ? rest : rest with { End = guess }, cancellation);
         }
 
@@ -66,7 +73,11 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
         if (!_isLarge || _children is not [.., var before, { Path.Length: <= FolderBytesMax } last])
             yield break;
         var differing = Math.Min(before.Path.Span.CommonPrefixLength(last.Path.Span), last.Path.Length - 1);
-        for (var position = differing; position >= prefix.Length && position > differing - GuessedPositionsMax; position--)
+        for (
+            var position = differing;
+            position >= prefix.Length && position > differing - GuessedPositionsMax;
+            position--
+        )
         {
             // First the next digit or letter, then a good part of the alphabet.
             yield return Raised(last.Path, position, by: 2);
@@ -89,7 +100,11 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
             if (IsFull)
                 return child.Path;
             _pathBytes += child.Path.Length;
-            if (child.Keys is not null && ScanRange.Prefix(child.Path) is var folder && ScanRange.Compare(folder.End, seenUntil) > 0)
+            if (
+                child.Keys is not null
+                && ScanRange.Prefix(child.Path) is var folder
+                && ScanRange.Compare(folder.End, seenUntil) > 0
+            )
             {
                 var keys = await CountAsync(folder, cancellation);
                 _children.Add(child with { Keys = keys });
@@ -121,7 +136,9 @@ internal sealed class FolderScan(KeyReader read, ByteString prefix, ByteString d
     {
         var searched = key.Span[prefix.Length..Math.Max(prefix.Length, Math.Min(key.Length, FolderBytesMax))];
         var found = delimiter.IsEmpty ? -1 : searched.IndexOf(delimiter.Span);
-        return found < 0 ? new(key, Keys: null) : new(ByteString.CopyFrom(key.Span[..(prefix.Length + found + delimiter.Length)]), Keys: 0);
+        return found < 0
+            ? new(key, Keys: null)
+            : new(ByteString.CopyFrom(key.Span[..(prefix.Length + found + delimiter.Length)]), Keys: 0);
     }
 
     private async Task<long> CountAsync(ScanRange folder, CancellationToken cancellation)

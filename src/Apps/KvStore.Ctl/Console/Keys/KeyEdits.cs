@@ -17,32 +17,75 @@ internal sealed class KeyEdits(KvClient client)
     {
         var key = request.Key();
         var value = request.Has("value") ? request.Bytes("value") : throw ConsoleRequest.Invalid("value", "base64");
-        return CommitAsync(key, request, new() { RequestPut = new PutRequest { Key = key, Value = value, IgnoreLease = true } }, cancellation);
+        return CommitAsync(
+            key,
+            request,
+            new()
+            {
+                RequestPut = new PutRequest
+                {
+                    Key = key,
+                    Value = value,
+                    IgnoreLease = true,
+                },
+            },
+            cancellation
+        );
     }
 
     public Task<JsonObject> DeleteAsync(ConsoleRequest request, CancellationToken cancellation)
     {
         var key = request.Key();
-        return CommitAsync(key, request, new() { RequestDeleteRange = new DeleteRangeRequest { Key = key } }, cancellation);
+        return CommitAsync(
+            key,
+            request,
+            new() { RequestDeleteRange = new DeleteRangeRequest { Key = key } },
+            cancellation
+        );
     }
 
-    private async Task<JsonObject> CommitAsync(ByteString key, ConsoleRequest request, RequestOp change, CancellationToken cancellation)
+    private async Task<JsonObject> CommitAsync(
+        ByteString key,
+        ConsoleRequest request,
+        RequestOp change,
+        CancellationToken cancellation
+    )
     {
-        var shown = request.Integer("revision") is > 0 and var revision ? revision : throw ConsoleRequest.Invalid("revision", "1 or more");
+        var shown = request.Integer("revision") is > 0 and var revision
+            ? revision
+            : throw ConsoleRequest.Invalid("revision", "1 or more");
         var transaction = new TxnRequest
         {
-            Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Mod, ModRevision = shown } },
+            Compare =
+            {
+                new Compare
+                {
+                    Key = key,
+                    Target = Compare.Types.CompareTarget.Mod,
+                    ModRevision = shown,
+                },
+            },
             Success = { change },
-            Failure = { new RequestOp { RequestRange = new RangeRequest { Key = key, KeysOnly = change.RequestPut is null } } },
+            Failure =
+            {
+                new RequestOp
+                {
+                    RequestRange = new RangeRequest { Key = key, KeysOnly = change.RequestPut is null },
+                },
+            },
         };
         TxnResponse answer;
         try
         {
             answer = await client.Kv.TxnAsync(transaction, cancellation);
         }
-        catch (GrpcException lost) when (lost.Code is StatusCode.DeadlineExceeded or StatusCode.Unavailable or StatusCode.Canceled)
+        catch (GrpcException lost)
+            when (lost.Code is StatusCode.DeadlineExceeded or StatusCode.Unavailable or StatusCode.Canceled)
         {
-            throw new ConsoleException(HttpStatusCode.BadGateway, $"the change may or may not have been made ({PageJson.Error(lost)}); it is safe to try again");
+            throw new ConsoleException(
+                HttpStatusCode.BadGateway,
+                $"the change may or may not have been made ({PageJson.Error(lost)}); it is safe to try again"
+            );
         }
 
         if (answer.Succeeded)
@@ -50,8 +93,14 @@ internal sealed class KeyEdits(KvClient client)
         var current = answer.Responses[0].ResponseRange.Kvs.SingleOrDefault();
         // An earlier attempt, whose answer was lost, may have written it.
         if (current is not null && current.Value.Equals(change.RequestPut?.Value))
-            throw new ConsoleException(HttpStatusCode.Conflict, $"the key already has this value, since revision {current.ModRevision}");
+            throw new ConsoleException(
+                HttpStatusCode.Conflict,
+                $"the key already has this value, since revision {current.ModRevision}"
+            );
         var since = current is null ? "was deleted" : $"was changed at revision {current.ModRevision}";
-        throw new ConsoleException(HttpStatusCode.Conflict, $"the key {since}, so revision {shown} is out of date; nothing was written");
+        throw new ConsoleException(
+            HttpStatusCode.Conflict,
+            $"the key {since}, so revision {shown} is out of date; nothing was written"
+        );
     }
 }

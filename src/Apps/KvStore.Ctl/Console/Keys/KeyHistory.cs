@@ -18,7 +18,10 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
 
     public async Task<JsonObject> ValueAsync(ConsoleRequest request, CancellationToken cancellation)
     {
-        var answer = await read(new RangeRequest { Key = request.Key(), Revision = request.Integer("revision") }, cancellation);
+        var answer = await read(
+            new RangeRequest { Key = request.Key(), Revision = request.Integer("revision") },
+            cancellation
+        );
         return answer.Kvs is [var entry] && request.IsSet("decode")
             ? new ShownValue(entry.Key, entry.Value, request.IsSet("secrets")).Whole()
             : new() { ["value"] = answer.Kvs.FirstOrDefault()?.Value.ToBase64() };
@@ -55,36 +58,55 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
             deletions ??= await DeletionSearch.FindAsync(client, key, revision, VersionsMax, cancellation);
             var deleted = deletions.LastOrDefault(deletion => deletion <= revision);
             if (deleted == 0)
-                return Page(await ReadUnlessCompactedAsync(key, revision: 1, cancellation) is null ? "compacted" : "start");
+                return Page(
+                    await ReadUnlessCompactedAsync(key, revision: 1, cancellation) is null ? "compacted" : "start"
+                );
             versions.Add(Describe(new KeyValue { ModRevision = deleted }, shown: null, readAt: deleted));
             revision = deleted - 1;
         }
 
         return Page("more");
 
-        JsonObject Page(string end) => new() { ["versions"] = PageJson.List(versions, static version => version), ["end"] = end, ["next"] = PageJson.Integer(revision) };
+        JsonObject Page(string end) =>
+            new()
+            {
+                ["versions"] = PageJson.List(versions, static version => version),
+                ["end"] = end,
+                ["next"] = PageJson.Integer(revision),
+            };
     }
 
-    private async Task<RangeResponse?> ReadUnlessCompactedAsync(ByteString key, long revision, CancellationToken cancellation)
+    private async Task<RangeResponse?> ReadUnlessCompactedAsync(
+        ByteString key,
+        long revision,
+        CancellationToken cancellation
+    )
     {
         try
         {
             return await read(new RangeRequest { Key = key, Revision = revision }, cancellation);
         }
-        catch (GrpcException refused) when (refused.Code == StatusCode.OutOfRange && refused.Message.Contains("compacted", StringComparison.Ordinal))
+        catch (GrpcException refused)
+            when (refused.Code == StatusCode.OutOfRange
+                && refused.Message.Contains("compacted", StringComparison.Ordinal)
+            )
         {
             return null;
         }
     }
 
     /// <summary>A version may outlive the compaction of its own revision, so the page also gets a revision at which it can be read.</summary>
-    private static JsonObject Describe(KeyValue entry, ShownValue? shown, long readAt) => new()
-    {
-        ["revision"] = PageJson.Integer(entry.ModRevision),
-        ["readAt"] = PageJson.Integer(readAt),
-        ["created"] = PageJson.Integer(entry.CreateRevision),
-        ["version"] = PageJson.Integer(entry.Version),
-        ["lease"] = entry.Lease == 0 ? null : LeaseLists.Name(entry.Lease),
-        ["value"] = entry.Version == 0 ? null : shown?.Excerpt() ?? PageJson.Excerpt(entry.Value, PageJson.ValueExcerptBytes),
-    };
+    private static JsonObject Describe(KeyValue entry, ShownValue? shown, long readAt) =>
+        new()
+        {
+            ["revision"] = PageJson.Integer(entry.ModRevision),
+            ["readAt"] = PageJson.Integer(readAt),
+            ["created"] = PageJson.Integer(entry.CreateRevision),
+            ["version"] = PageJson.Integer(entry.Version),
+            ["lease"] = entry.Lease == 0 ? null : LeaseLists.Name(entry.Lease),
+            ["value"] =
+                entry.Version == 0
+                    ? null
+                    : shown?.Excerpt() ?? PageJson.Excerpt(entry.Value, PageJson.ValueExcerptBytes),
+        };
 }

@@ -24,10 +24,17 @@ internal sealed class KeyTree(KeyReader read, AccessLists access, TimeProvider t
 
         async Task<JsonObject> ListPartsAsync(List<ScanRange> readable, bool isRestricted)
         {
-            var page = await new FolderScan(read, prefix, request.Bytes("delimiter"), readable, time).ReadAsync(request.Bytes("from"), cancellation);
+            var page = await new FolderScan(read, prefix, request.Bytes("delimiter"), readable, time).ReadAsync(
+                request.Bytes("from"),
+                cancellation
+            );
             return new()
             {
-                ["children"] = PageJson.List(page.Children, static child => new JsonObject { ["path"] = child.Path.ToBase64(), ["keys"] = child.Keys }),
+                ["children"] = PageJson.List(page.Children, static child => new JsonObject
+                {
+                    ["path"] = child.Path.ToBase64(),
+                    ["keys"] = child.Keys,
+                }),
                 ["next"] = page.Next?.ToBase64(),
                 ["isRestricted"] = isRestricted,
             };

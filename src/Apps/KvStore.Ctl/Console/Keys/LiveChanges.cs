@@ -15,7 +15,11 @@ internal static class LiveChanges
 
     /// <summary>Without <paramref name="decoder"/>, the rows have the first bytes of the stored values.</summary>
     public static async IAsyncEnumerable<JsonObject> ReadAsync(
-        KvClient client, KeyRange range, WatchedValues? decoder, [EnumeratorCancellation] CancellationToken cancellation)
+        KvClient client,
+        KeyRange range,
+        WatchedValues? decoder,
+        [EnumeratorCancellation] CancellationToken cancellation
+    )
     {
         await using var watch = await StartAsync(client, range, cancellation);
         IReadOnlyList<WatchEvent> events = [];
@@ -37,7 +41,12 @@ internal static class LiveChanges
     }
 
     /// <summary>The next batch, or null if none arrives in time. The watch keeps a later batch for the next read.</summary>
-    public static async Task<WatchBatch?> ReadWithinAsync(this KeyWatch watch, TimeSpan limit, TimeProvider time, CancellationToken cancellation)
+    public static async Task<WatchBatch?> ReadWithinAsync(
+        this KeyWatch watch,
+        TimeSpan limit,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
     {
         cancellation.ThrowIfCancellationRequested();
         using var patience = new CancellationTokenSource(limit, time);
@@ -53,15 +62,22 @@ internal static class LiveChanges
 
     private static async Task<KeyWatch> StartAsync(KvClient client, KeyRange range, CancellationToken cancellation)
     {
-        using var patience = new CancellationTokenSource(Grpc.LongTimes.Limit(client.Options.CallTimeout ?? TimeSpan.MaxValue), client.Options.Time);
+        using var patience = new CancellationTokenSource(
+            Grpc.LongTimes.Limit(client.Options.CallTimeout ?? TimeSpan.MaxValue),
+            client.Options.Time
+        );
         using var limited = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
         return await client.Watch.StartAsync(range, options: null, limited.Token);
     }
 
-    private static JsonObject Describe(WatchEvent change) => new()
-    {
-        ["revision"] = PageJson.Integer(change.Entry.ModRevision.Value),
-        ["key"] = PageJson.Excerpt(change.Key.ToByteString(), PageJson.KeyExcerptBytes),
-        ["value"] = change.Kind == WatchEventKind.Delete ? null : PageJson.Excerpt(change.Entry.Value.ToByteString(), PageJson.ValueExcerptBytes),
-    };
+    private static JsonObject Describe(WatchEvent change) =>
+        new()
+        {
+            ["revision"] = PageJson.Integer(change.Entry.ModRevision.Value),
+            ["key"] = PageJson.Excerpt(change.Key.ToByteString(), PageJson.KeyExcerptBytes),
+            ["value"] =
+                change.Kind == WatchEventKind.Delete
+                    ? null
+                    : PageJson.Excerpt(change.Entry.Value.ToByteString(), PageJson.ValueExcerptBytes),
+        };
 }

@@ -11,24 +11,34 @@ internal sealed record ScanRange(ByteString First, ByteString? End)
 
     /// <summary>Reads a range in the form of etcd's API.</summary>
     public static ScanRange Of(ByteString key, ByteString end) =>
-        new(key.IsEmpty ? KeyRanges.FromKey : key, end.IsEmpty ? KeyRanges.Behind(key) : end.Equals(KeyRanges.FromKey) ? null : end);
+        new(
+            key.IsEmpty ? KeyRanges.FromKey : key,
+            end.IsEmpty ? KeyRanges.Behind(key)
+                : end.Equals(KeyRanges.FromKey) ? null
+                : end
+        );
 
     public static ScanRange Prefix(ByteString prefix) => Of(prefix, KeyRanges.PrefixEnd(prefix.Span));
 
     /// <summary>Null comes after all keys.</summary>
-    public static int Compare(ByteString? left, ByteString? right) => (left, right) switch
-    {
-        (null, null) => 0,
-        (null, _) => 1,
-        (_, null) => -1,
-        _ => left.Span.SequenceCompareTo(right.Span),
-    };
+    public static int Compare(ByteString? left, ByteString? right) =>
+        (left, right) switch
+        {
+            (null, null) => 0,
+            (null, _) => 1,
+            (_, null) => -1,
+            _ => left.Span.SequenceCompareTo(right.Span),
+        };
 
     /// <summary>Sorts intervals and joins those that overlap.</summary>
     public static List<ScanRange> Union(IEnumerable<ScanRange> intervals)
     {
         var joined = new List<ScanRange>();
-        foreach (var next in intervals.Where(static interval => !interval.IsEmpty).OrderBy(static interval => interval.First, Comparer<ByteString>.Create(Compare)))
+        foreach (
+            var next in intervals
+                .Where(static interval => !interval.IsEmpty)
+                .OrderBy(static interval => interval.First, Comparer<ByteString>.Create(Compare))
+        )
         {
             if (joined is not [.., var last] || Compare(next.First, last.End) >= 0)
                 joined.Add(next);
@@ -40,11 +50,28 @@ internal sealed record ScanRange(ByteString First, ByteString? End)
     }
 
     /// <summary>The parts of this interval that are inside the other intervals.</summary>
-    public IEnumerable<ScanRange> Within(IEnumerable<ScanRange> others) => others
-        .Select(other => new ScanRange(Compare(First, other.First) > 0 ? First : other.First, Compare(End, other.End) < 0 ? End : other.End))
-        .Where(static part => !part.IsEmpty);
+    public IEnumerable<ScanRange> Within(IEnumerable<ScanRange> others) =>
+        others
+            .Select(other => new ScanRange(
+                Compare(First, other.First) > 0 ? First : other.First,
+                Compare(End, other.End) < 0 ? End : other.End
+            ))
+            .Where(static part => !part.IsEmpty);
 
-    public RangeRequest KeysRequest(int limit) => new() { Key = First, RangeEnd = End ?? KeyRanges.FromKey, KeysOnly = true, Limit = limit };
+    public RangeRequest KeysRequest(int limit) =>
+        new()
+        {
+            Key = First,
+            RangeEnd = End ?? KeyRanges.FromKey,
+            KeysOnly = true,
+            Limit = limit,
+        };
 
-    public RangeRequest CountRequest() => new() { Key = First, RangeEnd = End ?? KeyRanges.FromKey, CountOnly = true };
+    public RangeRequest CountRequest() =>
+        new()
+        {
+            Key = First,
+            RangeEnd = End ?? KeyRanges.FromKey,
+            CountOnly = true,
+        };
 }

@@ -15,7 +15,8 @@ internal sealed class FolderSizes(KvClient client, ScanPace pace)
     /// <summary>Nothing stops a call when its page has left, so it asks about only this many folders that the parent's report lacks.</summary>
     public const int OwnReportsMax = 10;
 
-    public static JsonObject Describe(ByteString path, long bytes) => new() { ["path"] = path.ToBase64(), ["bytes"] = bytes };
+    public static JsonObject Describe(ByteString path, long bytes) =>
+        new() { ["path"] = path.ToBase64(), ["bytes"] = bytes };
 
     /// <summary>The `folders` are children of `prefix`, so one report on it usually has a row for each.</summary>
     public async Task<JsonObject> ReadAsync(ConsoleRequest request, CancellationToken cancellation)
@@ -43,11 +44,20 @@ internal sealed class FolderSizes(KvClient client, ScanPace pace)
         return new() { ["sizes"] = PageJson.List(sizes, static size => size) };
     }
 
-    private async Task<TopResponse?> ReportAsync(ByteString prefix, ByteString delimiter, CancellationToken cancellation)
+    private async Task<TopResponse?> ReportAsync(
+        ByteString prefix,
+        ByteString delimiter,
+        CancellationToken cancellation
+    )
     {
         if (prefix.Length > TopQuery.PrefixBytesMax || delimiter.Length is 0 or > TopQuery.DelimiterBytesMax)
             return null;
-        var request = new TopQuery { Prefix = prefix, Delimiter = delimiter, WindowSeconds = 1 }.ToRequest();
+        var request = new TopQuery
+        {
+            Prefix = prefix,
+            Delimiter = delimiter,
+            WindowSeconds = 1,
+        }.ToRequest();
         return (await pace.RunAsync(() => client.Maintenance.TopAsync(request, cancellation), cancellation)).Answer;
     }
 }

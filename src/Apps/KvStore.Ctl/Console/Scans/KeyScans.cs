@@ -21,12 +21,17 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     private static readonly TimeSpan LinePause = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Finds the keys under `prefix`, from `from` on, that contain `part`. ASCII letters match in either case.</summary>
-    public async IAsyncEnumerable<JsonObject> SearchAsync(ConsoleRequest request, [EnumeratorCancellation] CancellationToken cancellation)
+    public async IAsyncEnumerable<JsonObject> SearchAsync(
+        ConsoleRequest request,
+        [EnumeratorCancellation] CancellationToken cancellation
+    )
     {
         var part = request.Bytes("part") is { Length: > 0 and <= PartBytesMax } given
             ? Lowered(given)
             : throw ConsoleRequest.Invalid("part", $"1 to {PartBytesMax} bytes");
-        var wanted = new ScanRange(request.Bytes("from"), End: null).Within([ScanRange.Prefix(request.Bytes("prefix"))]);
+        var wanted = new ScanRange(request.Bytes("from"), End: null).Within([
+            ScanRange.Prefix(request.Bytes("prefix")),
+        ]);
         var scope = await ScopeAsync([.. wanted], cancellation);
         var (scanned, hitsLeft, sentAt) = (0L, HitsMax, time.GetTimestamp());
         var hits = new List<ByteString>();
@@ -67,7 +72,10 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     }
 
     /// <summary>Adds up the keys and values of each of the `folders`. A key is read once, also if it is in several of them.</summary>
-    public async IAsyncEnumerable<JsonObject> MeasureAsync(ConsoleRequest request, [EnumeratorCancellation] CancellationToken cancellation)
+    public async IAsyncEnumerable<JsonObject> MeasureAsync(
+        ConsoleRequest request,
+        [EnumeratorCancellation] CancellationToken cancellation
+    )
     {
         var open = request.Folders().Distinct().Select(static path => new Folder(path)).ToList();
         var scope = await ScopeAsync(ScanRange.Union(open.Select(static folder => folder.Range)), cancellation);
@@ -78,7 +86,8 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
             scanned += batch.Entries.Count;
             foreach (var folder in open.Where(folder => ScanRange.Compare(folder.Range.First, batch.SeenUntil) < 0))
             {
-                folder.Bytes += batch.Entries.Where(entry => entry.Key.Span.StartsWith(folder.Path.Span))
+                folder.Bytes += batch
+                    .Entries.Where(entry => entry.Key.Span.StartsWith(folder.Path.Span))
                     .Sum(static entry => (long)entry.Key.Length + entry.Value.Length);
             }
 
@@ -136,7 +145,13 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     private sealed record Scope(List<ScanRange> Ranges, long Keys, bool IsRestricted)
     {
         public JsonObject Progress(long scanned, bool isLast) =>
-            new() { ["scanned"] = scanned, ["total"] = Math.Max(Keys, scanned), ["isRestricted"] = IsRestricted, ["isLast"] = isLast };
+            new()
+            {
+                ["scanned"] = scanned,
+                ["total"] = Math.Max(Keys, scanned),
+                ["isRestricted"] = IsRestricted,
+                ["isLast"] = isLast,
+            };
     }
 
     private sealed class Folder(ByteString path)

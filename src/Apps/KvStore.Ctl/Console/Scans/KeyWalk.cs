@@ -35,13 +35,16 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     private int _batchKeys = FolderScan.ChildrenMax;
 
     /// <summary>The ranges must be sorted and must not overlap. A batch may be empty.</summary>
-    public async IAsyncEnumerable<KeyBatch> ReadAsync(IEnumerable<ScanRange> ranges, [EnumeratorCancellation] CancellationToken cancellation)
+    public async IAsyncEnumerable<KeyBatch> ReadAsync(
+        IEnumerable<ScanRange> ranges,
+        [EnumeratorCancellation] CancellationToken cancellation
+    )
     {
         foreach (var range in ranges)
         {
             var (sharedBytes, widening) = (0, 1);
             ByteString? lastKey = null;
-            for (var cursor = range.First; cursor is not null && ScanRange.Compare(cursor, range.End) < 0;)
+            for (var cursor = range.First; cursor is not null && ScanRange.Compare(cursor, range.End) < 0; )
             {
                 var near = ScanRange.Prefix(ByteString.CopyFrom(cursor.Span[..Math.Min(sharedBytes, cursor.Length)]));
                 var window = new ScanRange(cursor, ScanRange.Compare(near.End, range.End) < 0 ? near.End : range.End);

@@ -25,26 +25,31 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
     public bool HasFields => _decoded.Kind is ValueKind.Kubernetes or ValueKind.Json;
 
     /// <summary>False for text and plain JSON, which the page shows as they are stored, and for bytes that nothing is known about.</summary>
-    private bool IsDecoded => _decoded.SecretsHidden || _decoded.Kind switch
-    {
-        ValueKind.Kubernetes or ValueKind.Encrypted => true,
-        ValueKind.Json => value.Span.TrimStart(" \t\r\n"u8) is not [(byte)'{' or (byte)'[', ..],
-        _ => _decoded.Problem is not null,
-    };
+    private bool IsDecoded =>
+        _decoded.SecretsHidden
+        || _decoded.Kind switch
+        {
+            ValueKind.Kubernetes or ValueKind.Encrypted => true,
+            ValueKind.Json => value.Span.TrimStart(" \t\r\n"u8) is not [(byte)'{' or (byte)'[', ..],
+            _ => _decoded.Problem is not null,
+        };
 
     /// <summary>The answer of the call `value`.</summary>
-    public JsonObject Whole() => new()
-    {
-        ["value"] = _decoded.SecretsHidden ? null : value.ToBase64(),
-        ["decoded"] = !IsDecoded ? null : new JsonObject
+    public JsonObject Whole() =>
+        new()
         {
-            ["summary"] = _decoded.Summary,
-            ["isHidden"] = _decoded.SecretsHidden,
-            ["isEncrypted"] = _decoded.Kind == ValueKind.Encrypted,
-            ["yaml"] = Base64(_decoded.ToYaml()),
-            ["json"] = Base64(_decoded.ToJson()),
-        },
-    };
+            ["value"] = _decoded.SecretsHidden ? null : value.ToBase64(),
+            ["decoded"] = !IsDecoded
+                ? null
+                : new JsonObject
+                {
+                    ["summary"] = _decoded.Summary,
+                    ["isHidden"] = _decoded.SecretsHidden,
+                    ["isEncrypted"] = _decoded.Kind == ValueKind.Encrypted,
+                    ["yaml"] = Base64(_decoded.ToYaml()),
+                    ["json"] = Base64(_decoded.ToJson()),
+                },
+        };
 
     /// <summary>For a row of a history or a watch. A summary takes the place of the first bytes.</summary>
     public JsonObject Excerpt()
@@ -60,24 +65,35 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
         if (!HasFields || !before.HasFields)
             return null;
         var changes = ValueChanges.Between(before._decoded, _decoded);
-        var first = changes.OrderBy(static change => change.Path.StartsWith("metadata.", StringComparison.Ordinal)).Take(FieldsMax);
-        return new()
-        {
-            ["total"] = changes.Count,
-            ["fields"] = PageJson.List(first, Field),
-        };
+        var first = changes
+            .OrderBy(static change => change.Path.StartsWith("metadata.", StringComparison.Ordinal))
+            .Take(FieldsMax);
+        return new() { ["total"] = changes.Count, ["fields"] = PageJson.List(first, Field) };
     }
 
     /// <summary>Leaves out a long start that both sides share, or the row would not reach their difference.</summary>
     private static JsonObject Field(FieldChange change)
     {
         var same = change.Before.AsSpan().CommonPrefixLength(change.After);
-        var skipped = Encoding.UTF8.GetByteCount(change.Before.AsSpan(0, same)) > FieldBytesMax - SameLengthShown ? same - SameLengthShown : 0;
-        string? Rest(string? side) => skipped == 0 || side is null ? side : "…" + side[(char.IsLowSurrogate(side[skipped]) ? skipped + 1 : skipped)..];
-        return new() { ["path"] = Start(change.Path), ["before"] = Start(Rest(change.Before)), ["after"] = Start(Rest(change.After)) };
+        var skipped =
+            Encoding.UTF8.GetByteCount(change.Before.AsSpan(0, same)) > FieldBytesMax - SameLengthShown
+                ? same - SameLengthShown
+                : 0;
+        string? Rest(string? side) =>
+            skipped == 0 || side is null
+                ? side
+                : "…" + side[(char.IsLowSurrogate(side[skipped]) ? skipped + 1 : skipped)..];
+        return new()
+        {
+            ["path"] = Start(change.Path),
+            ["before"] = Start(Rest(change.Before)),
+            ["after"] = Start(Rest(change.After)),
+        };
     }
 
-    private static string? Base64(string? text) => text is null ? null : Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
+    private static string? Base64(string? text) =>
+        text is null ? null : Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
 
-    private static JsonObject? Start(string? text) => text is null ? null : PageJson.Excerpt(ByteString.CopyFromUtf8(text), FieldBytesMax);
+    private static JsonObject? Start(string? text) =>
+        text is null ? null : PageJson.Excerpt(ByteString.CopyFromUtf8(text), FieldBytesMax);
 }

@@ -35,7 +35,10 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
         var hasFailed = false;
         try
         {
-            var answer = await read(new RangeRequest { Key = key, Revision = entry.ModRevision.Value - 1 }, cancellation);
+            var answer = await read(
+                new RangeRequest { Key = key, Revision = entry.ModRevision.Value - 1 },
+                cancellation
+            );
             if (answer.Kvs is [var before])
                 row["changes"] = shown.ChangesSince(new ShownValue(key, before.Value, showsSecrets: false));
         }

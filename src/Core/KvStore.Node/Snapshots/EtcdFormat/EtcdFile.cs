@@ -65,9 +65,17 @@ internal static class EtcdFile
     {
         revision = default;
         isTombstone = key.Length == RevisionBytes + 1;
-        if (key.Length < RevisionBytes || key[8] != (byte)'_' || (isTombstone && key[RevisionBytes] != (byte)'t') || key.Length > RevisionBytes + 1)
+        if (
+            key.Length < RevisionBytes
+            || key[8] != (byte)'_'
+            || (isTombstone && key[RevisionBytes] != (byte)'t')
+            || key.Length > RevisionBytes + 1
+        )
             return false;
-        revision = new ItemRevision(new Revision(BinaryPrimitives.ReadInt64BigEndian(key)), BinaryPrimitives.ReadInt64BigEndian(key[9..]));
+        revision = new ItemRevision(
+            new Revision(BinaryPrimitives.ReadInt64BigEndian(key)),
+            BinaryPrimitives.ReadInt64BigEndian(key[9..])
+        );
         return true;
     }
 

@@ -33,9 +33,7 @@ public sealed record SnapshotHash(uint Hash, Revision HashRevision, long Compact
         if (at > Revision.Zero && at < view.Compacted)
             throw new StorageException(StorageFailure.NotFound, "mvcc: required revision has been compacted");
         var hash = view.BeginHash(at);
-        while (!hash.Next(RevisionsAtOnce))
-        {
-        }
+        while (!hash.Next(RevisionsAtOnce)) { }
 
         return new SnapshotHash(hash.Value, hash.Revision, hash.CompactRevision);
     }

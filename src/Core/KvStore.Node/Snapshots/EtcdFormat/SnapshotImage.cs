@@ -103,7 +103,13 @@ public sealed class SnapshotImage
     {
         WriteAlarms(store, file);
         WriteAuth(store, file);
-        foreach (var (bucket, prefix) in new[] { (EtcdFile.Roles, StateTables.Roles.ToArray()), (EtcdFile.Users, StateTables.Users.ToArray()) })
+        foreach (
+            var (bucket, prefix) in new[]
+            {
+                (EtcdFile.Roles, StateTables.Roles.ToArray()),
+                (EtcdFile.Users, StateTables.Users.ToArray()),
+            }
+        )
         {
             file.BeginBucket(Name(bucket));
             foreach (var _ in Copy(store, prefix, file))
@@ -146,7 +152,10 @@ public sealed class SnapshotImage
             var revision = StoredRevisions.PlaceOf(scan.Key);
             if (revision.Main > bump)
                 WriteBump();
-            file.Add(key.AsSpan(0, EtcdFile.WriteRevision(key, revision, StoredRevisions.IsTombstone(scan.Value))), scan.Value);
+            file.Add(
+                key.AsSpan(0, EtcdFile.WriteRevision(key, revision, StoredRevisions.IsTombstone(scan.Value))),
+                scan.Value
+            );
             yield return true;
         }
 
@@ -155,7 +164,10 @@ public sealed class SnapshotImage
         void WriteBump()
         {
             if (bump > Revision.Zero)
-                file.Add(key.AsSpan(0, EtcdFile.WriteRevision(key, new ItemRevision(bump, 0), isTombstone: false)), default);
+                file.Add(
+                    key.AsSpan(0, EtcdFile.WriteRevision(key, new ItemRevision(bump, 0), isTombstone: false)),
+                    default
+                );
             bump = Revision.Zero;
         }
     }
@@ -173,7 +185,9 @@ public sealed class SnapshotImage
 
     private static void WriteAlarms(IOrderedStore store, BoltWriter file)
     {
-        var keys = new SortedSet<byte[]>(Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right)));
+        var keys = new SortedSet<byte[]>(
+            Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right))
+        );
         foreach (var alarm in AlarmTable.Load(store).Alarms)
         {
             var member = new ByteWriter(16);
@@ -213,16 +227,23 @@ public sealed class SnapshotImage
         BinaryPrimitives.WriteUInt64BigEndian(number, index.Value);
         file.Add(EtcdFile.IndexKey, number[..sizeof(ulong)]);
         if (finished > Revision.Zero)
-            file.Add(EtcdFile.FinishedKey, number[..EtcdFile.WriteRevision(number, new ItemRevision(finished, 0), isTombstone: false)]);
+            file.Add(
+                EtcdFile.FinishedKey,
+                number[..EtcdFile.WriteRevision(number, new ItemRevision(finished, 0), isTombstone: false)]
+            );
         if (scheduled > Revision.Zero)
-            file.Add(EtcdFile.ScheduledKey, number[..EtcdFile.WriteRevision(number, new ItemRevision(scheduled, 0), isTombstone: false)]);
+            file.Add(
+                EtcdFile.ScheduledKey,
+                number[..EtcdFile.WriteRevision(number, new ItemRevision(scheduled, 0), isTombstone: false)]
+            );
         file.Add(EtcdFile.StorageVersionKey, System.Text.Encoding.ASCII.GetBytes(VersionOf(store)));
         BinaryPrimitives.WriteUInt64BigEndian(number, term.Value);
         file.Add(EtcdFile.TermKey, number[..sizeof(ulong)]);
         file.EndBucket();
     }
 
-    private static string VersionOf(IOrderedStore store) => StateTables.DowngradeTarget(store) is { Length: > 0 } target ? target : StorageVersion;
+    private static string VersionOf(IOrderedStore store) =>
+        StateTables.DowngradeTarget(store) is { Length: > 0 } target ? target : StorageVersion;
 
     private static void WriteEmpty(BoltWriter file, string bucket)
     {

@@ -48,7 +48,13 @@ internal sealed class SnapshotImport
         import.CopyKeys();
         import.Copy(EtcdFile.Leases, StateTables.Leases, StateTables.IsLease);
         import.NoteOrphans();
-        import.CopyNamed(EtcdFile.Users, StateTables.Users, StateTables.IsUser, User.NameFieldNumber, User.RolesFieldNumber);
+        import.CopyNamed(
+            EtcdFile.Users,
+            StateTables.Users,
+            StateTables.IsUser,
+            User.NameFieldNumber,
+            User.RolesFieldNumber
+        );
         import.CopyNamed(EtcdFile.Roles, StateTables.Roles, StateTables.IsRole, Role.NameFieldNumber);
         import.Copy(EtcdFile.Limits, StateTables.Limits, LimitTable.IsRecord);
         import.CopyAuthState();
@@ -66,7 +72,11 @@ internal sealed class SnapshotImport
             var isScheduled = cursor.Key.SequenceEqual(EtcdFile.ScheduledKey);
             if (!isScheduled && !cursor.Key.SequenceEqual(EtcdFile.FinishedKey))
                 continue;
-            if (!EtcdFile.TryReadRevision(cursor.Value, out var revision, out _) || revision.Main < Revision.Zero || revision.Main > StoredRevisions.RevisionMax)
+            if (
+                !EtcdFile.TryReadRevision(cursor.Value, out var revision, out _)
+                || revision.Main < Revision.Zero
+                || revision.Main > StoredRevisions.RevisionMax
+            )
                 throw Malformed(EtcdFile.Meta, "a compaction has an invalid revision");
             (_scheduled, _finished) = isScheduled ? (revision.Main, _finished) : (_scheduled, revision.Main);
         }
@@ -92,7 +102,10 @@ internal sealed class SnapshotImport
                 continue;
             }
 
-            if (StoredRevisions.TryPut(_batch, revision, isTombstone, cursor.Value, _scratch, out var lease) is { } wrong)
+            if (
+                StoredRevisions.TryPut(_batch, revision, isTombstone, cursor.Value, _scratch, out var lease) is
+                { } wrong
+            )
                 throw Malformed(EtcdFile.Keys, $"revision {revision}: {wrong}");
             if (!lease.IsNone)
                 _leasesOfKeys.Add(lease);
@@ -110,19 +123,32 @@ internal sealed class SnapshotImport
     }
 
     /// <summary>Copies users or roles, with <see cref="NameText"/> in the key and in the fields that have names.</summary>
-    private void CopyNamed(string bucket, ReadOnlySpan<byte> prefix, RecordCheck isRecord, params ReadOnlySpan<int> fields)
+    private void CopyNamed(
+        string bucket,
+        ReadOnlySpan<byte> prefix,
+        RecordCheck isRecord,
+        params ReadOnlySpan<int> fields
+    )
     {
         var (cursor, names) = (Scan(bucket), new HashSet<string>());
         while (cursor?.MoveNext() == true)
         {
             var name = NameText.Of(cursor.Key);
             if (!names.Add(name))
-                throw EtcdRefusals.Unsupported($"two names in the bucket {bucket} are both spelled {name}, because one is not UTF-8; delete one of them with etcd");
+                throw EtcdRefusals.Unsupported(
+                    $"two names in the bucket {bucket} are both spelled {name}, because one is not UTF-8; delete one of them with etcd"
+                );
             Put(bucket, prefix, isRecord, Encoding.UTF8.GetBytes(name), NameText.In(cursor.Value, fields));
         }
     }
 
-    private void Put(string bucket, ReadOnlySpan<byte> prefix, RecordCheck isRecord, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private void Put(
+        string bucket,
+        ReadOnlySpan<byte> prefix,
+        RecordCheck isRecord,
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value
+    )
     {
         if (!isRecord(key, value))
             throw Malformed(bucket, "a record is invalid");
@@ -182,7 +208,10 @@ internal sealed class SnapshotImport
         if (bump > 0)
         {
             if (bump > StoredRevisions.RevisionMax.Value - current.Value)
-                throw new StorageException(StorageFailure.Corrupt, "the revision cannot be raised that far; use a smaller --bump-revision");
+                throw new StorageException(
+                    StorageFailure.Corrupt,
+                    "the revision cannot be raised that far; use a smaller --bump-revision"
+                );
             _bump = _scheduled = current = new Revision(current.Value + bump);
         }
 

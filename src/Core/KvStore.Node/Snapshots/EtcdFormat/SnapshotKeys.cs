@@ -23,12 +23,15 @@ public sealed class SnapshotKeys
         var meta = EtcdFile.Find(source.Buckets, EtcdFile.Meta) is { } bucket ? source.Pages.Scan(bucket) : null;
         while (meta?.MoveNext() == true)
         {
-            if ((meta.Key.SequenceEqual(EtcdFile.ScheduledKey) || meta.Key.SequenceEqual(EtcdFile.FinishedKey)) && RevisionOf(meta.Value, out _).Main > Compacted)
+            if (
+                (meta.Key.SequenceEqual(EtcdFile.ScheduledKey) || meta.Key.SequenceEqual(EtcdFile.FinishedKey))
+                && RevisionOf(meta.Value, out _).Main > Compacted
+            )
                 Compacted = RevisionOf(meta.Value, out _).Main;
         }
 
         Latest = Compacted > Revision.Zero ? Compacted : new Revision(1);
-        for (var cursor = source.Pages.Scan(_keys); cursor.MoveNext();)
+        for (var cursor = source.Pages.Scan(_keys); cursor.MoveNext(); )
             Latest = RevisionOf(cursor.Key, out _).Main is var revision && revision > Latest ? revision : Latest;
     }
 
@@ -45,7 +48,9 @@ public sealed class SnapshotKeys
     public IEnumerable<SnapshotKey> Find(byte[] first, byte[] end, Revision at, bool isDescending, long passBytes)
     {
         var sign = isDescending ? -1 : 1;
-        var found = new SortedSet<SnapshotKey>(Comparer<SnapshotKey>.Create((one, other) => sign * one.Key.Span.SequenceCompareTo(other.Key.Span)));
+        var found = new SortedSet<SnapshotKey>(
+            Comparer<SnapshotKey>.Create((one, other) => sign * one.Key.Span.SequenceCompareTo(other.Key.Span))
+        );
         SnapshotKey? done = null;
         bool isCut;
         do
@@ -59,13 +64,14 @@ public sealed class SnapshotKeys
 
             done = found.Max;
             found.Clear();
-        }
-        while (isCut);
+        } while (isCut);
     }
 
     public byte[] ValueOf(SnapshotKey key)
     {
-        var cursor = _keys.Inline is null ? new BoltCursor(_source.Pages, _ => (key.Page, null)) : _source.Pages.Scan(_keys);
+        var cursor = _keys.Inline is null
+            ? new BoltCursor(_source.Pages, _ => (key.Page, null))
+            : _source.Pages.Scan(_keys);
         while (cursor.MoveNext())
         {
             if (RevisionOf(cursor.Key, out _) == key.Modified)
@@ -79,14 +85,22 @@ public sealed class SnapshotKeys
     internal static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> pair) => Field(pair, 1, out _);
 
     /// <summary>Keeps the newest version of the first keys after the one that is done. True if later keys had no room.</summary>
-    private static bool Collect(SortedSet<SnapshotKey> found, IEnumerable<SnapshotKey> versions, SnapshotKey? done, long bytesMax)
+    private static bool Collect(
+        SortedSet<SnapshotKey> found,
+        IEnumerable<SnapshotKey> versions,
+        SnapshotKey? done,
+        long bytesMax
+    )
     {
         // The first key without room only moves down. So a key that is kept at the end was kept for each of its versions.
         SnapshotKey? excluded = null;
         var bytes = 0L;
         foreach (var version in versions)
         {
-            if ((done is not null && found.Comparer.Compare(version, done) <= 0) || (excluded is not null && found.Comparer.Compare(version, excluded) >= 0))
+            if (
+                (done is not null && found.Comparer.Compare(version, done) <= 0)
+                || (excluded is not null && found.Comparer.Compare(version, excluded) >= 0)
+            )
                 continue;
             if (!found.Remove(version))
                 bytes += EntryBytes + version.Key.Length;
@@ -104,12 +118,26 @@ public sealed class SnapshotKeys
 
     private IEnumerable<SnapshotKey> Versions(byte[] first, byte[] end, Revision at)
     {
-        for (var cursor = _source.Pages.Scan(_keys); cursor.MoveNext() && RevisionOf(cursor.Key, out var isDeleted) is var revision && revision.Main <= at;)
+        for (
+            var cursor = _source.Pages.Scan(_keys);
+            cursor.MoveNext() && RevisionOf(cursor.Key, out var isDeleted) is var revision && revision.Main <= at;
+
+        )
         {
             var key = KeyOf(cursor.Value);
-            if (end is [] ? key.SequenceEqual(first) : key.SequenceCompareTo(first) >= 0 && (end is [0] || key.SequenceCompareTo(end) < 0))
+            if (
+                end is []
+                    ? key.SequenceEqual(first)
+                    : key.SequenceCompareTo(first) >= 0 && (end is [0] || key.SequenceCompareTo(end) < 0)
+            )
             {
-                yield return new SnapshotKey(key.ToArray(), Number(cursor.Value, 2), revision, Number(cursor.Value, 4), Number(cursor.Value, 6))
+                yield return new SnapshotKey(
+                    key.ToArray(),
+                    Number(cursor.Value, 2),
+                    revision,
+                    Number(cursor.Value, 4),
+                    Number(cursor.Value, 6)
+                )
                 {
                     IsDeleted = isDeleted,
                     Page = cursor.Page,
@@ -140,13 +168,22 @@ public sealed class SnapshotKeys
     }
 
     private static ItemRevision RevisionOf(ReadOnlySpan<byte> bytes, out bool isDeleted) =>
-        EtcdFile.TryReadRevision(bytes, out var revision, out isDeleted) ? revision : throw Damaged("a record has an invalid revision");
+        EtcdFile.TryReadRevision(bytes, out var revision, out isDeleted)
+            ? revision
+            : throw Damaged("a record has an invalid revision");
 
-    private static StorageException Damaged(string what) => new(StorageFailure.Corrupt, $"the snapshot's bucket of keys is damaged: {what}");
+    private static StorageException Damaged(string what) =>
+        new(StorageFailure.Corrupt, $"the snapshot's bucket of keys is damaged: {what}");
 }
 
 /// <summary>One version of a key in a snapshot, without its value.</summary>
-public sealed record SnapshotKey(ReadOnlyMemory<byte> Key, long CreateRevision, ItemRevision Modified, long Version, long Lease)
+public sealed record SnapshotKey(
+    ReadOnlyMemory<byte> Key,
+    long CreateRevision,
+    ItemRevision Modified,
+    long Version,
+    long Lease
+)
 {
     internal bool IsDeleted { get; init; }
 

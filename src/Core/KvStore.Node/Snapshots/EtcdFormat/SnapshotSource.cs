@@ -36,7 +36,8 @@ public sealed class SnapshotSource
     public static SnapshotSource Open(IFile file, string name) => Open(file, name, isInUse: false);
 
     /// <summary>If etcd is using the file, each record is one that etcd has committed, but later ones may be of later transactions.</summary>
-    internal static SnapshotSource Open(IFile file, string name, bool isInUse) => new(file, name, BoltFile.Open(file, name, isInUse));
+    internal static SnapshotSource Open(IFile file, string name, bool isInUse) =>
+        new(file, name, BoltFile.Open(file, name, isInUse));
 
     /// <summary>Compares the file with the hash at its end. Throws if the hash is missing or does not match.</summary>
     public void CheckSum()
@@ -46,11 +47,14 @@ public sealed class SnapshotSource
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[ReadBytes];
         var end = _file.Length - SnapshotImage.SumBytes;
-        for (var at = 0L; at < end;)
+        for (var at = 0L; at < end; )
         {
             var read = _file.ReadAt(at, buffer.AsSpan(0, (int)Math.Min(ReadBytes, end - at)));
             if (read == 0)
-                throw new StorageException(StorageFailure.Corrupt, $"{_name}: the file ended unexpectedly at byte {at}");
+                throw new StorageException(
+                    StorageFailure.Corrupt,
+                    $"{_name}: the file ended unexpectedly at byte {at}"
+                );
             hash.AppendData(buffer, 0, read);
             at += read;
         }
@@ -61,7 +65,10 @@ public sealed class SnapshotSource
         if (!found.AsSpan().SequenceEqual(expected))
         {
             // The format is that of Go's error message.
-            throw new StorageException(StorageFailure.Corrupt, $"expected sha256 [{string.Join(' ', expected)}], got [{string.Join(' ', found)}]");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                $"expected sha256 [{string.Join(' ', expected)}], got [{string.Join(' ', found)}]"
+            );
         }
     }
 }

@@ -24,7 +24,7 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
         foreach (var bucket in source.Buckets)
         {
             hash = Crc32C.Append(hash, bucket.NameBytes.Span);
-            for (var cursor = source.Pages.Scan(bucket); cursor.MoveNext();)
+            for (var cursor = source.Pages.Scan(bucket); cursor.MoveNext(); )
             {
                 hash = Crc32C.Append(Crc32C.Append(hash, cursor.Key), cursor.Value);
                 if (bucket.Name == EtcdFile.Keys)
@@ -32,19 +32,30 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
                 else if (bucket.Name == EtcdFile.Meta && cursor.Key.SequenceEqual(EtcdFile.StorageVersionKey))
                     version = Encoding.UTF8.GetString(cursor.Value);
                 else if (bucket.Name == EtcdFile.Meta && cursor.Key.SequenceEqual(EtcdFile.ScheduledKey))
-                    compacted = EtcdFile.TryReadRevision(cursor.Value, out var scheduled, out _) ? scheduled.Main : Revision.Zero;
+                    compacted = EtcdFile.TryReadRevision(cursor.Value, out var scheduled, out _)
+                        ? scheduled.Main
+                        : Revision.Zero;
             }
         }
 
         // After a restore with --bump-revision, no key has the store's revision until the next write.
-        return new SnapshotStatus(hash, compacted > revision ? compacted : revision, keys.Count, source.TotalBytes, version);
+        return new SnapshotStatus(
+            hash,
+            compacted > revision ? compacted : revision,
+            keys.Count,
+            source.TotalBytes,
+            version
+        );
     }
 
     /// <summary>Adds or removes the key of a record, and returns its revision. The set has digests, so that long keys need no more memory.</summary>
     private static Revision Replay(BoltCursor record, HashSet<UInt128> keys)
     {
         if (!EtcdFile.TryReadRevision(record.Key, out var revision, out var isTombstone))
-            throw new StorageException(StorageFailure.Corrupt, "a record in the bucket of keys has an invalid revision");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                "a record in the bucket of keys has an invalid revision"
+            );
         var key = SnapshotKeys.KeyOf(record.Value);
         Span<byte> digest = stackalloc byte[SHA256.HashSizeInBytes];
         SHA256.HashData(key, digest);

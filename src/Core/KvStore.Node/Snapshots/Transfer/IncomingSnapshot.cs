@@ -8,7 +8,8 @@ namespace KvStore.Node;
 /// <summary>
 /// One snapshot that is being received. The record with the consistent index is written last, because a store without it is incomplete and never used.
 /// </summary>
-internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest manifest, string path, IOrderedStore store) : IDisposable
+internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest manifest, string path, IOrderedStore store)
+    : IDisposable
 {
     private readonly StoreBatch _batch = new();
     private readonly ChunkCompression _compression = new();
@@ -43,7 +44,8 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     public Instant LastProgress { get; set; }
 
     /// <summary>True for the snapshot of a later leader, and if the sender has given this one up: its IDs rise within a term.</summary>
-    public bool GivesWayTo(MemberId sender, SnapshotPart.Manifest other) => other.Term > Term || (other.Term == Term && sender == From && other.Id > Id);
+    public bool GivesWayTo(MemberId sender, SnapshotPart.Manifest other) =>
+        other.Term > Term || (other.Term == Term && sender == From && other.Id > Id);
 
     /// <summary>Leaves the store open, because it may become the member's store.</summary>
     public void Dispose() => _compression.Dispose();

@@ -30,7 +30,14 @@ internal sealed class OutgoingSnapshot : IDisposable
     private Instant? _lastProgress;
     private Instant? _lastSent;
 
-    public OutgoingSnapshot(ulong id, BackgroundMessage.SendSnapshot request, string path, IOrderedStore store, NodeOptions options, PeerSender sender)
+    public OutgoingSnapshot(
+        ulong id,
+        BackgroundMessage.SendSnapshot request,
+        string path,
+        IOrderedStore store,
+        NodeOptions options,
+        PeerSender sender
+    )
     {
         Id = id;
         Request = request;
@@ -153,9 +160,13 @@ internal sealed class OutgoingSnapshot : IDisposable
         _recordsTaken += records.Length;
         _isAllMade = _isAllRead && _recordsTaken == _records.WrittenCount;
         _sum = Crc32C.Append(_sum, records);
-        var chunk = compresses && _compression.TryCompress(records, out var compressed)
-            ? new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LargeArrays.CopyOf(compressed)) { PlainBytes = records.Length }
-            : new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LargeArrays.CopyOf(records));
+        var chunk =
+            compresses && _compression.TryCompress(records, out var compressed)
+                ? new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LargeArrays.CopyOf(compressed))
+                {
+                    PlainBytes = records.Length,
+                }
+                : new SnapshotPart.Chunk(Id, _made, _isAllMade, _sum, LargeArrays.CopyOf(records));
         _made++;
         _hasCompressed |= chunk.PlainBytes > 0;
         if (_recordsTaken == _records.WrittenCount)

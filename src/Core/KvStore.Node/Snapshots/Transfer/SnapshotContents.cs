@@ -17,7 +17,8 @@ internal static class SnapshotContents
         return new SnapshotMetadata(index, term, ReadMembership(store));
     }
 
-    public static Membership ReadMembership(IOrderedStore store) => MembershipCodec.MembershipOf(MemberTable.Load(store));
+    public static Membership ReadMembership(IOrderedStore store) =>
+        MembershipCodec.MembershipOf(MemberTable.Load(store));
 
     /// <summary>
     /// Checks a received store: it must have these members, and a start of the member must be able to read every record. The keys
@@ -31,8 +32,14 @@ internal static class SnapshotContents
             var (scheduled, finished) = StoredRevisions.ReadCompaction(store);
             return finished <= scheduled && StateTables.AreReadable(store) && ReadMembership(store).Equals(members);
         }
-        catch (Exception unreadable) when (unreadable is InvariantBrokenException or InvalidProtocolBufferException or ArgumentException or OverflowException
-            or StorageException { Failure: StorageFailure.Corrupt })
+        catch (Exception unreadable)
+            when (unreadable
+                    is InvariantBrokenException
+                        or InvalidProtocolBufferException
+                        or ArgumentException
+                        or OverflowException
+                        or StorageException { Failure: StorageFailure.Corrupt }
+            )
         {
             return false;
         }

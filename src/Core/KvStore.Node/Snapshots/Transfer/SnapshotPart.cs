@@ -13,7 +13,8 @@ internal abstract record SnapshotPart(ulong Id)
     public sealed record Manifest(ulong Id, SnapshotMetadata Snapshot, Term Term) : SnapshotPart(Id);
 
     /// <summary>Leader to member: the next records. Sequence counts from 0. Sum is the CRC-32C of the records in all chunks up to this one.</summary>
-    public sealed record Chunk(ulong Id, ulong Sequence, bool IsLast, uint Sum, ReadOnlyMemory<byte> Records) : SnapshotPart(Id)
+    public sealed record Chunk(ulong Id, ulong Sequence, bool IsLast, uint Sum, ReadOnlyMemory<byte> Records)
+        : SnapshotPart(Id)
     {
         /// <summary>Zero unless the records are compressed. It is then their original length, and Sum is that of the original bytes.</summary>
         public int PlainBytes { get; init; }
@@ -99,7 +100,9 @@ internal static class SnapshotPartCodec
             ReceivedKind => new SnapshotPart.Received(id, reader.ReadNumber()),
             CompleteKind => new SnapshotPart.Complete(id),
             RefusedKind => new SnapshotPart.Refused(id),
-            RefusedWithReasonKind => (CatchUpProblem)reader.ReadByte() is (CatchUpProblem.MemberDiskFull or CatchUpProblem.Damaged) and var why
+            RefusedWithReasonKind => (CatchUpProblem)reader.ReadByte()
+                is (CatchUpProblem.MemberDiskFull or CatchUpProblem.Damaged)
+                    and var why
                 ? new SnapshotPart.Refused(id, why)
                 : null,
             _ => null,
@@ -126,7 +129,12 @@ internal static class SnapshotPartCodec
     private static SnapshotPart.Chunk? TryReadCompressedChunk(ulong id, ref FrameReader reader)
     {
         var chunk = ReadChunk(id, ref reader);
-        return reader.ReadNumber() is > 0 and <= ChunkCompression.PlainBytesMax and var length ? chunk with { PlainBytes = (int)length } : null;
+        return reader.ReadNumber() is > 0 and <= ChunkCompression.PlainBytesMax and var length
+            ? chunk with
+            {
+                PlainBytes = (int)length,
+            }
+            : null;
     }
 
     private static SnapshotPart.Manifest? TryReadManifest(ulong id, ref FrameReader reader)
@@ -144,7 +152,10 @@ internal static class SnapshotPartCodec
             return null;
         var membership = new Membership
         {
-            Voters = [.. voters], Learners = [.. learners], OutgoingVoters = [.. outgoing], AutoLeave = outgoing.Count > 0,
+            Voters = [.. voters],
+            Learners = [.. learners],
+            OutgoingVoters = [.. outgoing],
+            AutoLeave = outgoing.Count > 0,
         };
         return new SnapshotPart.Manifest(id, new SnapshotMetadata(index, entryTerm, membership), term);
     }

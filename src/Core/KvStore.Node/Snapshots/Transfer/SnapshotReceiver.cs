@@ -9,7 +9,13 @@ namespace KvStore.Node;
 /// raft. Nothing of it is used before that (D11).
 /// </summary>
 internal sealed class SnapshotReceiver(
-    NodeOptions options, SnapshotRoom room, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace) : IDisposable
+    NodeOptions options,
+    SnapshotRoom room,
+    StoreCatalog catalog,
+    PeerSender sender,
+    Outbox<ConsensusMessage> consensus,
+    ITraceSink trace
+) : IDisposable
 {
     private readonly SortedDictionary<string, IOrderedStore> _offered = new(StringComparer.Ordinal);
     private IncomingSnapshot? _incoming;
@@ -51,7 +57,11 @@ internal sealed class SnapshotReceiver(
         if (_incoming is not { } incoming || !IsStalled(incoming, now))
             return;
         // A repair can ask another member instead, and the log of another leader may have made the snapshot needless.
-        if (RepairFrom(incoming.From) is not null || incoming.Snapshot.Index <= applied || now >= incoming.LastProgress + options.SnapshotResumeTimeout)
+        if (
+            RepairFrom(incoming.From) is not null
+            || incoming.Snapshot.Index <= applied
+            || now >= incoming.LastProgress + options.SnapshotResumeTimeout
+        )
             Abandon("stalled");
     }
 
@@ -160,11 +170,22 @@ internal sealed class SnapshotReceiver(
         _incoming = null;
         incoming.Dispose();
         _complete = (incoming.From, incoming.Id);
-        trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, incoming.Snapshot.Index.Value, (ulong)incoming.Bytes, Detail: ""));
+        trace.Emit(
+            new TraceEvent(
+                TraceKind.SnapshotReceiveFinished,
+                incoming.Snapshot.Index.Value,
+                (ulong)incoming.Bytes,
+                Detail: ""
+            )
+        );
         if (repair is null)
         {
             _offered.Add(incoming.Path, incoming.Store);
-            consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotArrived(incoming.Snapshot, incoming.From, incoming.Term, incoming.Path)));
+            consensus.Post(
+                ConsensusMessage.Of(
+                    new ConsensusEvent.SnapshotArrived(incoming.Snapshot, incoming.From, incoming.Term, incoming.Path)
+                )
+            );
         }
         else
         {
@@ -175,13 +196,21 @@ internal sealed class SnapshotReceiver(
         sender.Send(incoming.From, new SnapshotPart.Complete(incoming.Id));
     }
 
-    private bool IsStalled(IncomingSnapshot incoming, Instant now) => now >= incoming.LastProgress + options.SnapshotStallTimeout;
+    private bool IsStalled(IncomingSnapshot incoming, Instant now) =>
+        now >= incoming.LastProgress + options.SnapshotStallTimeout;
 
     private void Refuse(MemberId from, ulong id, CatchUpProblem why) =>
-        sender.Send(from, sender.Knows(from, PeerFeatures.CompressedSnapshots) ? new SnapshotPart.Refused(id, why) : new SnapshotPart.Refused(id));
+        sender.Send(
+            from,
+            sender.Knows(from, PeerFeatures.CompressedSnapshots)
+                ? new SnapshotPart.Refused(id, why)
+                : new SnapshotPart.Refused(id)
+        );
 
     private StoreRepair? RepairFrom(MemberId member) =>
-        Repair is { Stage: RepairStage.Expected or RepairStage.Receiving } repair && repair.Source == member ? repair : null;
+        Repair is { Stage: RepairStage.Expected or RepairStage.Receiving } repair && repair.Source == member
+            ? repair
+            : null;
 
     private void Abandon(string reason)
     {
@@ -192,6 +221,13 @@ internal sealed class SnapshotReceiver(
         incoming.Store.Dispose();
         catalog.Discard(incoming.Path);
         RepairFrom(incoming.From)?.Stage = RepairStage.Failed;
-        trace.Emit(new TraceEvent(TraceKind.SnapshotReceiveFinished, incoming.Snapshot.Index.Value, (ulong)incoming.Bytes, Detail: reason));
+        trace.Emit(
+            new TraceEvent(
+                TraceKind.SnapshotReceiveFinished,
+                incoming.Snapshot.Index.Value,
+                (ulong)incoming.Bytes,
+                Detail: reason
+            )
+        );
     }
 }

@@ -45,7 +45,10 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
     {
         if (applied >= _attempt.Index)
             _failures = 0;
-        if (IsPausing && (_failures == 0 || now >= _notBefore || FreeBytes - _attempt.FreeBytes > _attempt.FreeBytes / 10))
+        if (
+            IsPausing
+            && (_failures == 0 || now >= _notBefore || FreeBytes - _attempt.FreeBytes > _attempt.FreeBytes / 10)
+        )
             vitals.LacksDisk = false;
     }
 }

@@ -10,7 +10,14 @@ namespace KvStore.Node;
 /// </summary>
 /// <remarks>If all places are taken, a transfer gives way to a member of a better <see cref="SnapshotRank"/>, and begins anew later.</remarks>
 internal sealed class SnapshotSender(
-    NodeOptions options, MemberId self, StoreCatalog catalog, PeerSender sender, Outbox<ConsensusMessage> consensus, ITraceSink trace, ulong firstId)
+    NodeOptions options,
+    MemberId self,
+    StoreCatalog catalog,
+    PeerSender sender,
+    Outbox<ConsensusMessage> consensus,
+    ITraceSink trace,
+    ulong firstId
+)
 {
     /// <summary>The pause for a member with a full disk grows to about a minute.</summary>
     private const int FullsMax = 6;
@@ -27,12 +34,13 @@ internal sealed class SnapshotSender(
 
     private bool IsFull => _active.Count == options.SnapshotSendsMax;
 
-    public static SnapshotRank RankOf(Member? member) => member switch
-    {
-        { IsReadReplica: true } => SnapshotRank.ReadReplica,
-        { IsLearner: true } => SnapshotRank.Learner,
-        _ => SnapshotRank.Voter,
-    };
+    public static SnapshotRank RankOf(Member? member) =>
+        member switch
+        {
+            { IsReadReplica: true } => SnapshotRank.ReadReplica,
+            { IsLearner: true } => SnapshotRank.Learner,
+            _ => SnapshotRank.Voter,
+        };
 
     public void Begin(BackgroundMessage.SendSnapshot request, IOrderedStore store, Instant now)
     {
@@ -73,7 +81,15 @@ internal sealed class SnapshotSender(
         foreach (var outgoing in _active)
         {
             outgoing.Tick(now);
-            consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotAdvanced(outgoing.To, outgoing.Snapshot.Index, outgoing.BytesAcknowledged)));
+            consensus.Post(
+                ConsensusMessage.Of(
+                    new ConsensusEvent.SnapshotAdvanced(
+                        outgoing.To,
+                        outgoing.Snapshot.Index,
+                        outgoing.BytesAcknowledged
+                    )
+                )
+            );
         }
 
         // A member that may never come back must not keep another one waiting.
@@ -134,7 +150,11 @@ internal sealed class SnapshotSender(
         OutgoingSnapshot? worst = null;
         foreach (var outgoing in _active)
         {
-            if (outgoing.Outcome is null && outgoing.Request.Rank > request.Rank && (worst is null || outgoing.Request.Rank >= worst.Request.Rank))
+            if (
+                outgoing.Outcome is null
+                && outgoing.Request.Rank > request.Rank
+                && (worst is null || outgoing.Request.Rank >= worst.Request.Rank)
+            )
                 worst = outgoing;
         }
 
@@ -151,7 +171,14 @@ internal sealed class SnapshotSender(
     private void Interrupt(OutgoingSnapshot outgoing, string why)
     {
         Discard(outgoing);
-        trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, outgoing.To.Value, outgoing.Snapshot.Index.Value, Detail: why));
+        trace.Emit(
+            new TraceEvent(
+                TraceKind.SnapshotSendFinished,
+                outgoing.To.Value,
+                outgoing.Snapshot.Index.Value,
+                Detail: why
+            )
+        );
     }
 
     private void Discard(OutgoingSnapshot outgoing)
@@ -169,7 +196,11 @@ internal sealed class SnapshotSender(
         if (failure == CatchUpProblem.None)
             _notBefore.Remove(to);
         else
-            _notBefore[to] = (now + (options.SnapshotRetryInterval * (1 << Math.Max(fulls - 1, 0))), fulls, Math.Min(earlier.Failures + 1, FailuresMax));
+            _notBefore[to] = (
+                now + (options.SnapshotRetryInterval * (1 << Math.Max(fulls - 1, 0))),
+                fulls,
+                Math.Min(earlier.Failures + 1, FailuresMax)
+            );
         trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));
         consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, failure)));
     }

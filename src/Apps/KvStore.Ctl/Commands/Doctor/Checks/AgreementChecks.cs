@@ -17,100 +17,200 @@ internal static class AgreementChecks
         var serving = cluster.Compared.Where(static reading => reading.HasRead).ToList();
         if ((OfTwins(cluster) ?? OfLeaders(cluster, serving) ?? OfLists(cluster, serving)) is { } split)
         {
-            return [new(Ailment.ClusterSplit, Severity.Critical, Member: null, split,
-                "Stop the writers, and save a snapshot of each part with `kvctl snapshot save FILE`. Then stop the servers whose data you do not want. "
-                + "Those that were members must join again with an empty data directory.")];
+            return
+            [
+                new(
+                    Ailment.ClusterSplit,
+                    Severity.Critical,
+                    Member: null,
+                    split,
+                    "Stop the writers, and save a snapshot of each part with `kvctl snapshot save FILE`. Then stop the servers whose data you do not want. "
+                        + "Those that were members must join again with an empty data directory."
+                ),
+            ];
         }
 
         // One that names a member says more.
-        var difference = new[] { OfRevisions(cluster), OfReads(cluster, serving), OfHashes(cluster), OfCompactions(cluster), OfUsers(cluster, serving) }
-            .OfType<Symptom>().MinBy(static symptom => symptom.Member is null);
+        var difference = new[]
+        {
+            OfRevisions(cluster),
+            OfReads(cluster, serving),
+            OfHashes(cluster),
+            OfCompactions(cluster),
+            OfUsers(cluster, serving),
+        }
+            .OfType<Symptom>()
+            .MinBy(static symptom => symptom.Member is null);
         return difference is null ? OfLearners(cluster, serving) : [difference];
     }
 
     private static string? OfTwins(ExaminedCluster cluster) =>
-        cluster.Compared.Where(static reading => reading.Metrics?.StartTime is not null).GroupBy(static reading => reading.Id!.Value)
-            .Where(static same => same.Max(static reading => reading.Metrics!.StartTime) - same.Min(static reading => reading.Metrics!.StartTime) > StartSecondsApart)
-            .Select(same => $"Different servers claim to be the member {cluster.NameOf(same.Key)}: {string.Join(", ", same.Select(static reading => reading.Name.Text))}.")
+        cluster
+            .Compared.Where(static reading => reading.Metrics?.StartTime is not null)
+            .GroupBy(static reading => reading.Id!.Value)
+            .Where(static same =>
+                same.Max(static reading => reading.Metrics!.StartTime)
+                    - same.Min(static reading => reading.Metrics!.StartTime)
+                > StartSecondsApart
+            )
+            .Select(same =>
+                $"Different servers claim to be the member {cluster.NameOf(same.Key)}: {string.Join(", ", same.Select(static reading => reading.Name.Text))}."
+            )
             .FirstOrDefault();
 
     private static string? OfLeaders(ExaminedCluster cluster, List<MemberReading> serving) =>
-        Sides(serving.Where(static reading => reading.Status!.Leader != 0), reading => Leadership(cluster, reading.Status!)) is { } sides
+        Sides(serving.Where(static reading => reading.Status!.Leader != 0), reading =>
+            Leadership(cluster, reading.Status!)
+        )
+            is { } sides
             ? $"The members serve under different leaders: {Describe(cluster, sides)}."
             : null;
 
     private static string? OfLists(ExaminedCluster cluster, List<MemberReading> serving) =>
-        Sides(serving.Where(static reading => reading.Members is not null), static reading => ListOf(reading.Members!)) is { } sides
+        Sides(serving.Where(static reading => reading.Members is not null), static reading => ListOf(reading.Members!))
+            is { } sides
             ? $"The members have different lists of members: {Describe(cluster, sides)}."
             : null;
 
     /// <summary>A status reads the entry and the revision one after the other, so they belong together only while they stand still.</summary>
     private static Symptom? OfRevisions(ExaminedCluster cluster) =>
-        cluster.Compared.Where(static reading => reading.IsAtRest).GroupBy(static reading => reading.Status!.RaftAppliedIndex)
-            .Select(same => Difference(cluster, Invariant($"after entry {same.Key} of the log, the revision is"), Sides(same, static reading => Invariant($"{reading.Status!.Header.Revision}"))))
+        cluster
+            .Compared.Where(static reading => reading.IsAtRest)
+            .GroupBy(static reading => reading.Status!.RaftAppliedIndex)
+            .Select(same =>
+                Difference(
+                    cluster,
+                    Invariant($"after entry {same.Key} of the log, the revision is"),
+                    Sides(same, static reading => Invariant($"{reading.Status!.Header.Revision}"))
+                )
+            )
             .FirstOrDefault(static symptom => symptom is not null);
 
     /// <summary>A member that is lower than only one other may be the sound one: under writes, the rest can catch up with that other between two reads.</summary>
-    private static Symptom? OfReads(ExaminedCluster cluster, List<MemberReading> serving) => Difference(
-        cluster, "in linearizable reads one after the other, the revision is", Sides(serving, static reading => reading.LowerThan.Count > 0 ? "lower than before" : "the highest"),
-        mayName: serving.TrueForAll(reading => reading.LowerThan.Count == 0 || IsMajority(cluster, reading.LowerThan)));
+    private static Symptom? OfReads(ExaminedCluster cluster, List<MemberReading> serving) =>
+        Difference(
+            cluster,
+            "in linearizable reads one after the other, the revision is",
+            Sides(serving, static reading => reading.LowerThan.Count > 0 ? "lower than before" : "the highest"),
+            mayName: serving.TrueForAll(reading =>
+                reading.LowerThan.Count == 0 || IsMajority(cluster, reading.LowerThan)
+            )
+        );
 
-    private static Symptom? OfCompactions(ExaminedCluster cluster) => Difference(
-        cluster, "the last compaction is at revision",
-        Sides(cluster.Compared.Where(static reading => reading.OddCompaction is not null), static reading => Invariant($"{reading.OddCompaction}")));
+    private static Symptom? OfCompactions(ExaminedCluster cluster) =>
+        Difference(
+            cluster,
+            "the last compaction is at revision",
+            Sides(cluster.Compared.Where(static reading => reading.OddCompaction is not null), static reading =>
+                Invariant($"{reading.OddCompaction}")
+            )
+        );
 
     private static Symptom? OfHashes(ExaminedCluster cluster) =>
         cluster.Compared.Where(static reading => reading.Hash is not null).ToList() is [var first, ..] hashed
-            ? Difference(cluster, Invariant($"at revision {first.Hash!.HashRevision}, the hash of the keys is"), Sides(hashed, static reading => Invariant($"{reading.Hash!.Hash}")))
+            ? Difference(
+                cluster,
+                Invariant($"at revision {first.Hash!.HashRevision}, the hash of the keys is"),
+                Sides(hashed, static reading => Invariant($"{reading.Hash!.Hash}"))
+            )
             : null;
 
-    private static Symptom? OfUsers(ExaminedCluster cluster, List<MemberReading> serving) => Difference(
-        cluster,
-        "the revision of users and roles is",
-        serving.Exists(static reading => reading.AreUsersChanging)
-            ? null
-            : Sides(serving.Where(static reading => reading.AuthRevision is not null), static reading => Invariant($"{reading.AuthRevision}")));
+    private static Symptom? OfUsers(ExaminedCluster cluster, List<MemberReading> serving) =>
+        Difference(
+            cluster,
+            "the revision of users and roles is",
+            serving.Exists(static reading => reading.AreUsersChanging)
+                ? null
+                : Sides(serving.Where(static reading => reading.AuthRevision is not null), static reading =>
+                    Invariant($"{reading.AuthRevision}")
+                )
+        );
 
     /// <summary>A learner that is cut off never stands for election, so it goes on naming its last leader.</summary>
     private static IEnumerable<Symptom> OfLearners(ExaminedCluster cluster, List<MemberReading> serving) =>
         from current in serving.Take(1)
         from learner in cluster.Compared
         where learner.Status is { IsLearner: true, Leader: not 0 } && learner.Status.RaftTerm < current.Status!.RaftTerm
-        select new Symptom(Ailment.MemberBehind, Severity.Warning, cluster.NameOf(learner),
-            $"follows {Leadership(cluster, learner.Status!)}, and the others {Leadership(cluster, current.Status!)}.", "Check the network between it and the leader.");
+        select new Symptom(
+            Ailment.MemberBehind,
+            Severity.Warning,
+            cluster.NameOf(learner),
+            $"follows {Leadership(cluster, learner.Status!)}, and the others {Leadership(cluster, current.Status!)}.",
+            "Check the network between it and the leader."
+        );
 
     /// <summary>Null if all agree. The largest side first.</summary>
-    private static List<IGrouping<string, MemberReading>>? Sides(IEnumerable<MemberReading> readings, Func<MemberReading, string> fact) =>
-        readings.GroupBy(fact).OrderByDescending(static side => side.DistinctBy(static reading => reading.Id).Count()).ToList() is { Count: > 1 } sides ? sides : null;
+    private static List<IGrouping<string, MemberReading>>? Sides(
+        IEnumerable<MemberReading> readings,
+        Func<MemberReading, string> fact
+    ) =>
+        readings
+            .GroupBy(fact)
+            .OrderByDescending(static side => side.DistinctBy(static reading => reading.Id).Count())
+            .ToList()
+            is { Count: > 1 } sides
+            ? sides
+            : null;
 
-    private static Symptom? Difference(ExaminedCluster cluster, string what, List<IGrouping<string, MemberReading>>? sides, bool mayName = true)
+    private static Symptom? Difference(
+        ExaminedCluster cluster,
+        string what,
+        List<IGrouping<string, MemberReading>>? sides,
+        bool mayName = true
+    )
     {
         if (sides is null)
             return null;
         var hasMajority = mayName && IsMajority(cluster, sides[0].Select(static reading => reading.Id!.Value));
-        var odd = hasMajority ? cluster.Members.FirstOrDefault(member => sides[1].Any(reading => reading.Id == member.Member.ID))?.Member : null;
+        var odd = hasMajority
+            ? cluster.Members.FirstOrDefault(member => sides[1].Any(reading => reading.Id == member.Member.ID))?.Member
+            : null;
         return odd is null
-            ? new(Ailment.MembersDiffer, Severity.Critical, Member: null, $"The members have different data: {what} {Describe(cluster, sides)}.",
-                $"No majority is known to agree. Stop the writers, and run `kvctl doctor --hash`. If that names no member, save a snapshot of each member with `kvctl snapshot save FILE`. Then {cluster.Advice.Recover}")
-            : new(Ailment.MembersDiffer, Severity.Critical, cluster.NameOf(odd.ID), $"has other data than the majority: {what} {Describe(cluster, sides)}.",
-                $"Keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}");
+            ? new(
+                Ailment.MembersDiffer,
+                Severity.Critical,
+                Member: null,
+                $"The members have different data: {what} {Describe(cluster, sides)}.",
+                $"No majority is known to agree. Stop the writers, and run `kvctl doctor --hash`. If that names no member, save a snapshot of each member with `kvctl snapshot save FILE`. Then {cluster.Advice.Recover}"
+            )
+            : new(
+                Ailment.MembersDiffer,
+                Severity.Critical,
+                cluster.NameOf(odd.ID),
+                $"has other data than the majority: {what} {Describe(cluster, sides)}.",
+                $"Keep a copy of its data, which may have writes that the others lack. Then {cluster.Advice.Rejoin(odd)}"
+            );
     }
 
     private static bool IsMajority(ExaminedCluster cluster, IEnumerable<ulong> members)
     {
-        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).Select(static member => member.Member.ID).ToList();
+        var voters = cluster
+            .Members.Where(static member => !member.Member.IsLearner)
+            .Select(static member => member.Member.ID)
+            .ToList();
         return voters.Intersect(members).Count() > voters.Count / 2;
     }
 
     private static string Describe(ExaminedCluster cluster, List<IGrouping<string, MemberReading>> sides) =>
-        string.Join("; ", sides.Select(side => $"{side.Key} on {string.Join(", ", side.Select(reading => NameOf(cluster, reading)))}"));
+        string.Join(
+            "; ",
+            sides.Select(side => $"{side.Key} on {string.Join(", ", side.Select(reading => NameOf(cluster, reading)))}")
+        );
 
     private static string NameOf(ExaminedCluster cluster, MemberReading reading) =>
         cluster.Compared.Count(other => other.Id == reading.Id) > 1 ? reading.Name.Text : cluster.NameOf(reading);
 
-    private static string Leadership(ExaminedCluster cluster, StatusResponse status) => Invariant($"{cluster.NameOf(status.Leader)} in term {status.RaftTerm}");
+    private static string Leadership(ExaminedCluster cluster, StatusResponse status) =>
+        Invariant($"{cluster.NameOf(status.Leader)} in term {status.RaftTerm}");
 
     /// <summary>Without names and client URLs, which a member publishes at each start.</summary>
-    private static string ListOf(IEnumerable<Member> members) => string.Join(' ', members.OrderBy(static member => member.ID)
-        .Select(static member => $"{member.ID:x}={string.Join(',', member.PeerURLs.Order(StringComparer.Ordinal))}{(member.IsLearner ? "(learner)" : "")}"));
+    private static string ListOf(IEnumerable<Member> members) =>
+        string.Join(
+            ' ',
+            members
+                .OrderBy(static member => member.ID)
+                .Select(static member =>
+                    $"{member.ID:x}={string.Join(',', member.PeerURLs.Order(StringComparer.Ordinal))}{(member.IsLearner ? "(learner)" : "")}"
+                )
+        );
 }

@@ -19,21 +19,32 @@ internal static class DiskChecks
     /// <summary>A shorter time shows only a merge, or a file that another program writes.</summary>
     private static readonly TimeSpan TrendMin = TimeSpan.FromSeconds(30);
 
-    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => cluster.Readings.Select(reading =>
-        (reading.Metrics?.All(FreeBytes) ?? []).OrderBy(static disk => disk.Value).Select(disk => Of(cluster, reading, disk)).FirstOrDefault(static symptom => symptom is not null))
-        .OfType<Symptom>();
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
+        cluster
+            .Readings.Select(reading =>
+                (reading.Metrics?.All(FreeBytes) ?? [])
+                    .OrderBy(static disk => disk.Value)
+                    .Select(disk => Of(cluster, reading, disk))
+                    .FirstOrDefault(static symptom => symptom is not null)
+            )
+            .OfType<Symptom>();
 
     private static Symptom? Of(ExaminedCluster cluster, MemberReading reading, MetricsPage.MetricSample disk)
     {
-        double? Same(MetricsPage? page, string metric) => page?.All(metric).FirstOrDefault(sample => sample.Labels == disk.Labels)?.Value;
+        double? Same(MetricsPage? page, string metric) =>
+            page?.All(metric).FirstOrDefault(sample => sample.Labels == disk.Labels)?.Value;
         var (free, size) = (disk.Value, Same(reading.Metrics, "kvstore_disk_size_bytes") ?? 0);
         var taken = reading.Watched >= TrendMin ? Same(reading.Earlier?.Metrics, FreeBytes) - free : null;
         var left = taken > 0 ? free / taken * reading.Watched.TotalSeconds : null;
         if (size == 0 || !(free < Math.Min(FreeRatioMin * size, FreeBytesMin) || left < Horizon.TotalSeconds))
             return null;
-        return new(Ailment.DiskLow, free < FreeBytesLeast ? Severity.Critical : Severity.Warning, cluster.NameOf(reading),
+        return new(
+            Ailment.DiskLow,
+            free < FreeBytesLeast ? Severity.Critical : Severity.Warning,
+            cluster.NameOf(reading),
             $"the disk of {disk.Label("directory")} has {Bytes(free)} of {Bytes(size)} free."
-            + (left is { } seconds ? $" At the present rate, it is full in {Time(seconds)}." : ""),
-            "A member whose disk is full exits. Free or add space, but delete nothing in its data directory.");
+                + (left is { } seconds ? $" At the present rate, it is full in {Time(seconds)}." : ""),
+            "A member whose disk is full exits. Free or add space, but delete nothing in its data directory."
+        );
     }
 }

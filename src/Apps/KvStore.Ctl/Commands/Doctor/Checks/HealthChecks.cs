@@ -30,50 +30,87 @@ internal static partial class HealthChecks
     private static readonly TimeSpan GapIsNews = TimeSpan.FromHours(1);
 
     public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
-    [
-        .. OfAlarms(cluster),
-        .. cluster.Readings.Select(reading => OfProgress(cluster, reading)).OfType<Symptom>(),
-        .. cluster.Readings.SelectMany(reading => OfResources(cluster, reading)),
-        .. OfArchive(cluster),
-    ];
+        [
+            .. OfAlarms(cluster),
+            .. cluster.Readings.Select(reading => OfProgress(cluster, reading)).OfType<Symptom>(),
+            .. cluster.Readings.SelectMany(reading => OfResources(cluster, reading)),
+            .. OfArchive(cluster),
+        ];
 
     private static IEnumerable<Symptom> OfAlarms(ExaminedCluster cluster) =>
         from alarm in Alarms(cluster)
         let name = alarm.Member == 0 ? null : cluster.NameOf(alarm.Member)
         select alarm.Kind switch
         {
-            "CORRUPT" => new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
-                HowToEndCorruption(cluster, alarm.Member)),
-            "NOSPACE" => new Symptom(Ailment.AlarmRaised, Severity.Critical, name, "the alarm NOSPACE is raised, so the cluster refuses writes.",
-                cluster.Members.Count > 0 && alarm.Member != 0 && cluster.Members.All(member => member.Member.ID != alarm.Member)
+            "CORRUPT" => new Symptom(
+                Ailment.AlarmRaised,
+                Severity.Critical,
+                name,
+                "the alarm CORRUPT is raised, so the cluster refuses reads and writes.",
+                HowToEndCorruption(cluster, alarm.Member)
+            ),
+            "NOSPACE" => new Symptom(
+                Ailment.AlarmRaised,
+                Severity.Critical,
+                name,
+                "the alarm NOSPACE is raised, so the cluster refuses writes.",
+                cluster.Members.Count > 0
+                && alarm.Member != 0
+                && cluster.Members.All(member => member.Member.ID != alarm.Member)
                     ? Gone
-                    : $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`."),
-            _ => new Symptom(Ailment.AlarmRaised, Severity.Warning, name, "an alarm of an unknown kind is raised. It refuses nothing.", "Run `kvctl alarm disarm`."),
+                    : $"{HowToMakeRoom(cluster)} Then run `kvctl alarm disarm`."
+            ),
+            _ => new Symptom(
+                Ailment.AlarmRaised,
+                Severity.Warning,
+                name,
+                "an alarm of an unknown kind is raised. It refuses nothing.",
+                "Run `kvctl alarm disarm`."
+            ),
         };
 
-    private static string HowToEndCorruption(ExaminedCluster cluster, ulong id) => cluster.Members.FirstOrDefault(member => member.Member.ID == id) switch
-    {
-        // etcd's leader may name a sound follower when it is the odd one itself.
-        { } named when !cluster.Advice.IsForEtcd => $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
-        null when id != 0 => Gone,
-        _ => "The alarm does not prove which member is wrong. Run `kvctl doctor --hash`, and follow the finding MembersDiffer if there is one. Then run `kvctl alarm disarm`.",
-    };
+    private static string HowToEndCorruption(ExaminedCluster cluster, ulong id) =>
+        cluster.Members.FirstOrDefault(member => member.Member.ID == id) switch
+        {
+            // etcd's leader may name a sound follower when it is the odd one itself.
+            { } named when !cluster.Advice.IsForEtcd =>
+                $"Keep a copy of its data, and {cluster.Advice.Rejoin(named.Member)} Run `kvctl alarm disarm` as soon as it is removed.",
+            null when id != 0 => Gone,
+            _ =>
+                "The alarm does not prove which member is wrong. Run `kvctl doctor --hash`, and follow the finding MembersDiffer if there is one. Then run `kvctl alarm disarm`.",
+        };
 
-    private static string FreeKeyMemory(ExaminedCluster cluster) => $"Delete keys and run `kvctl compaction REVISION`, or {cluster.Advice.MoreMemory}";
+    private static string FreeKeyMemory(ExaminedCluster cluster) =>
+        $"Delete keys and run `kvctl compaction REVISION`, or {cluster.Advice.MoreMemory}";
 
     /// <summary>NOSPACE is also raised when the keys do not fit into memory, which no quota mends.</summary>
     private static string HowToMakeRoom(ExaminedCluster cluster) =>
-        cluster.Readings.Any(static reading => KeyMemory(reading) >= 1) ? FreeKeyMemory(cluster) : cluster.Advice.MakeRoom;
+        cluster.Readings.Any(static reading => KeyMemory(reading) >= 1)
+            ? FreeKeyMemory(cluster)
+            : cluster.Advice.MakeRoom;
 
     /// <summary>The part of their memory that the keys use. Without metrics, the status tells only whether it is all.</summary>
     private static double KeyMemory(MemberReading reading) =>
-        reading.Metrics?.Value(KeysRatio) ?? (reading.Status?.Errors.Contains(KvStoreErrors.KeysBeyondMemory) == true ? 1 : 0);
+        reading.Metrics?.Value(KeysRatio)
+        ?? (reading.Status?.Errors.Contains(KvStoreErrors.KeysBeyondMemory) == true ? 1 : 0);
 
     /// <summary>From the status if possible, because the call that lists alarms needs a quorum.</summary>
     private static IEnumerable<(string Kind, ulong Member)> Alarms(ExaminedCluster cluster) =>
-        cluster.Readings.SelectMany(static reading => reading.Status?.Errors ?? []).Select(static error => AlarmPattern().Match(error)).Where(static alarm => alarm.Success)
-            .Select(static alarm => (alarm.Groups[2].Value, ulong.TryParse(alarm.Groups[1].Value, CultureInfo.InvariantCulture, out var id) ? id : 0))
-            .Concat(cluster.Readings.SelectMany(static reading => reading.Alarms).Select(static alarm => (alarm.Alarm.ToString().ToUpperInvariant(), alarm.MemberID)));
+        cluster
+            .Readings.SelectMany(static reading => reading.Status?.Errors ?? [])
+            .Select(static error => AlarmPattern().Match(error))
+            .Where(static alarm => alarm.Success)
+            .Select(static alarm =>
+                (
+                    alarm.Groups[2].Value,
+                    ulong.TryParse(alarm.Groups[1].Value, CultureInfo.InvariantCulture, out var id) ? id : 0
+                )
+            )
+            .Concat(
+                cluster
+                    .Readings.SelectMany(static reading => reading.Alarms)
+                    .Select(static alarm => (alarm.Alarm.ToString().ToUpperInvariant(), alarm.MemberID))
+            );
 
     /// <summary>Only the first cause counts, because it explains the later ones.</summary>
     private static Symptom? OfProgress(ExaminedCluster cluster, MemberReading reading)
@@ -82,18 +119,36 @@ internal static partial class HealthChecks
         if (MemberReading.WithdrawalIn(status) is { } withdrawn)
         {
             var parts = withdrawn[KvStoreErrors.WithdrawnPrefix.Length..].Split(": ", 2);
-            return new(Ailment.MemberSick, Severity.Critical, name, $"it has stopped serving, because {parts[0]}.", $"The voters are not affected. To bring it back, {parts[^1]}.");
+            return new(
+                Ailment.MemberSick,
+                Severity.Critical,
+                name,
+                $"it has stopped serving, because {parts[0]}.",
+                $"The voters are not affected. To bring it back, {parts[^1]}."
+            );
         }
 
         if (Stall(reading) is { } stall)
-            return new(Ailment.MemberStalled, Severity.Critical, name, $"{stall}.", "Check the disks of the member, with `dmesg` and the state of its volumes.");
+            return new(
+                Ailment.MemberStalled,
+                Severity.Critical,
+                name,
+                $"{stall}.",
+                "Check the disks of the member, with `dmesg` and the state of its volumes."
+            );
         if (status is null ? reading.Metrics?.Value("etcd_server_has_leader") == 0 : status.Leader == 0)
         {
-            return new(Ailment.NoLeader, Severity.Critical, name, "no leader, so writes and linearizable reads fail here.",
-                (cluster.Readings.Any(static other => other.HasRead)
-                    ? "The others have a leader, so check the network between its peer URL and theirs, and stop none of them. "
-                    : "Bring a majority of the members up, and check the network between their peer URLs. ")
-                + "If its log says `history mismatch` or `cluster ID mismatch`, the others refuse its data.");
+            return new(
+                Ailment.NoLeader,
+                Severity.Critical,
+                name,
+                "no leader, so writes and linearizable reads fail here.",
+                (
+                    cluster.Readings.Any(static other => other.HasRead)
+                        ? "The others have a leader, so check the network between its peer URL and theirs, and stop none of them. "
+                        : "Bring a majority of the members up, and check the network between their peer URLs. "
+                ) + "If its log says `history mismatch` or `cluster ID mismatch`, the others refuse its data."
+            );
         }
 
         // The membership checks report this, and it explains late entries and failed reads.
@@ -101,90 +156,166 @@ internal static partial class HealthChecks
             return null;
 
         var committed = cluster.Readings.Max(static other => other.Earlier?.Status?.RaftIndex ?? 0);
-        if (reading.Earlier is not null && committed - Math.Min(committed, status!.RaftAppliedIndex) is > EntriesBehindMax and var behind)
+        if (
+            reading.Earlier is not null
+            && committed - Math.Min(committed, status!.RaftAppliedIndex) is > EntriesBehindMax and var behind
+        )
         {
-            return new(Ailment.MemberBehind, Severity.Warning, name, $"{Count(behind)} committed entries are not applied yet.",
-                "A member that has just started catches up by itself. Otherwise check its disk, processor and network.");
+            return new(
+                Ailment.MemberBehind,
+                Severity.Warning,
+                name,
+                $"{Count(behind)} committed entries are not applied yet.",
+                "A member that has just started catches up by itself. Otherwise check its disk, processor and network."
+            );
         }
 
         // A learner serves no linearizable read, and without the list of members the cause is probably the log-in.
-        var serves = cluster.Members.Any(member => member.Member.ID == reading.Id && member.Member is { IsLearner: false } or { IsReadReplica: true });
-        return serves && reading.ReadFailure is { } failure && !Alarms(cluster).Any(static alarm => alarm.Kind == "CORRUPT")
-            ? new(Ailment.MemberSick, Severity.Critical, name, $"a linearizable read failed ({MemberReading.Words(failure)}).",
-                "Read the member's log. `kvctl endpoint health --cluster` repeats this read.")
+        var serves = cluster.Members.Any(member =>
+            member.Member.ID == reading.Id && member.Member is { IsLearner: false } or { IsReadReplica: true }
+        );
+        return
+            serves
+            && reading.ReadFailure is { } failure
+            && !Alarms(cluster).Any(static alarm => alarm.Kind == "CORRUPT")
+            ? new(
+                Ailment.MemberSick,
+                Severity.Critical,
+                name,
+                $"a linearizable read failed ({MemberReading.Words(failure)}).",
+                "Read the member's log. `kvctl endpoint health --cluster` repeats this read."
+            )
             : null;
     }
 
-    private static string? Stall(MemberReading reading) => reading.Status is { } status
-        ? status.Errors.FirstOrDefault(static error => error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal))?[KvStoreErrors.StalledPrefix.Length..]
-        : reading.Metrics?.All("kvstore_stalled_seconds").Where(static part => part.Value > 0)
-            .Select(static part => $"the part {part.Label("part")} has made no progress for {Time(part.Value)}").FirstOrDefault();
+    private static string? Stall(MemberReading reading) =>
+        reading.Status is { } status
+            ? status
+                .Errors.FirstOrDefault(static error =>
+                    error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal)
+                )
+                ?[KvStoreErrors.StalledPrefix.Length..]
+            : reading
+                .Metrics?.All("kvstore_stalled_seconds")
+                .Where(static part => part.Value > 0)
+                .Select(static part => $"the part {part.Label("part")} has made no progress for {Time(part.Value)}")
+                .FirstOrDefault();
 
     private static IEnumerable<Symptom> OfResources(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
         double? Value(string metric) => reading.Metrics?.Value(metric);
-        double Ratio(string used, string max, int reserved = 0) => Value(max) > reserved ? Value(used) / (Value(max) - reserved) ?? 0 : 0;
+        double Ratio(string used, string max, int reserved = 0) =>
+            Value(max) > reserved ? Value(used) / (Value(max) - reserved) ?? 0 : 0;
 
         var keys = KeyMemory(reading);
         if (keys > MemoryRatioMax)
         {
-            var outcome = reading.Status is { IsLearner: true } && reading.Metrics is not null ? "it stops serving" : "the cluster refuses writes";
-            yield return new(Ailment.KeyMemoryLow, Severity.Critical, name, $"the keys use {Percent(keys)} of their memory; at 100 % {outcome}.",
-                FreeKeyMemory(cluster));
+            var outcome =
+                reading.Status is { IsLearner: true } && reading.Metrics is not null
+                    ? "it stops serving"
+                    : "the cluster refuses writes";
+            yield return new(
+                Ailment.KeyMemoryLow,
+                Severity.Critical,
+                name,
+                $"the keys use {Percent(keys)} of their memory; at 100 % {outcome}.",
+                FreeKeyMemory(cluster)
+            );
         }
 
         if (Value("kvstore_memory_clients_ratio") is > MemoryRatioMax and { } clients)
         {
-            yield return new(Ailment.ClientMemoryLow, Severity.Warning, name, $"clients use {Percent(clients)} of their memory; at 100 % calls are refused.",
-                $"Find the clients with `kvctl top`, or {cluster.Advice.MoreMemory}");
+            yield return new(
+                Ailment.ClientMemoryLow,
+                Severity.Warning,
+                name,
+                $"clients use {Percent(clients)} of their memory; at 100 % calls are refused.",
+                $"Find the clients with `kvctl top`, or {cluster.Advice.MoreMemory}"
+            );
         }
 
         var descriptors = Math.Max(
-            Ratio("kvstore_client_connections", "kvstore_client_connections_max"), Ratio("process_open_fds", "process_max_fds", reading.IsEtcd ? EtcdDescriptorsReserved : 0));
+            Ratio("kvstore_client_connections", "kvstore_client_connections_max"),
+            Ratio("process_open_fds", "process_max_fds", reading.IsEtcd ? EtcdDescriptorsReserved : 0)
+        );
         if (descriptors > DescriptorsRatioMax)
         {
-            yield return new(Ailment.FileDescriptorsLow, Severity.Warning, name, $"{Percent(descriptors)} of the file descriptors or client connections are in use.",
-                "Look for clients that leak connections, or raise the limit of open files (LimitNOFILE in systemd).");
+            yield return new(
+                Ailment.FileDescriptorsLow,
+                Severity.Warning,
+                name,
+                $"{Percent(descriptors)} of the file descriptors or client connections are in use.",
+                "Look for clients that leak connections, or raise the limit of open files (LimitNOFILE in systemd)."
+            );
         }
 
         // A watcher that has just resumed is behind for a moment.
-        if (Math.Min(Value(SlowWatchers) ?? 0, reading.Earlier?.Metrics?.Value(SlowWatchers) ?? 0) is > 0 and var watchers)
+        if (
+            Math.Min(Value(SlowWatchers) ?? 0, reading.Earlier?.Metrics?.Value(SlowWatchers) ?? 0)
+            is > 0
+                and var watchers
+        )
         {
-            yield return new(Ailment.WatchersSlow, Severity.Notice, name, $"watchers are behind ({Count(watchers)}). Those that stay behind end at the next compaction.",
-                "Look for clients that are frozen, or that read their events too slowly.");
+            yield return new(
+                Ailment.WatchersSlow,
+                Severity.Notice,
+                name,
+                $"watchers are behind ({Count(watchers)}). Those that stay behind end at the next compaction.",
+                "Look for clients that are frozen, or that read their events too slowly."
+            );
         }
 
         if (Value("kvstore_audit_behind") > 0)
-            yield return new(Ailment.AuditTrailBehind, Severity.Critical, name, "the audit log fails or is too slow.", "Free space on its disk, or repair its directory.");
+            yield return new(
+                Ailment.AuditTrailBehind,
+                Severity.Critical,
+                name,
+                "the audit log fails or is too slow.",
+                "Free space on its disk, or repair its directory."
+            );
     }
 
     private static IEnumerable<Symptom> OfArchive(ExaminedCluster cluster)
     {
         var archiving = cluster.Readings.Where(static reading => reading.Status?.Archive is not null).ToList();
         // Only the member that writes knows the lag exactly, and why there is one.
-        if (archiving.MaxBy(static reading => (reading.Status!.Archive.IsWriter, reading.Status.Archive.LagMs)) is { } writer && SeverityOf(writer.Status!.Archive) is { } severity)
+        if (
+            archiving.MaxBy(static reading => (reading.Status!.Archive.IsWriter, reading.Status.Archive.LagMs))
+                is { } writer
+            && SeverityOf(writer.Status!.Archive) is { } severity
+        )
         {
             var archive = writer.Status.Archive;
-            yield return new(Ailment.ArchiveBehind, severity, cluster.NameOf(writer),
+            yield return new(
+                Ailment.ArchiveBehind,
+                severity,
+                cluster.NameOf(writer),
                 $"the archive lacks the changes of the last {Time(archive.LagMs / 1000.0)}{(archive.Problem.Length > 0 ? $" ({archive.Problem})" : "")}.",
-                "Repair the archive's store, its credentials or the key file. The members keep the changes on their disks, and `kvctl endpoint status` says for how long.");
+                "Repair the archive's store, its credentials or the key file. The members keep the changes on their disks, and `kvctl endpoint status` says for how long."
+            );
         }
 
         foreach (var reading in archiving.Where(static reading => reading.Status!.Archive.Gaps > 0))
         {
             // A member counts gaps until its next start, and does not say when they happened.
-            yield return new(Ailment.ArchiveHasGap, reading.UptimeSeconds(cluster.Now) < GapIsNews.TotalSeconds ? Severity.Warning : Severity.Notice,
-                cluster.NameOf(reading), "the archive has got a gap since the member's start.", "`kvctl archive list URL` shows which moments cannot be restored.");
+            yield return new(
+                Ailment.ArchiveHasGap,
+                reading.UptimeSeconds(cluster.Now) < GapIsNews.TotalSeconds ? Severity.Warning : Severity.Notice,
+                cluster.NameOf(reading),
+                "the archive has got a gap since the member's start.",
+                "`kvctl archive list URL` shows which moments cannot be restored."
+            );
         }
     }
 
-    private static Severity? SeverityOf(ArchiveStatus archive) => archive switch
-    {
-        { LagMs: > ArchiveLagSecondsMax * 1000 } => Severity.Critical,
-        { LagMs: > ArchiveRetrySeconds * 1000, Problem.Length: > 0 } => Severity.Warning,
-        _ => null,
-    };
+    private static Severity? SeverityOf(ArchiveStatus archive) =>
+        archive switch
+        {
+            { LagMs: > ArchiveLagSecondsMax * 1000 } => Severity.Critical,
+            { LagMs: > ArchiveRetrySeconds * 1000, Problem.Length: > 0 } => Severity.Warning,
+            _ => null,
+        };
 
     [GeneratedRegex(@"^(?:memberID:([0-9]+) +)?alarm:([A-Z]+)")]
     private static partial Regex AlarmPattern();

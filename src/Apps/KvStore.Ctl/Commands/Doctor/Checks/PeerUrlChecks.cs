@@ -11,13 +11,20 @@ internal static class PeerUrlChecks
     {
         foreach (var member in cluster.Members)
         {
-            var callers = cluster.Readings.Where(caller => caller.Id != member.Member.ID && CannotConnect(caller, member)).Select(cluster.NameOf).ToList();
+            var callers = cluster
+                .Readings.Where(caller => caller.Id != member.Member.ID && CannotConnect(caller, member))
+                .Select(cluster.NameOf)
+                .ToList();
             if (callers.Count > 0)
             {
-                yield return new(Ailment.PeerUrlUnreachable, Severity.Warning, cluster.NameOf(member.Member.ID),
+                yield return new(
+                    Ailment.PeerUrlUnreachable,
+                    Severity.Warning,
+                    cluster.NameOf(member.Member.ID),
                     $"{string.Join(", ", callers)} cannot connect to its peer URL {string.Join(',', member.Member.PeerURLs)}, although it connects to them.",
                     "Check the firewalls, its --listen-peer-urls and its certificate. If its address has changed, run `kvctl member update ID --peer-urls URL`. "
-                    + "Two such members cannot reach each other.");
+                        + "Two such members cannot reach each other."
+                );
             }
         }
     }
@@ -25,25 +32,40 @@ internal static class PeerUrlChecks
     /// <summary>Two followers serve without a link between them, until one of them is to lead. A member without a leader is a finding of its own.</summary>
     private static IEnumerable<Symptom> OfPairs(ExaminedCluster cluster)
     {
-        var led = cluster.Readings.Where(static reading => reading is { Status.Leader: not 0, Earlier.Metrics: not null })
-            .OrderByDescending(static reading => reading.Status!.IsLearner).ToList();
+        var led = cluster
+            .Readings.Where(static reading => reading is { Status.Leader: not 0, Earlier.Metrics: not null })
+            .OrderByDescending(static reading => reading.Status!.IsLearner)
+            .ToList();
         return from one in led
-               from other in led.SkipWhile(reading => !ReferenceEquals(reading, one)).Skip(1)
-               where one.Status!.Leader == other.Status!.Leader && !IsActive(one, other.Id) && !IsActive(other, one.Id)
-               select new Symptom(Ailment.PeersDisconnected, Severity.Warning, cluster.NameOf(one), $"has no connection to {cluster.NameOf(other)}, although both run.",
-                   "Check the firewalls and routes between their peer URLs." + (one.Status!.IsLearner ? "" : " Without the leader, these two cannot elect one of them."));
+            from other in led.SkipWhile(reading => !ReferenceEquals(reading, one)).Skip(1)
+            where one.Status!.Leader == other.Status!.Leader && !IsActive(one, other.Id) && !IsActive(other, one.Id)
+            select new Symptom(
+                Ailment.PeersDisconnected,
+                Severity.Warning,
+                cluster.NameOf(one),
+                $"has no connection to {cluster.NameOf(other)}, although both run.",
+                "Check the firewalls and routes between their peer URLs."
+                    + (one.Status!.IsLearner ? "" : " Without the leader, these two cannot elect one of them.")
+            );
     }
 
-    private static bool IsActive(MemberReading reading, ulong? peer) => Says(reading, ActivePeers, "Remote", peer) || Says(reading.Earlier!, ActivePeers, "Remote", peer);
+    private static bool IsActive(MemberReading reading, ulong? peer) =>
+        Says(reading, ActivePeers, "Remote", peer) || Says(reading.Earlier!, ActivePeers, "Remote", peer);
 
     /// <summary>A member that has just started is connected in one direction for a moment, so an earlier reading must agree.</summary>
     private static bool CannotConnect(MemberReading caller, ExaminedMember called) =>
         Says(caller, "kvstore_peer_url_unreachable", "To", called.Member.ID)
-        || (called.HasAnswered && IsActiveOneWay(caller, called.Reading!) && IsActiveOneWay(caller.Earlier ?? caller, called.Reading!.Earlier ?? called.Reading));
+        || (
+            called.HasAnswered
+            && IsActiveOneWay(caller, called.Reading!)
+            && IsActiveOneWay(caller.Earlier ?? caller, called.Reading!.Earlier ?? called.Reading)
+        );
 
     /// <summary>etcd and older releases count a peer as active only while they can connect to it.</summary>
     private static bool IsActiveOneWay(MemberReading caller, MemberReading called) =>
-        caller.Metrics is not null && Says(called, ActivePeers, "Remote", caller.Id) && !Says(caller, ActivePeers, "Remote", called.Id);
+        caller.Metrics is not null
+        && Says(called, ActivePeers, "Remote", caller.Id)
+        && !Says(caller, ActivePeers, "Remote", called.Id);
 
     private static bool Says(MemberReading reading, string metric, string label, ulong? member) =>
         reading.Metrics?.All(metric).Any(sample => sample.Value > 0 && sample.Id(label) == member) == true;

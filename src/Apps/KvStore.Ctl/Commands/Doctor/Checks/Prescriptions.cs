@@ -17,14 +17,20 @@ internal sealed partial class Prescriptions
 
     public Prescriptions(ExaminedCluster cluster)
     {
-        var pod = cluster.Members.SelectMany(static member => member.Member.PeerURLs).Select(static url => PodName().Match(EndpointName.OfMember(url).Host))
+        var pod = cluster
+            .Members.SelectMany(static member => member.Member.PeerURLs)
+            .Select(static url => PodName().Match(EndpointName.OfMember(url).Host))
             .FirstOrDefault(static name => name.Success);
-        var files = cluster.Readings.SelectMany(static reading => reading.Metrics?.All(SecurityChecks.Expirations) ?? []).Select(static file => file.Label("file"));
+        var files = cluster
+            .Readings.SelectMany(static reading => reading.Metrics?.All(SecurityChecks.Expirations) ?? [])
+            .Select(static file => file.Label("file"));
         _namespace = pod?.Groups[2].Value;
         _script = $"KVSTORE_NAMESPACE={_namespace} STATEFULSET={pod?.Groups[1].Value} bash kvstore/members.sh";
-        _installation = !cluster.Readings.Any(static reading => reading is { Metrics: not null, IsEtcd: false }) ? Installation.Etcd
+        _installation =
+            !cluster.Readings.Any(static reading => reading is { Metrics: not null, IsEtcd: false }) ? Installation.Etcd
             : pod is not null ? Installation.Chart
-            : files.Any(static file => file?.StartsWith("/etc/kvstore/certs/", StringComparison.Ordinal) == true) ? Installation.Package
+            : files.Any(static file => file?.StartsWith("/etc/kvstore/certs/", StringComparison.Ordinal) == true)
+                ? Installation.Package
             : Installation.ByHand;
     }
 
@@ -39,36 +45,49 @@ internal sealed partial class Prescriptions
 
     public bool IsForEtcd => _installation == Installation.Etcd;
 
-    public string Recover => _installation switch
-    {
-        Installation.Etcd => "stop all members, and start the one with the right data once with --force-new-cluster. Add the others again, with empty data directories.",
-        Installation.Chart => $"restore the right data with `{_script} restore FILE`.",
-        _ => "follow troubleshoot/index.md#a-majority-is-lost in the manual.",
-    };
+    public string Recover =>
+        _installation switch
+        {
+            Installation.Etcd =>
+                "stop all members, and start the one with the right data once with --force-new-cluster. Add the others again, with empty data directories.",
+            Installation.Chart => $"restore the right data with `{_script} restore FILE`.",
+            _ => "follow troubleshoot/index.md#a-majority-is-lost in the manual.",
+        };
 
-    public string ChangeSize => _installation switch
-    {
-        Installation.Chart => $"Run `{_script} scale COUNT` with an odd number.",
-        Installation.Package => "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
-            + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.",
-        _ => "Add one with `kvctl member add NAME --peer-urls URL`, or remove one with `kvctl member remove ID`.",
-    };
+    public string ChangeSize =>
+        _installation switch
+        {
+            Installation.Chart => $"Run `{_script} scale COUNT` with an odd number.",
+            Installation.Package =>
+                "Add one with `kvctl cluster add NAME=HOST`, or remove one with `kvctl cluster remove NAME`. "
+                    + "Without the cluster's folder, use `kvctl member add` or `kvctl member remove`.",
+            _ => "Add one with `kvctl member add NAME --peer-urls URL`, or remove one with `kvctl member remove ID`.",
+        };
 
-    public string RenewCertificates => _installation switch
-    {
-        Installation.Chart => "If the chart has made it, delete its Secret and upgrade. Otherwise ask its issuer. Members need no restart.",
-        Installation.Package => "Run `kvctl cert renew` (for a CA: `kvctl cert new-ca trust`), or ask your own CA. Give clients their new files, and run "
-            + "`kvctl member install NAME.member` on each member; it needs no restart.",
-        _ => "Put a new certificate and its key in the place of the old files; with kubeadm, `kubeadm certs renew` does that. Members read them at the next connection.",
-    };
+    public string RenewCertificates =>
+        _installation switch
+        {
+            Installation.Chart =>
+                "If the chart has made it, delete its Secret and upgrade. Otherwise ask its issuer. Members need no restart.",
+            Installation.Package =>
+                "Run `kvctl cert renew` (for a CA: `kvctl cert new-ca trust`), or ask your own CA. Give clients their new files, and run "
+                    + "`kvctl member install NAME.member` on each member; it needs no restart.",
+            _ =>
+                "Put a new certificate and its key in the place of the old files; with kubeadm, `kubeadm certs renew` does that. Members read them at the next connection.",
+        };
 
-    public string MendCertificate => _installation == Installation.Package
-        ? "If it has expired, run `kvctl cert renew`. On its machine, move /etc/kvstore/certs away, and run `kvctl member install NAME.member`."
-        : "Give it a valid certificate of the CA that the others trust, and restart it.";
+    public string MendCertificate =>
+        _installation == Installation.Package
+            ? "If it has expired, run `kvctl cert renew`. On its machine, move /etc/kvstore/certs away, and run `kvctl member install NAME.member`."
+            : "Give it a valid certificate of the CA that the others trust, and restart it.";
 
-    public string StartNew => _installation == Installation.Package ? "Start it (after `kvctl member install NAME.member`, if `kvctl cluster add` added it)" : "Start it";
+    public string StartNew =>
+        _installation == Installation.Package
+            ? "Start it (after `kvctl member install NAME.member`, if `kvctl cluster add` added it)"
+            : "Start it";
 
-    public string FindWriter => _installation == Installation.Etcd ? "Find the client that writes so much" : "Find the writer with `kvctl top`";
+    public string FindWriter =>
+        _installation == Installation.Etcd ? "Find the client that writes so much" : "Find the writer with `kvctl top`";
 
     public string MakeRoom =>
         $"Delete keys and run `kvctl compaction REVISION --physical`{(_installation == Installation.Etcd ? " and `kvctl defrag --cluster`" : "")}, or {RaiseQuota}";
@@ -77,30 +96,40 @@ internal sealed partial class Prescriptions
 
     public string CompactHourly => Set("--auto-compaction-retention", "1h");
 
-    public string MoreMemory => _installation == Installation.Chart ? "raise resources.limits.memory in the chart's values." : "give the member more memory.";
+    public string MoreMemory =>
+        _installation == Installation.Chart
+            ? "raise resources.limits.memory in the chart's values."
+            : "give the member more memory.";
 
     /// <summary>For a member whose data is lost. Its machine may be lost, too.</summary>
-    public string Replace(Member member) => _installation switch
-    {
-        Installation.Chart => $"run `{_script} rejoin {Word(member.Name, "POD")}`.",
-        Installation.Package when !member.IsLearner => $"run `kvctl cluster add NEW=HOST --replace {Word(member.Name, "OLD")}`. Without the cluster's folder, {AddAgain(member)}",
-        _ => AddAgain(member),
-    };
+    public string Replace(Member member) =>
+        _installation switch
+        {
+            Installation.Chart => $"run `{_script} rejoin {Word(member.Name, "POD")}`.",
+            Installation.Package when !member.IsLearner =>
+                $"run `kvctl cluster add NEW=HOST --replace {Word(member.Name, "OLD")}`. Without the cluster's folder, {AddAgain(member)}",
+            _ => AddAgain(member),
+        };
 
     /// <summary>For a member that runs with wrong data.</summary>
-    public string Rejoin(Member member) => _installation switch
-    {
-        Installation.Chart => $"run `kubectl -n {_namespace} delete pod/{Word(member.Name, "POD")} persistentvolumeclaim/data-{Word(member.Name, "POD")}`, and {Replace(member)}",
-        Installation.Package when !member.IsLearner => $"run `kvctl cluster remove {Word(member.Name, "NAME")}`, and follow operate/members.md#on-the-same-machine in the manual. "
-            + $"Without the cluster's folder, {AddAgain(member)}",
-        _ => AddAgain(member),
-    };
+    public string Rejoin(Member member) =>
+        _installation switch
+        {
+            Installation.Chart =>
+                $"run `kubectl -n {_namespace} delete pod/{Word(member.Name, "POD")} persistentvolumeclaim/data-{Word(member.Name, "POD")}`, and {Replace(member)}",
+            Installation.Package when !member.IsLearner =>
+                $"run `kvctl cluster remove {Word(member.Name, "NAME")}`, and follow operate/members.md#on-the-same-machine in the manual. "
+                    + $"Without the cluster's folder, {AddAgain(member)}",
+            _ => AddAgain(member),
+        };
 
     private static string AddAgain(Member member)
     {
         var (name, urls) = (Word(member.Name, "NAME"), Word(string.Join(',', member.PeerURLs), "URLS"));
-        var add = member.IsReadReplica ? $"`kvctl member add {name} --peer-urls {urls} --read-replica`"
-            : member.IsLearner ? $"`kvctl member add {name} --peer-urls {urls} --learner`" : $"`kvctl member add {name} --peer-urls {urls}`";
+        var add =
+            member.IsReadReplica ? $"`kvctl member add {name} --peer-urls {urls} --read-replica`"
+            : member.IsLearner ? $"`kvctl member add {name} --peer-urls {urls} --learner`"
+            : $"`kvctl member add {name} --peer-urls {urls}`";
         return $"run `kvctl member remove {member.ID:x}` and {add}. Start it with an empty data directory, and the settings that this prints.";
     }
 
@@ -113,7 +142,8 @@ internal sealed partial class Prescriptions
         return _installation switch
         {
             Installation.Chart => $"add `{variable}: {value}` to settings in the chart's values, and upgrade.",
-            Installation.Package => $"run `kvctl member configure {variable}={value}` on each member, and restart one at a time.",
+            Installation.Package =>
+                $"run `kvctl member configure {variable}={value}` on each member, and restart one at a time.",
             _ => $"restart one member at a time with {flag}={value}.",
         };
     }

@@ -15,7 +15,12 @@ internal static class Presences
     public static Presence Of(ExaminedCluster cluster, ExaminedMember member)
     {
         var id = member.Member.ID;
-        if (member.HasAnswered || cluster.Readings.Any(reading => HasHeard(reading, id) || (reading.HasRead && reading.Status!.Leader == id)))
+        if (
+            member.HasAnswered
+            || cluster.Readings.Any(reading =>
+                HasHeard(reading, id) || (reading.HasRead && reading.Status!.Leader == id)
+            )
+        )
             return Presence.Up;
         // Only metrics tell whom a member hears.
         if (cluster.Readings.All(static reading => reading.Metrics is null))
@@ -25,7 +30,12 @@ internal static class Presences
         if (member.Reading is not { IsSilent: true })
             return Presence.Up;
         // Connections to a frozen process stay open. Only the leader hears from every member all the time.
-        return cluster.Readings.Any(static reading => reading.Earlier?.Metrics is { } earlier && earlier != reading.Metrics && Leads(reading) && Leads(reading.Earlier))
+        return cluster.Readings.Any(static reading =>
+            reading.Earlier?.Metrics is { } earlier
+            && earlier != reading.Metrics
+            && Leads(reading)
+            && Leads(reading.Earlier)
+        )
             ? Presence.Down
             : Presence.Unknown;
     }
@@ -33,14 +43,22 @@ internal static class Presences
     /// <summary>A linearizable read proves that a majority is up. It then speaks for the members of which nothing is known, too.</summary>
     public static (int All, int Up, int Majority) OfVoters(ExaminedCluster cluster)
     {
-        var voters = cluster.Members.Where(static member => !member.Member.IsLearner).Select(member => Of(cluster, member)).ToList();
+        var voters = cluster
+            .Members.Where(static member => !member.Member.IsLearner)
+            .Select(member => Of(cluster, member))
+            .ToList();
         var majority = (voters.Count / 2) + 1;
-        return (voters.Count, cluster.Readings.Any(static reading => reading.HasRead)
-            ? Math.Max(voters.Count(static voter => voter != Presence.Down), majority)
-            : voters.Count(static voter => voter == Presence.Up), majority);
+        return (
+            voters.Count,
+            cluster.Readings.Any(static reading => reading.HasRead)
+                ? Math.Max(voters.Count(static voter => voter != Presence.Down), majority)
+                : voters.Count(static voter => voter == Presence.Up),
+            majority
+        );
     }
 
-    private static bool Leads(MemberReading reading) => reading.Status is { } status && status.Leader == status.Header.MemberId;
+    private static bool Leads(MemberReading reading) =>
+        reading.Status is { } status && status.Leader == status.Header.MemberId;
 
     /// <summary>etcd also counts a round trip while its probes fail.</summary>
     private static bool HasHeard(MemberReading reading, ulong peer) =>
@@ -49,7 +67,8 @@ internal static class Presences
 
     private static bool HasGrown(MemberReading reading, string metric, string label, ulong peer)
     {
-        double? Sum(MetricsPage? page) => page?.All(metric).Where(sample => sample.Id(label) == peer).Sum(static sample => sample.Value);
+        double? Sum(MetricsPage? page) =>
+            page?.All(metric).Where(sample => sample.Id(label) == peer).Sum(static sample => sample.Value);
         return Sum(reading.Metrics) > Sum(reading.Earlier?.Metrics);
     }
 }

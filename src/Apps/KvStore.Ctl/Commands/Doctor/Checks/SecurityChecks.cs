@@ -12,28 +12,45 @@ internal static class SecurityChecks
     /// <summary>As in the alert CertificateExpires.</summary>
     private static readonly TimeSpan WarnBefore = TimeSpan.FromDays(30);
 
-    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => [.. OfCertificates(cluster), .. OfUrls(cluster), .. OfUsers(cluster), .. OfTokens(cluster)];
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
+        [.. OfCertificates(cluster), .. OfUrls(cluster), .. OfUsers(cluster), .. OfTokens(cluster)];
 
     private static IEnumerable<Symptom> OfCertificates(ExaminedCluster cluster)
     {
-        var ofMembers = from reading in cluster.Readings
-                        from certificate in CertificatesOf(reading)
-                        select (Member: (string?)cluster.NameOf(reading), certificate.What, certificate.End);
-        var own = cluster.OwnCertificates.Select(static file => (Member: (string?)null, What: $"This client's file {file.File}", End: (double)file.Expires.ToUnixTimeSeconds()));
+        var ofMembers =
+            from reading in cluster.Readings
+            from certificate in CertificatesOf(reading)
+            select (Member: (string?)cluster.NameOf(reading), certificate.What, certificate.End);
+        var own = cluster.OwnCertificates.Select(static file =>
+            (
+                Member: (string?)null,
+                What: $"This client's file {file.File}",
+                End: (double)file.Expires.ToUnixTimeSeconds()
+            )
+        );
         return from certificate in ofMembers.Concat(own)
-               let left = certificate.End - cluster.Now.ToUnixTimeSeconds()
-               where left < WarnBefore.TotalSeconds
-               orderby left
-               select new Symptom(Ailment.CertificateExpires, left > 0 ? Severity.Warning : Severity.Critical, certificate.Member,
-                   certificate.What + (left > 0 ? $" expires in {Time(left)}." : $" expired {Time(-left)} ago."),
-                   cluster.Advice.RenewCertificates);
+            let left = certificate.End - cluster.Now.ToUnixTimeSeconds()
+            where left < WarnBefore.TotalSeconds
+            orderby left
+            select new Symptom(
+                Ailment.CertificateExpires,
+                left > 0 ? Severity.Warning : Severity.Critical,
+                certificate.Member,
+                certificate.What + (left > 0 ? $" expires in {Time(left)}." : $" expired {Time(-left)} ago."),
+                cluster.Advice.RenewCertificates
+            );
     }
 
     /// <summary>KvStore's metrics have all its files. Of other servers, only the certificate of the client port is known.</summary>
     private static List<(string What, double End)> CertificatesOf(MemberReading reading)
     {
-        var files = reading.Metrics?.All(Expirations).Select(static file => ($"a certificate in {file.Label("file")}", file.Value)).ToList();
-        return files is { Count: > 0 } ? files : reading.Tls is { } seen ? [("the certificate of the client port", seen.Expires.ToUnixTimeSeconds())] : [];
+        var files = reading
+            .Metrics?.All(Expirations)
+            .Select(static file => ($"a certificate in {file.Label("file")}", file.Value))
+            .ToList();
+        return files is { Count: > 0 } ? files
+            : reading.Tls is { } seen ? [("the certificate of the client port", seen.Expires.ToUnixTimeSeconds())]
+            : [];
     }
 
     private static IEnumerable<Symptom> OfUrls(ExaminedCluster cluster)
@@ -41,37 +58,73 @@ internal static class SecurityChecks
         foreach (var examined in cluster.Members)
         {
             // Nobody uses the peer URL of a single member, and its default is in clear text.
-            var peers = examined.Member.PeerURLs.Select(EndpointName.OfMember).Where(url => IsClear(url) && (cluster.Members.Count > 1 || !IsLocal(url))).ToList();
+            var peers = examined
+                .Member.PeerURLs.Select(EndpointName.OfMember)
+                .Where(url => IsClear(url) && (cluster.Members.Count > 1 || !IsLocal(url)))
+                .ToList();
             var clients = ClientUrls(examined).Where(IsClear).ToList();
-            var ports = (clients.Count, peers.Count) switch { (0, 0) => null, (_, 0) => "clients", (0, _) => "peers", _ => "clients and peers" };
+            var ports = (clients.Count, peers.Count) switch
+            {
+                (0, 0) => null,
+                (_, 0) => "clients",
+                (0, _) => "peers",
+                _ => "clients and peers",
+            };
             if (ports is null)
                 continue;
             var isLocal = clients.Concat(peers).All(IsLocal);
-            yield return new(Ailment.NoTls, isLocal ? Severity.Notice : Severity.Warning, cluster.NameOf(examined.Member.ID),
-                $"{ports} connect without TLS" + (isLocal ? ", at loopback addresses." : ", so others on the network can read and change the data."),
-                "Give the members certificates and https URLs. For a new cluster, `kvctl cluster create NAME=HOST` makes both.");
+            yield return new(
+                Ailment.NoTls,
+                isLocal ? Severity.Notice : Severity.Warning,
+                cluster.NameOf(examined.Member.ID),
+                $"{ports} connect without TLS"
+                    + (
+                        isLocal
+                            ? ", at loopback addresses."
+                            : ", so others on the network can read and change the data."
+                    ),
+                "Give the members certificates and https URLs. For a new cluster, `kvctl cluster create NAME=HOST` makes both."
+            );
         }
     }
 
     private static IEnumerable<Symptom> OfUsers(ExaminedCluster cluster)
     {
         // A client certificate that the member requires is authentication, too: Kubernetes uses no other.
-        var open = cluster.Members.SelectMany(static member => ClientUrls(member)
-            .Where(url => url.SocketPath is null && (IsClear(url) || (member.HasAnswered && member.Reading!.Tls is { RequiresCertificate: false })))).ToList();
+        var open = cluster
+            .Members.SelectMany(static member =>
+                ClientUrls(member)
+                    .Where(url =>
+                        url.SocketPath is null
+                        && (
+                            IsClear(url)
+                            || (member.HasAnswered && member.Reading!.Tls is { RequiresCertificate: false })
+                        )
+                    )
+            )
+            .ToList();
         if (open.Count > 0 && cluster.Readings.Any(static reading => reading.HasUsers == false))
         {
-            yield return new(Ailment.NoAuthentication, open.TrueForAll(IsLocal) ? Severity.Notice : Severity.Warning, Member: null,
+            yield return new(
+                Ailment.NoAuthentication,
+                open.TrueForAll(IsLocal) ? Severity.Notice : Severity.Warning,
+                Member: null,
                 "Clients need neither a password nor a certificate, so anyone who can connect can read and change all data.",
-                "Add the user root with `kvctl user add root` and run `kvctl auth enable`, or start the members with --client-cert-auth.");
+                "Add the user root with `kvctl user add root` and run `kvctl auth enable`, or start the members with --client-cert-auth."
+            );
         }
     }
 
     private static IEnumerable<Symptom> OfTokens(ExaminedCluster cluster) =>
         from reading in cluster.Compared
         where reading.RefusesTokenOf is not null
-        select new Symptom(Ailment.TokensRefused, Severity.Warning, cluster.NameOf(reading),
+        select new Symptom(
+            Ailment.TokensRefused,
+            Severity.Warning,
+            cluster.NameOf(reading),
             $"a token of {cluster.NameOf(reading.RefusesTokenOf!.Value)} is refused here, so clients with a password fail or log in again and again.",
-            "Give all members the same --auth-token, and the same key files for it.");
+            "Give all members the same --auth-token, and the same key files for it."
+        );
 
     /// <summary>The address that has answered counts, too: a member that listens on all addresses may still advertise the default, localhost.</summary>
     private static IEnumerable<EndpointName> ClientUrls(ExaminedMember member) =>
@@ -79,5 +132,6 @@ internal static class SecurityChecks
 
     private static bool IsClear(EndpointName url) => url is { IsTls: false, SocketPath: null, Problem: null };
 
-    public static bool IsLocal(EndpointName url) => url.Host == "localhost" || (IPAddress.TryParse(url.Host, out var address) && IPAddress.IsLoopback(address));
+    public static bool IsLocal(EndpointName url) =>
+        url.Host == "localhost" || (IPAddress.TryParse(url.Host, out var address) && IPAddress.IsLoopback(address));
 }

@@ -22,8 +22,14 @@ internal static class SpaceChecks
         // The members store the same data, so one of them speaks for all.
         Symptom?[] symptoms =
         [
-            cluster.Readings.OrderByDescending(Fill).Select(reading => OfFill(cluster, reading)).FirstOrDefault(static symptom => symptom is not null),
-            cluster.Readings.MaxBy(static reading => reading.Metrics?.StartTime is { } start ? -start : double.MinValue) is { } oldest ? OfHistory(cluster, oldest) : null,
+            cluster
+                .Readings.OrderByDescending(Fill)
+                .Select(reading => OfFill(cluster, reading))
+                .FirstOrDefault(static symptom => symptom is not null),
+            cluster.Readings.MaxBy(static reading => reading.Metrics?.StartTime is { } start ? -start : double.MinValue)
+                is { } oldest
+                ? OfHistory(cluster, oldest)
+                : null,
         ];
         return symptoms.OfType<Symptom>();
     }
@@ -41,14 +47,25 @@ internal static class SpaceChecks
         if (Fill(reading) > FillMax)
         {
             var unused = reading.SizeBytes - reading.UsedBytes ?? 0;
-            return new(Ailment.SpaceLow, Severity.Critical, cluster.NameOf(reading), text, unused > reading.SizeBytes / 4
-                ? $"Run `kvctl defrag --cluster`, which takes one member at a time: that frees {Bytes(unused)}."
-                : cluster.Advice.MakeRoom);
+            return new(
+                Ailment.SpaceLow,
+                Severity.Critical,
+                cluster.NameOf(reading),
+                text,
+                unused > reading.SizeBytes / 4
+                    ? $"Run `kvctl defrag --cluster`, which takes one member at a time: that frees {Bytes(unused)}."
+                    : cluster.Advice.MakeRoom
+            );
         }
 
         return left < Horizon.TotalSeconds
-            ? new(Ailment.SpaceRunsOut, Severity.Warning, cluster.NameOf(reading), text,
-                $"{cluster.Advice.FindWriter}, run `kvctl compaction REVISION`, or {cluster.Advice.RaiseQuota}")
+            ? new(
+                Ailment.SpaceRunsOut,
+                Severity.Warning,
+                cluster.NameOf(reading),
+                text,
+                $"{cluster.Advice.FindWriter}, run `kvctl compaction REVISION`, or {cluster.Advice.RaiseQuota}"
+            )
             : null;
     }
 
@@ -57,10 +74,14 @@ internal static class SpaceChecks
     {
         if (reading.Growth <= 0 || reading.QuotaBytes - reading.UsedBytes is not ({ } free and > 0))
             return null;
-        var (uptime, compactions) = (reading.UptimeSeconds(now), reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count"));
+        var (uptime, compactions) = (
+            reading.UptimeSeconds(now),
+            reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count")
+        );
         // If compactions come in time, only what survives them counts. That is at most what the member has gathered since its start.
         var isCompactedInTime = compactions > 0 && uptime / compactions < free / reading.Growth;
-        return free / (isCompactedInTime ? Math.Min(reading.Growth, reading.UsedBytes!.Value / uptime!.Value) : reading.Growth);
+        return free
+            / (isCompactedInTime ? Math.Min(reading.Growth, reading.UsedBytes!.Value / uptime!.Value) : reading.Growth);
     }
 
     private static Symptom? OfHistory(ExaminedCluster cluster, MemberReading reading)
@@ -68,13 +89,21 @@ internal static class SpaceChecks
         double Value(string name) => Math.Max(0, reading.Metrics?.Value("etcd_debugging_mvcc_" + name) ?? 0);
         var (compacted, keys) = (Value("compact_revision"), Value("keys_total"));
         var kept = Value("current_revision") - compacted;
-        var idle = Math.Min(reading.UptimeSeconds(cluster.Now) ?? 0, cluster.Now.ToUnixTimeSeconds() - Value("db_compaction_last"));
+        var idle = Math.Min(
+            reading.UptimeSeconds(cluster.Now) ?? 0,
+            cluster.Now.ToUnixTimeSeconds() - Value("db_compaction_last")
+        );
         var (isOverdue, isCostly) = (idle > CompactionPeriodMax.TotalSeconds, Fill(reading) > 0.5 && kept > 2 * keys);
         // Each revision that did not create one of today's keys has left an old version.
         if ((compacted > 0 && !isOverdue) || (kept - keys < OldVersionsMax && !isCostly))
             return null;
-        return new(Ailment.NoCompaction, isOverdue || isCostly ? Severity.Warning : Severity.Notice, Member: null,
-            $"{Count(kept)} revisions are kept for {Count(keys)} keys; " + (compacted > 0 ? $"there was no compaction for {Time(idle)}." : "old versions were never compacted."),
-            $"`kvctl compaction REVISION` compacts once. Unless the members or a client such as Kubernetes do that regularly, {cluster.Advice.CompactHourly}");
+        return new(
+            Ailment.NoCompaction,
+            isOverdue || isCostly ? Severity.Warning : Severity.Notice,
+            Member: null,
+            $"{Count(kept)} revisions are kept for {Count(keys)} keys; "
+                + (compacted > 0 ? $"there was no compaction for {Time(idle)}." : "old versions were never compacted."),
+            $"`kvctl compaction REVISION` compacts once. Unless the members or a client such as Kubernetes do that regularly, {cluster.Advice.CompactHourly}"
+        );
     }
 }

@@ -14,11 +14,20 @@ internal static class SpeedChecks
     private static readonly TimeSpan LeaderChangesTime = TimeSpan.FromMinutes(15);
 
     // The first limit of each is the alert's, moved to the next bound of the buckets. A steadily slow disk never reaches it.
-    private static readonly Limit[] LogSyncs = [new(0.512, Share: 0.01, CountMin: 3), new(0.016, Share: 0.5, CountMin: 10)];
+    private static readonly Limit[] LogSyncs =
+    [
+        new(0.512, Share: 0.01, CountMin: 3),
+        new(0.016, Share: 0.5, CountMin: 10),
+    ];
     private static readonly Limit[] StoreWrites = [new(0.256, Share: 0.01, CountMin: 3)];
-    private static readonly Limit[] Links = [new(0.2048, Share: 0.01, CountMin: 3), new(0.1024, Share: 0.5, CountMin: 3)];
+    private static readonly Limit[] Links =
+    [
+        new(0.2048, Share: 0.01, CountMin: 3),
+        new(0.1024, Share: 0.5, CountMin: 3),
+    ];
 
-    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) => [.. OfElections(cluster).Take(1), .. cluster.Readings.SelectMany(reading => Of(cluster, reading))];
+    public static IEnumerable<Symptom> Of(ExaminedCluster cluster) =>
+        [.. OfElections(cluster).Take(1), .. cluster.Readings.SelectMany(reading => Of(cluster, reading))];
 
     private static IEnumerable<Symptom> OfElections(ExaminedCluster cluster) =>
         from reading in cluster.Readings
@@ -26,20 +35,50 @@ internal static class SpeedChecks
         let seconds = reading.UptimeSeconds(cluster.Now) ?? double.MaxValue
         where changes >= LeaderChangesMax * Math.Max(1, seconds / LeaderChangesTime.TotalSeconds)
         orderby changes descending
-        select new Symptom(Ailment.LeaderChangesOften, Severity.Warning, Member: null, $"The leader has changed {Count(changes)} times in {Time(seconds)}.",
-            "Look for a slow disk, a slow network, or a machine that pauses. If they cannot be faster, raise --election-timeout on all members.");
+        select new Symptom(
+            Ailment.LeaderChangesOften,
+            Severity.Warning,
+            Member: null,
+            $"The leader has changed {Count(changes)} times in {Time(seconds)}.",
+            "Look for a slow disk, a slow network, or a machine that pauses. If they cannot be faster, raise --election-timeout on all members."
+        );
 
     private static IEnumerable<Symptom> Of(ExaminedCluster cluster, MemberReading reading)
     {
         var name = cluster.NameOf(reading);
-        if (Slowness(reading, "etcd_disk_wal_fsync_duration_seconds", peer: null, LogSyncs, "syncs of the log") is { } syncs)
-            yield return new(Ailment.LogSyncSlow, Severity.Warning, name, syncs, MoveData + " If it leads, `kvctl move-leader ID` with it as the endpoint makes another member the leader.");
-        if (Slowness(reading, "etcd_disk_backend_commit_duration_seconds", peer: null, StoreWrites, "writes to the store") is { } writes)
+        if (
+            Slowness(reading, "etcd_disk_wal_fsync_duration_seconds", peer: null, LogSyncs, "syncs of the log") is
+            { } syncs
+        )
+            yield return new(
+                Ailment.LogSyncSlow,
+                Severity.Warning,
+                name,
+                syncs,
+                MoveData
+                    + " If it leads, `kvctl move-leader ID` with it as the endpoint makes another member the leader."
+            );
+        if (
+            Slowness(
+                reading,
+                "etcd_disk_backend_commit_duration_seconds",
+                peer: null,
+                StoreWrites,
+                "writes to the store"
+            ) is
+            { } writes
+        )
             yield return new(Ailment.StoreWriteSlow, Severity.Warning, name, writes, MoveData);
         foreach (var peer in cluster.Members.Select(static member => member.Member.ID))
         {
             if (Slowness(reading, RoundTrips, peer, Links, $"round trips to {cluster.NameOf(peer)}") is { } trips)
-                yield return new(Ailment.PeersSlow, Severity.Warning, name, trips, "Check the network, and whether a member has too little processor time.");
+                yield return new(
+                    Ailment.PeersSlow,
+                    Severity.Warning,
+                    name,
+                    trips,
+                    "Check the network, and whether a member has too little processor time."
+                );
         }
     }
 
@@ -47,12 +86,18 @@ internal static class SpeedChecks
     {
         if (reading.Metrics?.Timings(metric, peer) is not { } all)
             return null;
-        (Timings Timings, string When)[] periods = [(all.Since(reading.Earlier?.Metrics?.Timings(metric, peer) ?? all), "just now"), (all, "since the member's start")];
-        return (from period in periods
-                from limit in limits
-                let slow = period.Timings.Above(limit.Seconds)
-                where slow >= limit.CountMin && slow > limit.Share * period.Timings.Count
-                select $"{Count(slow)} of {Count(period.Timings.Count)} {what} {period.When} took longer than {Time(limit.Seconds)}.").FirstOrDefault();
+        (Timings Timings, string When)[] periods =
+        [
+            (all.Since(reading.Earlier?.Metrics?.Timings(metric, peer) ?? all), "just now"),
+            (all, "since the member's start"),
+        ];
+        return (
+            from period in periods
+            from limit in limits
+            let slow = period.Timings.Above(limit.Seconds)
+            where slow >= limit.CountMin && slow > limit.Share * period.Timings.Count
+            select $"{Count(slow)} of {Count(period.Timings.Count)} {what} {period.When} took longer than {Time(limit.Seconds)}."
+        ).FirstOrDefault();
     }
 
     /// <summary>Too slow if more than a share of the samples take longer. The minimum count keeps one slow moment from being a finding.</summary>

@@ -67,7 +67,9 @@ internal sealed class BoltCursor
         while (!_isFirst)
         {
             var frame = _path[_depth - 1];
-            while (frame.Next < frame.Count && frame.KeyAt(_file, frame.Next).SequenceCompareTo(_previous.WrittenSpan) <= 0)
+            while (
+                frame.Next < frame.Count && frame.KeyAt(_file, frame.Next).SequenceCompareTo(_previous.WrittenSpan) <= 0
+            )
                 frame.Next++;
             if (frame.IsLeaf || frame.Next == 0)
                 break;
@@ -180,10 +182,16 @@ internal sealed class BoltCursor
         {
             var element = Element(index)[(IsLeaf ? 4 : 0)..];
             var keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
-            return Buffer.AsSpan(Place(file, index, BinaryPrimitives.ReadUInt32LittleEndian(element), keyBytes, 0), (int)keyBytes);
+            return Buffer.AsSpan(
+                Place(file, index, BinaryPrimitives.ReadUInt32LittleEndian(element), keyBytes, 0),
+                (int)keyBytes
+            );
         }
 
-        public ((int Key, int KeyBytes, int Value, int ValueBytes) At, bool IsBucket) ElementAt(BoltFile file, int index)
+        public ((int Key, int KeyBytes, int Value, int ValueBytes) At, bool IsBucket) ElementAt(
+            BoltFile file,
+            int index
+        )
         {
             var element = Element(index);
             var flags = BinaryPrimitives.ReadUInt32LittleEndian(element);

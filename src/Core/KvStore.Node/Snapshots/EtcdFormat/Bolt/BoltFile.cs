@@ -46,15 +46,25 @@ internal sealed class BoltFile
             foreach (var at in new long[] { 0, pageBytes })
             {
                 // Try the second meta page at every page size, because the first one may be damaged.
-                if (TryReadMeta(file, at, out var meta) && (at == 0 || meta.PageBytes == pageBytes) && (best.PageBytes == 0 || meta.Txid > best.Txid))
+                if (
+                    TryReadMeta(file, at, out var meta)
+                    && (at == 0 || meta.PageBytes == pageBytes)
+                    && (best.PageBytes == 0 || meta.Txid > best.Txid)
+                )
                     best = meta;
             }
         }
 
         if (best.PageBytes == 0)
-            throw new StorageException(StorageFailure.Corrupt, $"{name}: not a snapshot: neither of its two meta pages is valid");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                $"{name}: not a snapshot: neither of its two meta pages is valid"
+            );
         if (best.Pages > (ulong)(file.Length / best.PageBytes))
-            throw new StorageException(StorageFailure.Corrupt, $"{name}: the file is truncated: it has {file.Length} bytes, but should have {best.Pages} pages of {best.PageBytes} bytes");
+            throw new StorageException(
+                StorageFailure.Corrupt,
+                $"{name}: the file is truncated: it has {file.Length} bytes, but should have {best.Pages} pages of {best.PageBytes} bytes"
+            );
         return new BoltFile(file, name, isInUse, best);
     }
 
@@ -102,7 +112,8 @@ internal sealed class BoltFile
         return (int)length;
     }
 
-    internal StorageException Corrupt(ulong page, string what) => new(StorageFailure.Corrupt, $"{_name}: page {page}: {what}");
+    internal StorageException Corrupt(ulong page, string what) =>
+        new(StorageFailure.Corrupt, $"{_name}: page {page}: {what}");
 
     private void Fill(ulong page, int from, Span<byte> buffer)
     {
@@ -113,7 +124,9 @@ internal sealed class BoltFile
     }
 
     private (ulong Page, byte[]? Inline) RootOf(string name) =>
-        EtcdFile.Find(Buckets(), name) is { } bucket ? (bucket.Root, bucket.Inline) : throw Corrupt(_root, $"the bucket {name} is gone");
+        EtcdFile.Find(Buckets(), name) is { } bucket
+            ? (bucket.Root, bucket.Inline)
+            : throw Corrupt(_root, $"the bucket {name} is gone");
 
     private bool HasLaterMeta(long at) => TryReadMeta(_file, at, out var meta) && meta.Txid > _txid;
 
@@ -124,14 +137,24 @@ internal sealed class BoltFile
         if (file.ReadAt(at, page) != page.Length)
             return false;
         var body = page[BoltFormat.PageHeaderBytes..];
-        var isMeta = BinaryPrimitives.ReadUInt32LittleEndian(body) == BoltFormat.Magic
+        var isMeta =
+            BinaryPrimitives.ReadUInt32LittleEndian(body) == BoltFormat.Magic
             && BinaryPrimitives.ReadUInt32LittleEndian(body[4..]) == BoltFormat.Version
             && BinaryPrimitives.ReadUInt64LittleEndian(body[56..]) == BoltFormat.Sum(body[..56]);
         var pageBytes = BinaryPrimitives.ReadUInt32LittleEndian(body[8..]);
         var pages = BinaryPrimitives.ReadUInt64LittleEndian(body[40..]);
-        if (!isMeta || pageBytes is < BoltFormat.PageBytesMin or > BoltFormat.PageBytesMax || pages > long.MaxValue / BoltFormat.PageBytesMax)
+        if (
+            !isMeta
+            || pageBytes is < BoltFormat.PageBytesMin or > BoltFormat.PageBytesMax
+            || pages > long.MaxValue / BoltFormat.PageBytesMax
+        )
             return false;
-        meta = ((int)pageBytes, BinaryPrimitives.ReadUInt64LittleEndian(body[16..]), pages, BinaryPrimitives.ReadUInt64LittleEndian(body[48..]));
+        meta = (
+            (int)pageBytes,
+            BinaryPrimitives.ReadUInt64LittleEndian(body[16..]),
+            pages,
+            BinaryPrimitives.ReadUInt64LittleEndian(body[48..])
+        );
         return true;
     }
 }

@@ -19,7 +19,8 @@ internal sealed class BoltPageBuilder(ushort flags)
     public ReadOnlySpan<byte> FirstKey => IsEmpty ? default : _data.WrittenSpan[.._elements[0].KeyBytes];
 
     public bool HasRoomFor(int keyBytes, int valueBytes) =>
-        _elements.Count < _elementsMin || UsedBytes + BoltFormat.ElementBytes + keyBytes + valueBytes <= BoltFormat.PageBytes;
+        _elements.Count < _elementsMin
+        || UsedBytes + BoltFormat.ElementBytes + keyBytes + valueBytes <= BoltFormat.PageBytes;
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, uint elementFlags, ulong child)
     {
@@ -51,9 +52,14 @@ internal sealed class BoltPageBuilder(ushort flags)
         return pages;
     }
 
-    private int UsedBytes => BoltFormat.PageHeaderBytes + (BoltFormat.ElementBytes * _elements.Count) + _data.WrittenCount;
+    private int UsedBytes =>
+        BoltFormat.PageHeaderBytes + (BoltFormat.ElementBytes * _elements.Count) + _data.WrittenCount;
 
-    private void WriteElement(Span<byte> element, int position, (uint Flags, int KeyBytes, int ValueBytes, ulong Child) from)
+    private void WriteElement(
+        Span<byte> element,
+        int position,
+        (uint Flags, int KeyBytes, int ValueBytes, ulong Child) from
+    )
     {
         if (flags == BoltFormat.BranchFlag)
         {

@@ -33,7 +33,10 @@ internal sealed class BoltWriter
     /// <summary>Starts a bucket. Buckets must be sorted by name.</summary>
     public void BeginBucket(ReadOnlySpan<byte> name)
     {
-        Check.That(_levels is null && _bucket.AsSpan().SequenceCompareTo(name) < 0, "buckets are written one after the other, sorted by name");
+        Check.That(
+            _levels is null && _bucket.AsSpan().SequenceCompareTo(name) < 0,
+            "buckets are written one after the other, sorted by name"
+        );
         _bucket = name.ToArray();
         _previous.Clear();
         _levels = [new BoltPageBuilder(BoltFormat.LeafFlag)];
@@ -41,7 +44,10 @@ internal sealed class BoltWriter
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        Check.That(_levels is not null && _previous.WrittenSpan.SequenceCompareTo(key) < 0, "the keys of a bucket are sorted and unique");
+        Check.That(
+            _levels is not null && _previous.WrittenSpan.SequenceCompareTo(key) < 0,
+            "the keys of a bucket are sorted and unique"
+        );
         _previous.Clear();
         _previous.Write(key);
         if (!_levels[0].HasRoomFor(key.Length, value.Length))
@@ -55,8 +61,7 @@ internal sealed class BoltWriter
         // Every level lists the pages of the level below. The first level with only one page is the root. An empty bucket has one empty leaf.
         ulong root;
         var level = 0;
-        do
-            root = Emit(level);
+        do root = Emit(level);
         while (_levels[level++].Pages > 1);
 
         _levels = null;

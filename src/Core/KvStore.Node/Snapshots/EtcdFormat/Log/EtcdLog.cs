@@ -61,8 +61,16 @@ internal sealed class EtcdLog
         var previous = 0UL;
         foreach (var name in files.List(directory))
         {
-            if (name.Length != (2 * Digits) + 1 + Suffix.Length || !name.EndsWith(Suffix, StringComparison.Ordinal)
-                || !ulong.TryParse(name.AsSpan(0, Digits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var sequence))
+            if (
+                name.Length != (2 * Digits) + 1 + Suffix.Length
+                || !name.EndsWith(Suffix, StringComparison.Ordinal)
+                || !ulong.TryParse(
+                    name.AsSpan(0, Digits),
+                    NumberStyles.AllowHexSpecifier,
+                    CultureInfo.InvariantCulture,
+                    out var sequence
+                )
+            )
             {
                 continue;
             }
@@ -107,21 +115,29 @@ internal sealed class EtcdLog
     public Term? TermAt(LogIndex index) => index == Snapshot.Index ? Snapshot.Term : Find(index)?.Term;
 
     // No checksum covers the type of a record, so each record must also make sense as that type.
-    private bool TryAdd(EtcdRecordKind kind, EtcdMessage record) => kind switch
-    {
-        EtcdRecordKind.Checksum => true,
-        EtcdRecordKind.Metadata => TryAddIdentity(new WalIdentity(new ClusterId(record.Number(2)), new MemberId(record.Number(1)))),
-        EtcdRecordKind.Entry => TryAddEntry(record),
-        EtcdRecordKind.HardState => TryAddState(record),
-        EtcdRecordKind.Snapshot => TryAddSnapshot(record),
-        _ => false,
-    };
+    private bool TryAdd(EtcdRecordKind kind, EtcdMessage record) =>
+        kind switch
+        {
+            EtcdRecordKind.Checksum => true,
+            EtcdRecordKind.Metadata => TryAddIdentity(
+                new WalIdentity(new ClusterId(record.Number(2)), new MemberId(record.Number(1)))
+            ),
+            EtcdRecordKind.Entry => TryAddEntry(record),
+            EtcdRecordKind.HardState => TryAddState(record),
+            EtcdRecordKind.Snapshot => TryAddSnapshot(record),
+            _ => false,
+        };
 
-    private bool TryAddIdentity(WalIdentity identity) => !identity.Member.IsNone && identity == (_identity ??= identity);
+    private bool TryAddIdentity(WalIdentity identity) =>
+        !identity.Member.IsNone && identity == (_identity ??= identity);
 
     private bool TryAddState(EtcdMessage record)
     {
-        var state = new HardState(new Term(record.Number(1)), new MemberId(record.Number(2)), new LogIndex(record.Number(3)));
+        var state = new HardState(
+            new Term(record.Number(1)),
+            new MemberId(record.Number(2)),
+            new LogIndex(record.Number(3))
+        );
         if (_identity is null || state.Term == Term.Zero || state.Term < HardState.Term || !record.Bytes(4).IsEmpty)
             return false;
         HardState = state;
@@ -132,7 +148,13 @@ internal sealed class EtcdLog
     private bool TryAddEntry(EtcdMessage record)
     {
         var (type, term, index) = (record.Number(1), new Term(record.Number(2)), new LogIndex(record.Number(3)));
-        if (_identity is null || type > 1 || term == Term.Zero || index <= HardState.Commit || index.Value > long.MaxValue)
+        if (
+            _identity is null
+            || type > 1
+            || term == Term.Zero
+            || index <= HardState.Commit
+            || index.Value > long.MaxValue
+        )
             return false;
         if (Find(index.Previous) is null)
             _entries.Clear();
@@ -146,7 +168,14 @@ internal sealed class EtcdLog
         }
 
         var data = record.Bytes(4);
-        _entries.Add(new EtcdEntry(term, index, IsMembership: type == 1, type == 1 || _needsData(index, data) ? data.ToArray() : []));
+        _entries.Add(
+            new EtcdEntry(
+                term,
+                index,
+                IsMembership: type == 1,
+                type == 1 || _needsData(index, data) ? data.ToArray() : []
+            )
+        );
         return true;
     }
 
@@ -155,7 +184,12 @@ internal sealed class EtcdLog
         var (index, term) = (new LogIndex(record.Number(1)), new Term(record.Number(2)));
         if (_identity is null || index.Value > long.MaxValue || !EtcdMessage.TryRead(record.Bytes(3), out var members))
             return false;
-        var snapshot = new EtcdSnapshot(index, term, members.Numbers(1).ConvertAll(Id), members.Numbers(2).ConvertAll(Id));
+        var snapshot = new EtcdSnapshot(
+            index,
+            term,
+            members.Numbers(1).ConvertAll(Id),
+            members.Numbers(2).ConvertAll(Id)
+        );
         // A committed snapshot makes earlier ones superfluous, so the list stays short.
         if (index <= HardState.Commit)
             _snapshots.RemoveAll(earlier => earlier.Snapshot.Index < index);
@@ -196,11 +230,18 @@ internal sealed class EtcdLog
     }
 
     private EtcdEntry? Find(LogIndex index) =>
-        _entries.Count > 0 && index >= _entries[0].Index && index <= _entries[^1].Index ? _entries[(int)(index - _entries[0].Index)] : null;
+        _entries.Count > 0 && index >= _entries[0].Index && index <= _entries[^1].Index
+            ? _entries[(int)(index - _entries[0].Index)]
+            : null;
 }
 
 /// <summary>An entry of etcd's log. The data of a membership change is a <c>raftpb.ConfChange</c>, that of others a request.</summary>
 internal readonly record struct EtcdEntry(Term Term, LogIndex Index, bool IsMembership, byte[] Data);
 
 /// <summary>The position of a snapshot in etcd's log, and the members that its raft had there. etcd 3.4 recorded no members.</summary>
-internal sealed record EtcdSnapshot(LogIndex Index, Term Term, IReadOnlyList<MemberId> Voters, IReadOnlyList<MemberId> Learners);
+internal sealed record EtcdSnapshot(
+    LogIndex Index,
+    Term Term,
+    IReadOnlyList<MemberId> Voters,
+    IReadOnlyList<MemberId> Learners
+);

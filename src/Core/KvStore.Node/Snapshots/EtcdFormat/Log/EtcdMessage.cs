@@ -26,7 +26,11 @@ internal readonly ref struct EtcdMessage
     public ulong Number(int wanted)
     {
         var found = 0UL;
-        for (var rest = _encoded; !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);)
+        for (
+            var rest = _encoded;
+            !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);
+
+        )
             found = field == wanted ? number : found;
         return found;
     }
@@ -34,7 +38,11 @@ internal readonly ref struct EtcdMessage
     public List<ulong> Numbers(int wanted)
     {
         var found = new List<ulong>();
-        for (var rest = _encoded; !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);)
+        for (
+            var rest = _encoded;
+            !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);
+
+        )
         {
             if (field == wanted)
                 found.Add(number);
@@ -47,7 +55,11 @@ internal readonly ref struct EtcdMessage
     public ReadOnlySpan<byte> Bytes(int wanted)
     {
         ReadOnlySpan<byte> found = default;
-        for (var rest = _encoded; !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out _, out var bytes);)
+        for (
+            var rest = _encoded;
+            !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out _, out var bytes);
+
+        )
             found = field == wanted ? bytes : found;
         return found;
     }

@@ -39,7 +39,9 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     public static bool IsOfEtcd(IFile file)
     {
         Span<byte> head = stackalloc byte[FrameBytes + 2];
-        return file.ReadAt(0, head) == head.Length && head[1..7] is [0, 0, 0, 0, 0, 0] && head[FrameBytes..] is [0x08, (byte)EtcdRecordKind.Checksum];
+        return file.ReadAt(0, head) == head.Length
+            && head[1..7] is [0, 0, 0, 0, 0, 0]
+            && head[FrameBytes..] is [0x08, (byte)EtcdRecordKind.Checksum];
     }
 
     /// <summary>Reads the next record, whose data is valid until the next call. False at the end, and at a write that a crash has torn.</summary>
@@ -48,7 +50,8 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
         kind = default;
         data = default;
         _offset = _next;
-        var frame = _length - _offset < FrameBytes ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(At(_offset, FrameBytes));
+        var frame =
+            _length - _offset < FrameBytes ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(At(_offset, FrameBytes));
         if (frame == 0)
         {
             // etcd ends at any zero. But if the rest of its sector was written, the zero is damage, and later records would be lost.
@@ -68,12 +71,17 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
             return true;
         }
 
-        var isTorn = isLast && _offset > 0 && (whole.Length < length + padding || HasUnwrittenSector(whole)) && !HasOtherLength(whole, length);
+        var isTorn =
+            isLast
+            && _offset > 0
+            && (whole.Length < length + padding || HasUnwrittenSector(whole))
+            && !HasOtherLength(whole, length);
         return isTorn ? false : throw Damaged("a record is incomplete, or its checksum does not match");
     }
 
     /// <summary>The error for the last record that was read.</summary>
-    public StorageException Damaged(string what) => new(StorageFailure.Corrupt, $"the log is damaged: {path}, offset {_offset}: {what}");
+    public StorageException Damaged(string what) =>
+        new(StorageFailure.Corrupt, $"the log is damaged: {path}, offset {_offset}: {what}");
 
     private bool TryAccept(ReadOnlySpan<byte> encoded, out EtcdRecordKind kind, out ReadOnlySpan<byte> data)
     {
@@ -91,7 +99,7 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     /// <summary>The file is filled with zeros in advance, so a sector that a crash kept from being written has only zeros.</summary>
     private bool HasUnwrittenSector(ReadOnlySpan<byte> record)
     {
-        for (var at = _offset + FrameBytes; !record.IsEmpty;)
+        for (var at = _offset + FrameBytes; !record.IsEmpty; )
         {
             var piece = (int)Math.Min(SectorBytes - (at % SectorBytes), record.Length);
             if (!record[..piece].ContainsAnyExcept((byte)0))
