@@ -5,8 +5,9 @@ using FluentAssertions.Formatting;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Shows tuples on one line, and the product's values by their own text, when an assertion fails. FluentAssertions lists the properties of
-/// records instead, and Revision.Next has a Next again. Compiled into every test project, so that it is there before the first assertion.
+/// Shows tuples on one line, and the product's values by their own text, when an assertion fails. FluentAssertions
+/// lists the properties of records instead, and Revision.Next has a Next again. Compiled into every test project, so
+/// that it is there before the first assertion.
 /// </summary>
 internal sealed class OwnTexts : IValueFormatter
 {

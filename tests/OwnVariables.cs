@@ -4,8 +4,9 @@ using System.Text.RegularExpressions;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Forgets the developer's settings that would send a test, or a program that it starts, to another host: endpoints, proxies, collectors and
-/// Amazon's files. Compiled into every test project and the benchmarks, so that it runs before the first test, however the project is started.
+/// Forgets the developer's settings that would send a test, or a program that it starts, to another host: endpoints,
+/// proxies, collectors and Amazon's files. Compiled into every test project and the benchmarks, so that it runs before
+/// the first test, however the project is started.
 /// </summary>
 internal static partial class OwnVariables
 {

@@ -1,7 +1,13 @@
 namespace KvStore.Primitives;
 
-/// <summary>The term of each index of the log, stored as runs. The term changes only with a new leader, so a few pairs describe millions of entries.</summary>
-/// <remarks>Raft and the log on disk each compile this file. Primitives is a published package, and this type is not for its users.</remarks>
+/// <summary>
+/// The term of each index of the log, stored as runs. The term changes only with a new leader, so a few pairs describe
+/// millions of entries.
+/// </summary>
+/// <remarks>
+/// Raft and the log on disk each compile this file. Primitives is a published package, and this type is not for its
+/// users.
+/// </remarks>
 internal sealed class TermRuns
 {
     private readonly List<(LogIndex First, Term Term)> _runs = [];
@@ -42,7 +48,9 @@ internal sealed class TermRuns
             _runs.Add((index, term));
     }
 
-    /// <summary>The term at an index that is not above the last one. Zero for an index whose term was removed.</summary>
+    /// <summary>
+    /// The term at an index that is not above the last one. Zero for an index whose term was removed.
+    /// </summary>
     public Term At(LogIndex index)
     {
         for (var i = _runs.Count - 1; i >= 0; i--)

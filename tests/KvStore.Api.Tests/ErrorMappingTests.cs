@@ -4,7 +4,10 @@ using KvStore.Protocol;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>etcd's errors on the wire: the two enumerations of status codes are one, and every error of the table passes unchanged.</summary>
+/// <summary>
+/// etcd's errors on the wire: the two enumerations of status codes are one, and every error of the table passes
+/// unchanged.
+/// </summary>
 public sealed class ErrorMappingTests
 {
     [Fact]

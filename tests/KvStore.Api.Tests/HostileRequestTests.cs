@@ -9,8 +9,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Malformed requests (hardening 2b, Ada Logics 2022): invalid messages, enum values and headers. Each call ends with a status that names the
-/// problem, and the member keeps running.
+/// Malformed requests (hardening 2b, Ada Logics 2022): invalid messages, enum values and headers. Each call ends with a
+/// status that names the problem, and the member keeps running.
 /// </summary>
 public sealed class HostileRequestTests : IAsyncLifetime
 {
@@ -169,7 +169,8 @@ public sealed class HostileRequestTests : IAsyncLifetime
         {
             using var stream = _host.Channel.OpenStream(ApiHost.Path("Watch/Watch"));
             await stream.WriteAsync(DamagedBytes.Of(request.ToByteArray(), prng));
-            // A good one after it, so that there is an answer in any case. The server may have ended the stream already.
+            // A good one after it, so that there is an answer in any case. The server may have ended the stream
+            // already.
             await stream.WriteAsync(request.ToByteArray()).ContinueWith(static _ => { }, TaskScheduler.Default);
             try
             {

@@ -3,7 +3,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>The KV service through a real connection: headers, read-your-writes, refusals before and after the proposal.</summary>
+/// <summary>
+/// The KV service through a real connection: headers, read-your-writes, refusals before and after the proposal.
+/// </summary>
 public sealed class KvServiceTests : IAsyncLifetime
 {
     private ApiHost _host = null!;

@@ -7,7 +7,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Calls that ask for a leader (metadata hasleader) while one is being elected, and when none is for too long.</summary>
+/// <summary>
+/// Calls that ask for a leader (metadata hasleader) while one is being elected, and when none is for too long.
+/// </summary>
 public sealed class LeaderlessCallTests
 {
     private static readonly Metadata _wantsLeader = new() { { "hasleader", "true" } };
@@ -71,7 +73,9 @@ public sealed class LeaderlessCallTests
         (await probe).StatusCode.Should().Be(200);
     }
 
-    /// <summary>The streams of before were ended; one that is opened as soon as there is a leader again is not.</summary>
+    /// <summary>
+    /// The streams of before were ended; one that is opened as soon as there is a leader again is not.
+    /// </summary>
     [Fact]
     public async Task WatchAfterALongElection_IsNotEndedWithThoseOfBefore()
     {
@@ -116,7 +120,9 @@ public sealed class LeaderlessCallTests
         return watch;
     }
 
-    /// <summary>The monitor of the leader, the only one with a period of an election timeout, looks when the test says so.</summary>
+    /// <summary>
+    /// The monitor of the leader, the only one with a period of an election timeout, looks when the test says so.
+    /// </summary>
     private sealed class LooksWhenTold : TimeProvider
     {
         public static readonly TimeSpan Period = TimeSpan.FromSeconds(1.3);

@@ -95,7 +95,10 @@ public sealed class OtherServicesTests : IAsyncLifetime
         (await RenewAsync(keepAlive, 5)).Should().Be((5, 77));
     }
 
-    /// <summary>The lease still protected the data at the response's revision. The test changes a key while the leader renews the lease.</summary>
+    /// <summary>
+    /// The lease still protected the data at the response's revision. The test changes a key while the leader renews
+    /// the lease.
+    /// </summary>
     [Fact]
     public async Task KeepAlive_KeysChangeMeanwhile_HasTheRevisionOfBeforeTheRenewal()
     {
@@ -304,7 +307,9 @@ public sealed class OtherServicesTests : IAsyncLifetime
             .Be("FailedPrecondition: etcdserver: cluster version not found during downgrade");
     }
 
-    /// <summary>A stream that tells the state at once and stays open: the state does not change while the process lives.</summary>
+    /// <summary>
+    /// A stream that tells the state at once and stays open: the state does not change while the process lives.
+    /// </summary>
     [Fact]
     public async Task HealthWatch_TellsTheStateAndStaysOpen()
     {

@@ -10,7 +10,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Keep-alives on a follower. The test plays the leader, and gets each question that the follower asks.</summary>
+/// <summary>
+/// Keep-alives on a follower. The test plays the leader, and gets each question that the follower asks.
+/// </summary>
 public sealed class RenewalGroupTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
@@ -39,7 +41,9 @@ public sealed class RenewalGroupTests : IAsyncLifetime
         (await AnswersAsync(wire, 3)).Should().Equal((1, 10), (2, 0), (3, 30));
     }
 
-    /// <summary>L3: the leader may have confirmed its leadership for the first group before the later renewals were sent.</summary>
+    /// <summary>
+    /// L3: the leader may have confirmed its leadership for the first group before the later renewals were sent.
+    /// </summary>
     [Fact]
     public async Task Renewals_ThatComeDuringAQuestion_AreNotAnsweredByIt()
     {

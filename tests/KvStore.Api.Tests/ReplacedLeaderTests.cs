@@ -8,7 +8,9 @@ using KvStore.Protocol.Memberships;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Calls that wait for a leader that never answers. No time limit ends them here: only the news of the next leader can.</summary>
+/// <summary>
+/// Calls that wait for a leader that never answers. No time limit ends them here: only the news of the next leader can.
+/// </summary>
 public sealed class ReplacedLeaderTests : IAsyncLifetime
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

@@ -171,7 +171,9 @@ public sealed class SingleNodeTests : IAsyncLifetime
         status.Errors.Should().BeEmpty();
     }
 
-    /// <summary>The stream is etcd's: pieces that count down to zero, no header, and the SHA-256 of all of them as the last one.</summary>
+    /// <summary>
+    /// The stream is etcd's: pieces that count down to zero, no header, and the SHA-256 of all of them as the last one.
+    /// </summary>
     [Fact]
     public async Task Snapshot_IsCountedDownAndEndsWithItsSum()
     {
@@ -192,7 +194,10 @@ public sealed class SingleNodeTests : IAsyncLifetime
         pieces[^1].Blob.ToByteArray().Should().Equal(sum);
     }
 
-    /// <summary>Copies of the store are released even when the caller leaves early, so a member that can hold only a few serves many calls.</summary>
+    /// <summary>
+    /// Copies of the store are released even when the caller leaves early, so a member that can hold only a few serves
+    /// many calls.
+    /// </summary>
     [Fact]
     public async Task Snapshot_AbandonedManyTimes_IsStillServed()
     {

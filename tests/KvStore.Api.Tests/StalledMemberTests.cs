@@ -126,7 +126,9 @@ public sealed class StalledMemberTests
         ended.Status.ToString().Should().Be("Unavailable: etcdserver: no leader");
     }
 
-    /// <summary>etcd's Go client always requires a leader for its renewals. If every member refused them, its leases would end.</summary>
+    /// <summary>
+    /// etcd's Go client always requires a leader for its renewals. If every member refused them, its leases would end.
+    /// </summary>
     [Fact]
     public async Task Hang_EndsRenewals_OnlyOnAFollowerThatTheOthersLeaveBehind()
     {

@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>A write that nobody answers ends with the server's limit, and the text says what was known of the cluster meanwhile.</summary>
+/// <summary>
+/// A write that nobody answers ends with the server's limit, and the text says what was known of the cluster meanwhile.
+/// </summary>
 public sealed class TimeoutTextTests : IAsyncLifetime
 {
     private readonly MovedTime _time = new();

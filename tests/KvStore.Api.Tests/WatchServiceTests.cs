@@ -71,8 +71,9 @@ public sealed class WatchServiceTests : IAsyncLifetime
         revisions.Should().Equal(Enumerable.Range(2, puts).Select(revision => (long)revision));
     }
 
-    // The sizes lie around the limits at which a response is copied in one piece, in several, or not at all. Watchers with and without
-    // prev_kv take turns, so a stream's writer sees the same content, another one of the same revision, and a new revision.
+    // The sizes lie around the limits at which a response is copied in one piece, in several, or not at all. Watchers
+    // with and without prev_kv take turns, so a stream's writer sees the same content, another one of the same
+    // revision, and a new revision.
     [Fact]
     public async Task Watchers_OfOneStream_GetValuesOfEverySizeUnchanged()
     {

@@ -3,7 +3,9 @@ using System.Reflection.PortableExecutable;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Core calls nothing that blocks, waits, reads a clock, draws an unseeded number or touches the outside.</summary>
+/// <summary>
+/// Core calls nothing that blocks, waits, reads a clock, draws an unseeded number or touches the outside.
+/// </summary>
 public sealed class BannedCallsTests
 {
     private readonly List<string> _banned = [];

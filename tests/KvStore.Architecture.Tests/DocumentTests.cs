@@ -100,7 +100,9 @@ public sealed partial class DocumentTests
             .Select(static match => match.Groups[1].Value.Split('#')[0])
             .Where(static link => link.Length > 0 && !link.Contains("://", StringComparison.Ordinal));
 
-    /// <summary>The names that headings have in links: lower case, hyphens for spaces, nothing for punctuation.</summary>
+    /// <summary>
+    /// The names that headings have in links: lower case, hyphens for spaces, nothing for punctuation.
+    /// </summary>
     internal static IEnumerable<string> Headings(string text) =>
         HeadingPattern()
             .Matches(CodePattern().Replace(text, ""))

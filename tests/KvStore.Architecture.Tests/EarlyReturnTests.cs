@@ -2,10 +2,16 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>A test that returns early counts as passed. If it cannot run on a machine, it must say so with <c>Assert.SkipUnless</c>.</summary>
+/// <summary>
+/// A test that returns early counts as passed. If it cannot run on a machine, it must say so with
+/// <c>Assert.SkipUnless</c>.
+/// </summary>
 public sealed partial class EarlyReturnTests
 {
-    /// <summary>Its tests run in full in KvStore.Client.Tests. Another project runs only their first halves, on a member that it may not kill.</summary>
+    /// <summary>
+    /// Its tests run in full in KvStore.Client.Tests. Another project runs only their first halves, on a member that it
+    /// may not kill.
+    /// </summary>
     private const string Explained = "PageScenarios.cs";
 
     [Fact]
@@ -36,7 +42,8 @@ public sealed partial class EarlyReturnTests
             .Where(static test => ReturnPattern().IsMatch(test.Value))
             .Select(static test => test.Groups["name"].Value);
 
-    // A test's lines go on until the next one that is indented like a member and does not end its parameters or open its body.
+    // A test's lines go on until the next one that is indented like a member and does not end its parameters or open
+    // its body.
     [GeneratedRegex(
         @"^    \[(?:Fact|Theory)\b(?s:.*?)^    public [\w ]+ (?<name>\w+)\(.*\n(?:(?:    [{)].*|     .*)?\n)*",
         RegexOptions.Multiline

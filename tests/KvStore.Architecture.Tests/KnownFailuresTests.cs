@@ -2,7 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Each row of testing/failures.md is a promise. It must name the tests that keep it, so that none is lost when tests change.</summary>
+/// <summary>
+/// Each row of testing/failures.md is a promise. It must name the tests that keep it, so that none is lost when tests
+/// change.
+/// </summary>
 public sealed partial class KnownFailuresTests
 {
     private static readonly TestIndex _tests = new();

@@ -2,7 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Alerts, findings, messages and comments name pages of the manual. People follow them long after the release that printed them.</summary>
+/// <summary>
+/// Alerts, findings, messages and comments name pages of the manual. People follow them long after the release that
+/// printed them.
+/// </summary>
 public sealed partial class PrintedLinkTests
 {
     private static readonly string[] _kinds =
@@ -75,7 +78,10 @@ public sealed partial class PrintedLinkTests
             : text;
     }
 
-    /// <summary>A path behind docs/ or behind the package's folder, or one that begins a word and is relative to them. An alert's anchor follows its template.</summary>
+    /// <summary>
+    /// A path behind docs/ or behind the package's folder, or one that begins a word and is relative to them. An
+    /// alert's anchor follows its template.
+    /// </summary>
     [GeneratedRegex(
         """(?:\bdocs/|/doc/kvstore/|(?<![\w/$.*-])(?=[a-z]+/)(?!docs/|src/|deploy/|grpc/))(?<page>[\w/-]+\.md)(?:" \}\})?(?<anchor>#[\w-]+)?"""
     )]

@@ -10,7 +10,10 @@ using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>The public wire contract: one stable listing of every service, message, field and number, compared with the accepted one.</summary>
+/// <summary>
+/// The public wire contract: one stable listing of every service, message, field and number, compared with the accepted
+/// one.
+/// </summary>
 public sealed class ProtocolTests
 {
     [Fact]

@@ -4,8 +4,8 @@ using PublicApiGenerator;
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// The public API of each package is in a file, so that a review sees every change. A removed or changed line breaks programs of users.
-/// KVSTORE_REWRITE=1 writes the files again.
+/// The public API of each package is in a file, so that a review sees every change. A removed or changed line breaks
+/// programs of users. KVSTORE_REWRITE=1 writes the files again.
 /// </summary>
 public sealed class PublicApiTests
 {

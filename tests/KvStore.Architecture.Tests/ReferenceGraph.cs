@@ -2,7 +2,9 @@ using System.Xml.Linq;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>The product's projects: what they may reference by the list, and what they do reference in their project files.</summary>
+/// <summary>
+/// The product's projects: what they may reference by the list, and what they do reference in their project files.
+/// </summary>
 internal sealed class ReferenceGraph
 {
     private const string Prefix = "KvStore.";

@@ -3,7 +3,9 @@ using System.Reflection.PortableExecutable;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>The arrows between projects are those of the list, in the project files and in what the compiler emitted.</summary>
+/// <summary>
+/// The arrows between projects are those of the list, in the project files and in what the compiler emitted.
+/// </summary>
 public sealed class ReferenceTests
 {
     private readonly ReferenceGraph _graph = ReferenceGraph.Load();

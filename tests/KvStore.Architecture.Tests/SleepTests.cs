@@ -1,8 +1,8 @@
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// A test waits for what it expects, never for time to pass (docs/internals/STYLE.md, 23): a sleep is too short on a busy machine and too
-/// long on any other.
+/// A test waits for what it expects, never for time to pass (docs/internals/STYLE.md, 23): a sleep is too short on a
+/// busy machine and too long on any other.
 /// </summary>
 public sealed class SleepTests
 {

@@ -2,7 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Every test is run by one of <c>./build.sh test</c>, <c>test-e2e</c> and <c>soak</c>, and no long run hides behind a variable.</summary>
+/// <summary>
+/// Every test is run by one of <c>./build.sh test</c>, <c>test-e2e</c> and <c>soak</c>, and no long run hides behind a
+/// variable.
+/// </summary>
 public sealed partial class TierTests
 {
     /// <summary>They name programs and files, or accept new results.</summary>

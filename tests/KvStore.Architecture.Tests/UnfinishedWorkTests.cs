@@ -1,6 +1,8 @@
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Debt is described in the code that it affects, not left as a bare marker (docs/internals/STYLE.md).</summary>
+/// <summary>
+/// Debt is described in the code that it affects, not left as a bare marker (docs/internals/STYLE.md).
+/// </summary>
 public sealed class UnfinishedWorkTests
 {
     [Fact]

@@ -16,7 +16,10 @@ internal sealed record BenchmarkOptions
     /// <summary>How often each side runs each row, unless its group says less; medians are quoted.</summary>
     public int Rounds { get; init; } = 3;
 
-    /// <summary>The same load before it is measured: its connections, memory and first tables are there by then, as those of a server in use always are.</summary>
+    /// <summary>
+    /// The same load before it is measured: its connections, memory and first tables are there by then, as those of a
+    /// server in use always are.
+    /// </summary>
     public TimeSpan WarmUp { get; init; } = TimeSpan.FromSeconds(0.8);
 
     /// <summary>The same where servers live through the rounds of a row.</summary>
@@ -34,7 +37,9 @@ internal sealed record BenchmarkOptions
     /// <summary>Only rows whose name contains this.</summary>
     public string Only { get; init; } = "";
 
-    /// <summary>The program of the other side. Null for the etcd that was fetched, which is looked for when it is needed.</summary>
+    /// <summary>
+    /// The program of the other side. Null for the etcd that was fetched, which is looked for when it is needed.
+    /// </summary>
     public string? OtherEtcd { get; init; }
 
     public string EtcdPath => OtherEtcd ?? Checkout.Etcd;
@@ -49,7 +54,10 @@ internal sealed record BenchmarkOptions
     /// <summary>Of the group on disk; null for 50, or what the disk holds.</summary>
     public double? DiskGigabytes { get; init; }
 
-    /// <summary>The page of this command, from the root of the checkout. The manual has no history, so a comparison of releases is not part of it.</summary>
+    /// <summary>
+    /// The page of this command, from the root of the checkout. The manual has no history, so a comparison of releases
+    /// is not part of it.
+    /// </summary>
     public string PagePath =>
         Page switch
         {

@@ -4,7 +4,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Runs every row on both sides, turn by turn on the same disk, and writes the medians beside each other. One run per instance.</summary>
+/// <summary>
+/// Runs every row on both sides, turn by turn on the same disk, and writes the medians beside each other. One run per
+/// instance.
+/// </summary>
 internal sealed class Comparison(BenchmarkOptions options)
 {
     private readonly List<ComparedRow> _results = [];
@@ -70,7 +73,9 @@ internal sealed class Comparison(BenchmarkOptions options)
         });
     }
 
-    /// <summary>All rows, since each builds on the one before. A side that fails has no figures from there on in that round.</summary>
+    /// <summary>
+    /// All rows, since each builds on the one before. A side that fails has no figures from there on in that round.
+    /// </summary>
     private async Task RoundByRoundAsync(RowGroup group)
     {
         var measured = group.Rows.ToDictionary(
@@ -128,7 +133,9 @@ internal sealed class Comparison(BenchmarkOptions options)
     private Task<bool> CompareAsync(RowGroup group, Row row, Func<Side, Task<Measurement>> measure) =>
         TryAsync($"{group.Title}: {row.Name}", async () => await ShowAsync(await RoundsAsync(group, row, measure)));
 
-    /// <summary>Records a failure to start or measure, and returns false. The run continues, because repeating it takes long.</summary>
+    /// <summary>
+    /// Records a failure to start or measure, and returns false. The run continues, because repeating it takes long.
+    /// </summary>
     private async Task<bool> TryAsync(string what, Func<Task> measure)
     {
         try

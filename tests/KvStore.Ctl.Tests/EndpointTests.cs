@@ -74,7 +74,9 @@ public sealed class EndpointTests(OneMember member)
             .Be(("", "Error: endpoint ftp://x:1: unsupported scheme ftp; use http, https, unix or unixs\n"));
     }
 
-    /// <summary>Members advertise what they listen at, and scripts name no host: it is this machine, as to etcdctl.</summary>
+    /// <summary>
+    /// Members advertise what they listen at, and scripts name no host: it is this machine, as to etcdctl.
+    /// </summary>
     [Theory]
     [InlineData("http://0.0.0.0")]
     [InlineData("0.0.0.0")]

@@ -85,7 +85,9 @@ public sealed class ReadReplicaTests : IAsyncLifetime
         await UntilAsync([], Voter.Endpoint, Usual);
     }
 
-    /// <summary>A member that has never connected has announced nothing, as an older release does not announce replicas.</summary>
+    /// <summary>
+    /// A member that has never connected has announced nothing, as an older release does not announce replicas.
+    /// </summary>
     [Fact]
     public async Task Replica_BesideAMemberThatMayNotKnowThem_IsRefusedWithItsName()
     {

@@ -6,7 +6,9 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>What kvctl and the member say when TLS fails. The member requires TLS 1.3 and client certificates.</summary>
+/// <summary>
+/// What kvctl and the member say when TLS fails. The member requires TLS 1.3 and client certificates.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFixture<TlsFailureTests.TlsMember>
 {
@@ -70,7 +72,10 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
             .MatchRegex("rejected connection on client endpoint.*clear text to a TLS port and must use https://");
     }
 
-    /// <summary>Method: a member of its own, which no other client reaches. The line about a second client shows that the log is complete.</summary>
+    /// <summary>
+    /// Method: a member of its own, which no other client reaches. The line about a second client shows that the log is
+    /// complete.
+    /// </summary>
     [Fact]
     public async Task Client_WithAForeignCertificate_SendsNoClearText()
     {
@@ -128,7 +133,10 @@ public sealed class TlsFailureTests(TlsFailureTests.TlsMember member) : IClassFi
         }
     }
 
-    /// <summary>The command always runs until its time limit. So the limit is short, and is raised if the machine was too slow for one handshake.</summary>
+    /// <summary>
+    /// The command always runs until its time limit. So the limit is short, and is raised if the machine was too slow
+    /// for one handshake.
+    /// </summary>
     private static async Task<string> UntilErrorsHaveAsync(string text, params string[] words)
     {
         for (var millis = 500; ; millis *= 2)

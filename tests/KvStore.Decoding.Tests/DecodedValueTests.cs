@@ -3,7 +3,10 @@ using static KvStore.Decoding.Tests.Samples;
 
 namespace KvStore.Decoding.Tests;
 
-/// <summary>Examples. <c>KubernetesDecodingTests</c> compares with a real kubectl, and <c>FieldTableTests</c> with Kubernetes' samples.</summary>
+/// <summary>
+/// Examples. <c>KubernetesDecodingTests</c> compares with a real kubectl, and <c>FieldTableTests</c> with Kubernetes'
+/// samples.
+/// </summary>
 public sealed class DecodedValueTests
 {
     [Fact]
@@ -50,7 +53,10 @@ public sealed class DecodedValueTests
                 """
             );
 
-    /// <summary>An API server up to 1.24 stores an empty `clusterName` in every object. As a number, it would make kubectl refuse the output.</summary>
+    /// <summary>
+    /// An API server up to 1.24 stores an empty `clusterName` in every object. As a number, it would make kubectl
+    /// refuse the output.
+    /// </summary>
     [Fact]
     public void FieldsAndKindsOfEarlierReleases_HaveTheirNames()
     {

@@ -7,7 +7,10 @@ using static KvStore.Decoding.Tests.Samples;
 
 namespace KvStore.Decoding.Tests;
 
-/// <summary>Seeded properties: no value makes the decoder throw, or gets a control character to the terminal, or out of its quotes.</summary>
+/// <summary>
+/// Seeded properties: no value makes the decoder throw, or gets a control character to the terminal, or out of its
+/// quotes.
+/// </summary>
 public sealed partial class HostileValueTests
 {
     private static readonly int Seeds = int.TryParse(
@@ -169,7 +172,8 @@ public sealed partial class HostileValueTests
             return Utf8(new string('[', levels - 1) + "1" + new string(']', levels - 1));
         if (format == "cbor")
             return [0xD9, 0xD9, 0xF7, .. Enumerable.Repeat((byte)0x81, levels - 1), 1];
-        // A schema's field 28 is `not`, another schema; it begins at level 6, in spec.versions[0].schema.openAPIV3Schema.
+        // A schema's field 28 is `not`, another schema; it begins at level 6, in
+        // spec.versions[0].schema.openAPIV3Schema.
         var (isKnown, heads, length) = (format == "known protobuf", new Stack<byte[]>(), 3);
         for (var level = isKnown ? 7 : 2; level < levels; level++)
         {

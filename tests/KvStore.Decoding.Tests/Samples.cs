@@ -4,7 +4,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Decoding.Tests;
 
-/// <summary>Values as Kubernetes' API server stores them, with the numbers of fields from its <c>generated.proto</c> files.</summary>
+/// <summary>
+/// Values as Kubernetes' API server stores them, with the numbers of fields from its <c>generated.proto</c> files.
+/// </summary>
 internal static class Samples
 {
     public const string Password = "correct-horse-battery";

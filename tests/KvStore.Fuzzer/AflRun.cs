@@ -8,7 +8,9 @@ namespace KvStore.Fuzzer;
 /// <summary>One run of afl-fuzz, with all its files in one folder.</summary>
 internal sealed partial class AflRun(string folder)
 {
-    /// <summary>Larger inputs are slow, and seldom reach other code. This is enough for the largest usual frame of HTTP/2.</summary>
+    /// <summary>
+    /// Larger inputs are slow, and seldom reach other code. This is enough for the largest usual frame of HTTP/2.
+    /// </summary>
     private const int InputBytesMax = 32 << 10;
 
     /// <summary>An input that takes longer counts as a hang. The first one includes the compiler's work.</summary>
@@ -19,7 +21,10 @@ internal sealed partial class AflRun(string folder)
             ? Directory.GetFiles(PathOf("out/default/crashes"), "id*").Select(File.ReadAllBytes)
             : [];
 
-    /// <summary>Writes the starting inputs, the words, and a copy of the tests and this program in which the product reports its branches.</summary>
+    /// <summary>
+    /// Writes the starting inputs, the words, and a copy of the tests and this program in which the product reports its
+    /// branches.
+    /// </summary>
     public void Prepare(FuzzTarget target, string tests)
     {
         Directory.CreateDirectory(PathOf("in"));

@@ -5,7 +5,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Fuzzer;
 
-/// <summary>The program behind `./build.sh fuzz`. It runs one <see cref="FuzzTarget"/> of a test project that is built.</summary>
+/// <summary>
+/// The program behind `./build.sh fuzz`. It runs one <see cref="FuzzTarget"/> of a test project that is built.
+/// </summary>
 internal static class Program
 {
     /// <summary>The command with which afl-fuzz starts the instrumented copy of this program.</summary>
@@ -53,7 +55,8 @@ internal static class Program
     {
         // Instrumented code may run only within the call, and that includes the target's constructor.
         FuzzTarget? target = null;
-        // Standard input is a file. SharpFuzz may copy it before afl-fuzz has written the first input, so its stream is not used.
+        // Standard input is a file. SharpFuzz may copy it before afl-fuzz has written the first input, so its stream is
+        // not used.
         using var file = new SafeFileHandle(0, ownsHandle: false);
         SharpFuzz.Fuzzer.Run(
             (Stream _) =>

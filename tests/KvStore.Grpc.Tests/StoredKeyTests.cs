@@ -3,7 +3,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>The step that only Windows takes. This shows that it keeps the pair; whether Windows accepts the result is not tested.</summary>
+/// <summary>
+/// The step that only Windows takes. This shows that it keeps the pair; whether Windows accepts the result is not
+/// tested.
+/// </summary>
 public sealed class StoredKeyTests
 {
     [Fact]

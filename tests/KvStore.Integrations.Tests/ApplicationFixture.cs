@@ -39,7 +39,9 @@ public abstract class ApplicationFixture : IAsyncLifetime
         return _instances[^1];
     }
 
-    /// <summary>Waits until the keys with a prefix have been written this many times since the server's start.</summary>
+    /// <summary>
+    /// Waits until the keys with a prefix have been written this many times since the server's start.
+    /// </summary>
     protected Task UntilWrittenAsync(string prefix, int times) =>
         Client
             .Watch.WatchAsync(KeyRange.Prefix(prefix), new WatchOptions { From = new(1) })

@@ -95,7 +95,9 @@ public sealed class KvStoreCacheTests : ApplicationFixture
         (await Client.Lease.ListAsync()).Leases.Should().BeEmpty();
     }
 
-    /// <summary>Method: the cancellations are spread over the time of a write, so they hit each of its three calls.</summary>
+    /// <summary>
+    /// Method: the cancellations are spread over the time of a write, so they hit each of its three calls.
+    /// </summary>
     [Fact]
     public async Task SetAndRemove_Cancelled_LeaveNoEmptyLease()
     {
@@ -186,7 +188,8 @@ public sealed class KvStoreCacheTests : ApplicationFixture
 
         await Hybrid().SetAsync("key", "value", tags: ["tag"]);
         await UntilWrittenAsync("cache/key", 1);
-        // An instance counts a tag as removed if its read takes some seconds, so a busy machine may need another attempt.
+        // An instance counts a tag as removed if its read takes some seconds, so a busy machine may need another
+        // attempt.
         (await ReadAsync() ?? await ReadAsync() ?? await ReadAsync()).Should().Be("value");
         await Server.AdvanceAsync(TimeSpan.FromSeconds(1));
         await Hybrid().RemoveByTagAsync("tag");

@@ -125,8 +125,8 @@ public sealed class LeaderServiceTests : ApplicationFixture
     }
 
     /// <summary>
-    /// Real time plus the time that the test adds. The timer for renewals fires soon, so that a session sees the added time. Time limits
-    /// are longer, so that a session can resign on a busy machine.
+    /// Real time plus the time that the test adds. The timer for renewals fires soon, so that a session sees the added
+    /// time. Time limits are longer, so that a session can resign on a busy machine.
     /// </summary>
     private sealed class SessionTime(TimeProvider added) : TimeProvider
     {

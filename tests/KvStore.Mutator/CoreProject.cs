@@ -6,7 +6,10 @@ using Microsoft.CodeAnalysis.Text;
 
 namespace KvStore.Mutator;
 
-/// <summary>Compiles a project of Core in memory, from the files and the references of its last build. That takes a tenth of a build's time.</summary>
+/// <summary>
+/// Compiles a project of Core in memory, from the files and the references of its last build. That takes a tenth of a
+/// build's time.
+/// </summary>
 internal sealed class CoreProject
 {
     private readonly CSharpCompilation _sound;

@@ -29,7 +29,9 @@ internal sealed class Judge
 
     public static string FolderOf(string project) => $"tests/{project}/bin/Release/net10.0";
 
-    /// <summary>What has killed the mutant, or null. A mutant that runs twice as long as sound code is taken to hang.</summary>
+    /// <summary>
+    /// What has killed the mutant, or null. A mutant that runs twice as long as sound code is taken to hang.
+    /// </summary>
     public async Task<string?> TryKillAsync(byte[] mutant)
     {
         var sound = await _sound.Value;

@@ -47,7 +47,10 @@ internal sealed record Mutant(string Name, SyntaxTree File, TextChange Change)
         from one in namesakes.Index()
         select new Mutant(one.Index == 0 ? namesakes.Key : $"{namesakes.Key} #{one.Index + 1}", file, one.Item);
 
-    /// <summary>Assertions hold in every sound run, so no test can miss them. Constants are mostly limits that were chosen by measuring.</summary>
+    /// <summary>
+    /// Assertions hold in every sound run, so no test can miss them. Constants are mostly limits that were chosen by
+    /// measuring.
+    /// </summary>
     private static bool IsLeftAlone(SyntaxNode node) =>
         node switch
         {

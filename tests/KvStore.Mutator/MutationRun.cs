@@ -4,7 +4,10 @@ using System.Text;
 
 namespace KvStore.Mutator;
 
-/// <summary>Tries a sample of one project's mutants: with its own tests, and what survives those with the simulator and with Node's tests.</summary>
+/// <summary>
+/// Tries a sample of one project's mutants: with its own tests, and what survives those with the simulator and with
+/// Node's tests.
+/// </summary>
 internal sealed class MutationRun(string project, MutationOptions options)
 {
     public const string Folder = ".cache/mutate";
@@ -38,7 +41,8 @@ internal sealed class MutationRun(string project, MutationOptions options)
             leftOver.Delete(recursive: true);
         var code = new CoreProject($"{Judge.FolderOf($"KvStore.{project}.Tests")}/{_assembly}");
         var (judges, all) = (JudgesOf(code.CompileSound()), code.Mutants.ToList());
-        // A mutant's place in this order depends on nothing but its name. So a change of the code leaves most of the sample as it was.
+        // A mutant's place in this order depends on nothing but its name. So a change of the code leaves most of the
+        // sample as it was.
         var sample = all.OrderBy(
                 mutant => Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes($"{options.Seed} {mutant.Name}"))),
                 StringComparer.Ordinal

@@ -5,8 +5,9 @@ using KvStore.Simulation;
 namespace KvStore.Mvcc.Tests;
 
 /// <summary>
-/// Readers on real threads while the writer writes, deletes, compacts and reclaims. The data carries its own proof: all keys are
-/// written in one transaction with one number, so a view must see one number everywhere, and the number that belongs to its revision.
+/// Readers on real threads while the writer writes, deletes, compacts and reclaims. The data carries its own proof: all
+/// keys are written in one transaction with one number, so a view must see one number everywhere, and the number that
+/// belongs to its revision.
 /// </summary>
 public sealed class ConcurrentReadersTests
 {

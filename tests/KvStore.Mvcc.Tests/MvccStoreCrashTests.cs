@@ -7,8 +7,8 @@ namespace KvStore.Mvcc.Tests;
 public sealed class MvccStoreCrashTests
 {
     /// <summary>
-    /// M1, M2, M8, M10: a crash loses a suffix of the writes; what is left is the state of exactly the batch whose consistent index
-    /// is stored, and the sweep goes on from it.
+    /// M1, M2, M8, M10: a crash loses a suffix of the writes; what is left is the state of exactly the batch whose
+    /// consistent index is stored, and the sweep goes on from it.
     /// </summary>
     [Theory]
     [MemberData(nameof(MvccStoreModelTests.Seeds), MemberType = typeof(MvccStoreModelTests))]
@@ -29,8 +29,8 @@ public sealed class MvccStoreCrashTests
     }
 
     /// <summary>
-    /// M1, M5, M10: the first, the second, … write fails, whatever it is (a batch, a compaction mark, a step of the sweep), and the
-    /// member restarts: always at the state of the stored consistent index, until a run gets through.
+    /// M1, M5, M10: the first, the second, … write fails, whatever it is (a batch, a compaction mark, a step of the
+    /// sweep), and the member restarts: always at the state of the stored consistent index, until a run gets through.
     /// </summary>
     [Fact]
     public void Store_EachWriteFailsInTurn_RestartsAtItsConsistentIndex()

@@ -2,7 +2,9 @@ using KvStore.RocksDb;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>The store against the dumb model, under seeded random operations. A failing seed is the reproduction.</summary>
+/// <summary>
+/// The store against the dumb model, under seeded random operations. A failing seed is the reproduction.
+/// </summary>
 public sealed class MvccStoreModelTests
 {
     public static TheoryData<ulong, int> Seeds()
@@ -18,7 +20,10 @@ public sealed class MvccStoreModelTests
         return seeds;
     }
 
-    /// <summary>M13, M14, M17: writer and views, some kept open over many batches and compactions, answer what the model answers.</summary>
+    /// <summary>
+    /// M13, M14, M17: writer and views, some kept open over many batches and compactions, answer what the model
+    /// answers.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]
     public void Store_RandomOperations_AnswersAsTheModel(ulong seed, int keys)
@@ -28,7 +33,10 @@ public sealed class MvccStoreModelTests
             script.Step();
     }
 
-    /// <summary>M8, M10: a restart at any point, in the middle of a sweep too, finds the same history, and the sweep ends in the same state.</summary>
+    /// <summary>
+    /// M8, M10: a restart at any point, in the middle of a sweep too, finds the same history, and the sweep ends in the
+    /// same state.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]
     public void Store_RestartedAtRandomPoints_AnswersAsTheModel(ulong seed, int keys)
@@ -42,7 +50,10 @@ public sealed class MvccStoreModelTests
         }
     }
 
-    /// <summary>M9, M10: when views are closed and the sweep is done, memory and store hold exactly what the compaction must leave.</summary>
+    /// <summary>
+    /// M9, M10: when views are closed and the sweep is done, memory and store hold exactly what the compaction must
+    /// leave.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]
     public void Store_AtRest_HoldsExactlyWhatSurvives(ulong seed, int keys)

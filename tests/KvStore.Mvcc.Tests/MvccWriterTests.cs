@@ -60,7 +60,9 @@ public sealed class MvccWriterTests
         _store.Writer.EndTxn().Should().Be(new TxnResult(new Revision(1), Changed: false));
     }
 
-    /// <summary>M13: delete, then put within one transaction: sub-revisions in order, the version begins again at 1.</summary>
+    /// <summary>
+    /// M13: delete, then put within one transaction: sub-revisions in order, the version begins again at 1.
+    /// </summary>
     [Fact]
     public void Put_AfterADeleteInTheSameTxn_BeginsANewLife()
     {
@@ -78,7 +80,10 @@ public sealed class MvccWriterTests
         (version.Created, version.Version).Should().Be((new Revision(3), 1L));
     }
 
-    /// <summary>W11: prev_kv is what was live before the revision, not what the same transaction put there (as etcd 3.5.30 told its watchers).</summary>
+    /// <summary>
+    /// W11: prev_kv is what was live before the revision, not what the same transaction put there (as etcd 3.5.30 told
+    /// its watchers).
+    /// </summary>
     [Fact]
     public void Event_OfAKeyPutAndDeletedInOneTxn_HasTheVersionBeforeTheTxn()
     {
@@ -133,7 +138,9 @@ public sealed class MvccWriterTests
             .Be(survived.ConsistentIndex == new LogIndex(5) ? new Revision(3) : new Revision(1));
     }
 
-    /// <summary>M5: when the write fails, nothing of the batch is stored, no view sees it, and a restart is at the state before.</summary>
+    /// <summary>
+    /// M5: when the write fails, nothing of the batch is stored, no view sees it, and a restart is at the state before.
+    /// </summary>
     [Fact]
     public void Commit_StoreFails_NothingIsVisible()
     {
@@ -166,7 +173,9 @@ public sealed class MvccWriterTests
         Invoking(() => view.Count([0], [0], Revision.Zero)).Should().ThrowExactly<InvariantBrokenException>();
     }
 
-    /// <summary>M7 is refused above; here a revision that slipped through must not be answered from freed memory.</summary>
+    /// <summary>
+    /// M7 is refused above; here a revision that slipped through must not be answered from freed memory.
+    /// </summary>
     [Fact]
     public void Read_OutsideTheReadableRevisions_BreaksAnInvariant()
     {
@@ -235,7 +244,9 @@ public sealed class MvccWriterTests
         _store.Sweep.IsBehind.Should().BeTrue();
     }
 
-    /// <summary>Keys of which one is a prefix of another interleave in the k table, since the revision follows the key there.</summary>
+    /// <summary>
+    /// Keys of which one is a prefix of another interleave in the k table, since the revision follows the key there.
+    /// </summary>
     [Fact]
     public void Open_RowsOfAKeyAmongThoseOfALongerOne_BuildsTheSameIndex()
     {

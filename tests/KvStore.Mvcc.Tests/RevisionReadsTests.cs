@@ -5,7 +5,10 @@ using KvStore.Simulation;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>Stored pairs in the order of their writing are stepped to, others searched for: each read gives the pair that was asked for.</summary>
+/// <summary>
+/// Stored pairs in the order of their writing are stepped to, others searched for: each read gives the pair that was
+/// asked for.
+/// </summary>
 public sealed class RevisionReadsTests : IDisposable
 {
     private readonly CountingStore _rows = new(
@@ -119,7 +122,10 @@ public sealed class RevisionReadsTests : IDisposable
         _rows.Gets.Should().BeInRange(1_000, 1_900);
     }
 
-    /// <summary>Keys are written, written again and deleted at random, and reads jump between near and far, back and forth, with places that are empty.</summary>
+    /// <summary>
+    /// Keys are written, written again and deleted at random, and reads jump between near and far, back and forth, with
+    /// places that are empty.
+    /// </summary>
     [Fact]
     public void ReadsInAnyOrder_GiveWhatASearchGives()
     {

@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>The member Open knows the member Closed at a port where that one does not listen. Closed can dial Open.</summary>
+/// <summary>
+/// The member Open knows the member Closed at a port where that one does not listen. Closed can dial Open.
+/// </summary>
 public sealed class CallBackTests : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

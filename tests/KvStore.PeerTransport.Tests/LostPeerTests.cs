@@ -15,7 +15,10 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>A peer that goes away without a word is an everyday event: nothing that the web server logs as an unhandled exception.</summary>
+/// <summary>
+/// A peer that goes away without a word is an everyday event: nothing that the web server logs as an unhandled
+/// exception.
+/// </summary>
 public sealed class LostPeerTests : ILoggerProvider, ILogger
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
@@ -23,7 +26,10 @@ public sealed class LostPeerTests : ILoggerProvider, ILogger
     private readonly ConcurrentQueue<string> _warnings = new();
     private readonly TaskCompletionSource _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Method: between the socket and the web server the connection ends as the kernel ends it after a cut cable, once the stream is open.</summary>
+    /// <summary>
+    /// Method: between the socket and the web server the connection ends as the kernel ends it after a cut cable, once
+    /// the stream is open.
+    /// </summary>
     [Fact]
     public async Task Stream_OfAPeerThatTimesOut_EndsWithoutAWarning()
     {

@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.PeerTransport.Tests;
 
 /// <summary>
-/// Addresses from a stored member list or from a peer's handshake may be anything. A member at one that cannot be dialled is not reachable, which is
-/// logged, and nothing else happens.
+/// Addresses from a stored member list or from a peer's handshake may be anything. A member at one that cannot be
+/// dialled is not reachable, which is logged, and nothing else happens.
 /// </summary>
 public sealed class PeerAddressTests
 {

@@ -66,7 +66,10 @@ public sealed class PeerNetworkTests
                 .Be(100_000 + i);
     }
 
-    /// <summary>Votes and heartbeats do not wait. If the inbox is full, they are dropped and counted in etcd_network_peer_received_failures_total.</summary>
+    /// <summary>
+    /// Votes and heartbeats do not wait. If the inbox is full, they are dropped and counted in
+    /// etcd_network_peer_received_failures_total.
+    /// </summary>
     [Fact]
     public async Task Control_InboxFull_IsDroppedAndCounted()
     {

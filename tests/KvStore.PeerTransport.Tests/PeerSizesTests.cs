@@ -2,7 +2,10 @@ using KvStore.Platform;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>Members of different versions take frames of different sizes, and a leader's answers are as large as those to clients.</summary>
+/// <summary>
+/// Members of different versions take frames of different sizes, and a leader's answers are as large as those to
+/// clients.
+/// </summary>
 public sealed class PeerSizesTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);

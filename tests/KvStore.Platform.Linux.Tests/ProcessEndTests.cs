@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Platform.Linux.Tests;
 
-/// <summary>After a failure of the storage the process ends at once, whatever native libraries and the log's file are waiting for.</summary>
+/// <summary>
+/// After a failure of the storage the process ends at once, whatever native libraries and the log's file are waiting
+/// for.
+/// </summary>
 public sealed partial class ProcessEndTests
 {
     internal const string EndVerb = "end-beside-what-hangs";
@@ -21,7 +24,10 @@ public sealed partial class ProcessEndTests
         (child.ExitCode, child.Errors).Should().Be((Code, ""));
     }
 
-    /// <summary>In the child process: what a library does when the process ends takes for ever here, and so do the last lines of the log.</summary>
+    /// <summary>
+    /// In the child process: what a library does when the process ends takes for ever here, and so do the last lines of
+    /// the log.
+    /// </summary>
     internal static unsafe int EndBesideWhatHangs()
     {
         if (AtExit(&HangAtExit, 0, 0) != 0)

@@ -1,8 +1,8 @@
 namespace KvStore.Platform.Linux.Tests;
 
 /// <summary>
-/// The pool is the process's: nothing else may run beside these tests. Threads are lent while nothing completes, and another test that
-/// completes its work would put that off as long as it takes.
+/// The pool is the process's: nothing else may run beside these tests. Threads are lent while nothing completes, and
+/// another test that completes its work would put that off as long as it takes.
 /// </summary>
 [Collection(nameof(ThreadPoolGuardTests))]
 [CollectionDefinition(nameof(ThreadPoolGuardTests), DisableParallelization = true)]

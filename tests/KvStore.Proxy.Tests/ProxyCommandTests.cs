@@ -111,7 +111,9 @@ public sealed class ProxyCommandTests(Members members)
         await stopping;
     }
 
-    /// <summary>Writing to a closed connection fails, and a client then drops the statuses that it has not read yet.</summary>
+    /// <summary>
+    /// Writing to a closed connection fails, and a client then drops the statuses that it has not read yet.
+    /// </summary>
     [Fact]
     public async Task Stop_WithAClientThatStillWrites_LetsItCloseFirst()
     {

@@ -5,7 +5,9 @@ namespace KvStore.Proxy.Tests;
 [Trait("Tier", "e2e")]
 public sealed class ProxyFailoverTests
 {
-    /// <summary>The proxy is given one member and has its streams there. It learns of the others only from the member list.</summary>
+    /// <summary>
+    /// The proxy is given one member and has its streams there. It learns of the others only from the member list.
+    /// </summary>
     [Theory, InlineData(Ours), InlineData(Etcd)]
     public async Task Streams_OutliveAMember_AndEndWithoutAQuorumIfTheyRequireALeader(string server)
     {

@@ -7,7 +7,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 
 namespace KvStore.Proxy.Tests;
 
-/// <summary>--experimental-serializable-ordering, in front of a member whose serializable reads stay at revision 1.</summary>
+/// <summary>
+/// --experimental-serializable-ordering, in front of a member whose serializable reads stay at revision 1.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ProxyOrderingTests : IAsyncLifetime
 {

@@ -4,7 +4,9 @@ using KvStore.Protocol;
 
 namespace KvStore.Proxy.Tests;
 
-/// <summary>Members behind a proxy that stop answering without closing their connections, or come back with other data.</summary>
+/// <summary>
+/// Members behind a proxy that stop answering without closing their connections, or come back with other data.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ProxySilenceTests(Members members)
 {

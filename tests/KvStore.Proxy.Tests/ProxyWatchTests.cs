@@ -140,7 +140,8 @@ public sealed class ProxyWatchTests(Members members)
         {
             written.Add(await proxy.Client.PutAsync("slow", new string('v', ValueBytes)));
             (await quick.ReadUpToAsync(written[^1])).Should().Equal(written[^1]);
-            // Two values fit into the client's window. A watcher that paused before they were sent would resume with one large batch.
+            // Two values fit into the client's window. A watcher that paused before they were sent would resume with
+            // one large batch.
             if (written.Count <= 2)
                 await proxy.UntilMetricAsync("kvstore_proxy_watch_waiting_bytes", 0);
         }

@@ -7,8 +7,8 @@ using Database = RocksDbSharp.RocksDb;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// RocksDbSharp, the binding that the package itself brings, reads what ours has written, and the other way round. A mistake that our
-/// binding makes both when it writes and when it reads is seen by no other test.
+/// RocksDbSharp, the binding that the package itself brings, reads what ours has written, and the other way round. A
+/// mistake that our binding makes both when it writes and when it reads is seen by no other test.
 /// </summary>
 public sealed class IndependentBindingTests : IDisposable
 {

@@ -3,7 +3,10 @@ using KvStore.Primitives;
 
 namespace KvStore.RocksDb.Tests;
 
-/// <summary>A merge writes the new files before it removes the old ones, beside a log that grows: a disk that fills up would end the member.</summary>
+/// <summary>
+/// A merge writes the new files before it removes the old ones, beside a log that grows: a disk that fills up would end
+/// the member.
+/// </summary>
 public sealed class MergeSpaceTests : IDisposable
 {
     private const int Values = 20;

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// A store whose content is a function of one number: batch n puts key n, deletes key n − 50 and sets the counter. So a prefix of
-/// the batches can be told from everything else.
+/// A store whose content is a function of one number: batch n puts key n, deletes key n − 50 and sets the counter. So a
+/// prefix of the batches can be told from everything else.
 /// </summary>
 internal static class NumberedBatches
 {

@@ -48,7 +48,9 @@ public sealed class RocksHandleLeakTests : IDisposable
         RocksHandle.Live.Should().Be(_liveBefore);
     }
 
-    /// <summary>Goal: a scan that outlives its store does not read freed memory; the database closes with the last of them.</summary>
+    /// <summary>
+    /// Goal: a scan that outlives its store does not read freed memory; the database closes with the last of them.
+    /// </summary>
     [Fact]
     public void Store_DisposedUnderAScan_ClosesWhenTheScanIsDone()
     {

@@ -44,8 +44,8 @@ public sealed class RocksOrderedStoreDamageTests : IDisposable
     }
 
     /// <summary>
-    /// RocksDB takes a record of its manifest whose length has grown for an unfinished one. The store is then as before that flush, and a
-    /// member applies its log again or says that entries are missing.
+    /// RocksDB takes a record of its manifest whose length has grown for an unfinished one. The store is then as before
+    /// that flush, and a member applies its log again or says that entries are missing.
     /// </summary>
     [Fact]
     public void Manifest_OneBitFlippedAnywhere_IsCorruptOrAWholeState()

@@ -5,11 +5,12 @@ using KvStore.Primitives;
 namespace KvStore.RocksDb.Tests;
 
 /// <summary>
-/// D7 for the store, M1's ground: a killed process loses a suffix of its batches, never a middle, and nothing that was flushed.
+/// D7 for the store, M1's ground: a killed process loses a suffix of its batches, never a middle, and nothing that was
+/// flushed.
 /// </summary>
 /// <remarks>
-/// A killed process leaves what it wrote in the page cache, so this shows the order of RocksDB's files, not the disk's honesty;
-/// the simulator covers the latter for our own files.
+/// A killed process leaves what it wrote in the page cache, so this shows the order of RocksDB's files, not the disk's
+/// honesty; the simulator covers the latter for our own files.
 /// </remarks>
 public sealed class RocksOrderedStoreKillTests : IDisposable
 {
@@ -17,7 +18,10 @@ public sealed class RocksOrderedStoreKillTests : IDisposable
 
     public void Dispose() => _scratch.Dispose();
 
-    /// <summary>Method: kill at a random report of the child, in the middle of a flush or right after one, reopen, and go on from there.</summary>
+    /// <summary>
+    /// Method: kill at a random report of the child, in the middle of a flush or right after one, reopen, and go on
+    /// from there.
+    /// </summary>
     [Theory]
     [InlineData(1, 7)]
     [InlineData(2, 100)]

@@ -32,7 +32,9 @@ public sealed class RocksOrderedStoreMergeTests : IDisposable
         Keys(store).Should().Equal(0);
     }
 
-    /// <summary>Writes and reads go on: each round is written, read and merged by two threads that do not wait for each other.</summary>
+    /// <summary>
+    /// Writes and reads go on: each round is written, read and merged by two threads that do not wait for each other.
+    /// </summary>
     [Fact]
     public async Task Merge_WhileTheStoreIsWritten_KeepsEverything()
     {

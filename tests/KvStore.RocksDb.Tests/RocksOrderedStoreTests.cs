@@ -45,7 +45,10 @@ public sealed class RocksOrderedStoreTests : IDisposable
         Directory.GetFiles(directory, "*.log").Sum(file => new FileInfo(file).Length).Should().Be(0);
     }
 
-    /// <summary>Method: RocksDB writes down its options each time they change. With merging left on, a start competes with what the last life left to be merged.</summary>
+    /// <summary>
+    /// Method: RocksDB writes down its options each time they change. With merging left on, a start competes with what
+    /// the last life left to be merged.
+    /// </summary>
     [Fact]
     public void Open_MergesNothing_UntilTheFirstFlush()
     {

@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.RocksDb.Tests;
 
-/// <summary>The simulated store beside the real one: what passes here and fails there would be a lie of the simulator.</summary>
+/// <summary>
+/// The simulated store beside the real one: what passes here and fails there would be a lie of the simulator.
+/// </summary>
 public sealed class SimulatedStoreContractTests : OrderedStoreContract
 {
     private int _directories;

@@ -6,7 +6,9 @@ namespace KvStore.RocksDb.Tests;
 
 public sealed class SimulatedStoreCrashTests
 {
-    /// <summary>Goal: every number of surviving batches is reached, and each is exactly a prefix that includes what was flushed.</summary>
+    /// <summary>
+    /// Goal: every number of surviving batches is reached, and each is exactly a prefix that includes what was flushed.
+    /// </summary>
     [Fact]
     public void Crash_SevenBatchesFourOfThemFlushed_LosesOnlyASuffixOfTheRest()
     {
@@ -77,7 +79,9 @@ public sealed class SimulatedStoreCrashTests
         CountPrefix(provider.Open("copy")).Should().Be(5);
     }
 
-    /// <summary>Method: fail the first, second, … call until a run succeeds; a refused call has changed nothing.</summary>
+    /// <summary>
+    /// Method: fail the first, second, … call until a run succeeds; a refused call has changed nothing.
+    /// </summary>
     [Fact]
     public void BeforeCall_Throws_TheCallChangesNothing()
     {

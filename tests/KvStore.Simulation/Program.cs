@@ -1,7 +1,8 @@
 using System.Globalization;
 using KvStore.Simulation;
 
-// Exit codes: 0 all well, 1 a seed failed or many did too little, 2 usage, 3 the one seed asked for gave two different transcripts.
+// Exit codes: 0 all well, 1 a seed failed or many did too little, 2 usage, 3 the one seed asked for gave two different
+// transcripts.
 const string Usage = """
     ./build.sh simulate --seed N [--lines]   one seed, twice; with --lines its transcript
     ./build.sh simulate --seeds A..B         many seeds: the ones that fail, and a summary of what was reached; a hundred and more

@@ -5,7 +5,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Goal: every answer is etcd's. Method: random commands and reads against a dumb model, restarts between them (M7, M13, M14, M20).</summary>
+/// <summary>
+/// Goal: every answer is etcd's. Method: random commands and reads against a dumb model, restarts between them (M7,
+/// M13, M14, M20).
+/// </summary>
 public sealed class ApplierModelTests
 {
     private const int CommandsPerSeed = 250;
@@ -83,7 +86,8 @@ public sealed class ApplierModelTests
         TxnFields.TryRead(txn.ToByteArray(), out var fields).Should().BeTrue();
         if (RequestValidator.Check(fields, 128) is not null)
             return;
-        // Where a delete takes the key from a later put that keeps its value, etcd's members stop; ours refuse. No model for that.
+        // Where a delete takes the key from a later put that keeps its value, etcd's members stop; ours refuse. No
+        // model for that.
         if (KeepsWhatItDeletes(txn))
             return;
         var reply = machine.Txn(txn);

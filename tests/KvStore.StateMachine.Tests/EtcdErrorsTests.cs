@@ -3,7 +3,9 @@ using KvStore.Protocol;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>The table of errors against the list taken from etcd: no text missing, none changed by a hand that slipped.</summary>
+/// <summary>
+/// The table of errors against the list taken from etcd: no text missing, none changed by a hand that slipped.
+/// </summary>
 public sealed class EtcdErrorsTests
 {
     // etcd's server sends these with code Unknown although its table says otherwise.

@@ -11,7 +11,8 @@ public sealed class HotPathTests
     [Fact]
     public void Put_OfAnExistingKey_MakesLittleGarbage()
     {
-        // The count includes the allocations of Mvcc, whose events are kept for watchers (186 bytes a put were measured).
+        // The count includes the allocations of Mvcc, whose events are kept for watchers (186 bytes a put were
+        // measured).
         using var store = new NullStore();
         var keys = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance);
         var applier = new Applier(keys, store, new ApplierOptions(), NoTrace.Instance);
@@ -28,7 +29,9 @@ public sealed class HotPathTests
         perPut.Should().BeLessThan(250, perPut + " bytes for one put");
     }
 
-    /// <summary>Authorization costs the caller's name, and nothing that grows with users, roles or permissions.</summary>
+    /// <summary>
+    /// Authorization costs the caller's name, and nothing that grows with users, roles or permissions.
+    /// </summary>
     [Fact]
     public void Put_WithAuthentication_MakesLittleMoreGarbage()
     {

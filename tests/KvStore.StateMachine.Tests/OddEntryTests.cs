@@ -8,8 +8,8 @@ using KvStore.Simulation;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// whatever an entry of the log holds is applied or refused, and a member that restarts reads what it wrote. An exception would end every
-/// member, and again after each restart.
+/// whatever an entry of the log holds is applied or refused, and a member that restarts reads what it wrote. An
+///   exception would end every member, and again after each restart.
 /// </summary>
 public sealed class OddEntryTests
 {

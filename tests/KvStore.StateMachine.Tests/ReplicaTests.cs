@@ -8,7 +8,10 @@ using KvStore.Simulation;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Goal: the state is a function of the log alone. Method: replicas that batch, sweep, restart, crash and lead differently.</summary>
+/// <summary>
+/// Goal: the state is a function of the log alone. Method: replicas that batch, sweep, restart, crash and lead
+/// differently.
+/// </summary>
 public sealed class ReplicaTests
 {
     private const int Entries = 400;
@@ -42,7 +45,8 @@ public sealed class ReplicaTests
     [MemberData(nameof(Seeds))]
     public void CrashAtAnyWrite_ReplayFromTheConsistentIndex_ReachesTheSameState(ulong seed)
     {
-        // M1, M2, M5, M8: what a crash leaves is a prefix of the batches, each with its index; the replay adds what is missing, once.
+        // M1, M2, M5, M8: what a crash leaves is a prefix of the batches, each with its index; the replay adds what is
+        // missing, once.
         var log = RandomLog(seed);
         using var plain = new Machine();
         Feed(plain, log, _ => { });

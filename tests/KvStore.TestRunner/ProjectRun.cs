@@ -6,8 +6,8 @@ using System.Text.Json;
 namespace KvStore.TestRunner;
 
 /// <summary>
-/// One run of a project's program. It reads what xunit reports while the tests run, so that a test that hangs is named, with the stacks of its
-/// process, and ended. <c>tell</c> takes what is worth reading before the run is over.
+/// One run of a project's program. It reads what xunit reports while the tests run, so that a test that hangs is named,
+/// with the stacks of its process, and ended. <c>tell</c> takes what is worth reading before the run is over.
 /// </summary>
 internal sealed class ProjectRun(TestProject project, Selection selection, bool isQuiet, Action<string> tell)
 {
@@ -96,11 +96,13 @@ internal sealed class ProjectRun(TestProject project, Selection selection, bool 
             RedirectStandardError = true,
             RedirectStandardInput = true,
         };
-        // Else each process that speaks TLS reads all certificates that the machine trusts: a tenth of a second, a thousand times in a run.
+        // Else each process that speaks TLS reads all certificates that the machine trusts: a tenth of a second, a
+        // thousand times in a run.
         start.Environment["SSL_CERT_FILE"] = start.Environment["SSL_CERT_DIR"] = "/dev/null";
         // A machine may prefer curves with which a handshake takes milliseconds; its settings are not what is tested.
         start.Environment["OPENSSL_CONF"] = "/dev/null";
-        // By default a method is compiled again after 30 calls, which takes a quarter of a short test program's time. The value is hexadecimal.
+        // By default a method is compiled again after 30 calls, which takes a quarter of a short test program's time.
+        // The value is hexadecimal.
         start.Environment["DOTNET_TC_CallCountThreshold"] = "2000";
         var process = Process.Start(start) ?? throw new InvalidOperationException("bash did not start");
         process.StandardInput.Close();

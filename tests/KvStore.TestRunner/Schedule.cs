@@ -3,7 +3,10 @@ namespace KvStore.TestRunner;
 /// <summary>Runs projects side by side, and after them, one by one, the tests that need a quiet machine.</summary>
 internal sealed class Schedule(IReadOnlyList<TestProject> projects, Selection selection, TextWriter output)
 {
-    /// <summary>Most projects run some tests at once, and wait for processes and clocks a part of their time: two more than cores keep these busy.</summary>
+    /// <summary>
+    /// Most projects run some tests at once, and wait for processes and clocks a part of their time: two more than
+    /// cores keep these busy.
+    /// </summary>
     private static readonly int ProjectsAtOnceMax = Environment.ProcessorCount + 2;
 
     public async Task<IReadOnlyList<ProjectRun>> RunAsync(CancellationToken stop)

@@ -1,8 +1,8 @@
 namespace KvStore.TestRunner;
 
 /// <summary>
-/// Which tests of a project run, and how long they may take. A class names its tier with <c>[Trait("Tier", "e2e")]</c> or <c>"soak"</c>.
-/// All other classes are in the tier <c>test</c>, so no test is in none.
+/// Which tests of a project run, and how long they may take. A class names its tier with <c>[Trait("Tier", "e2e")]</c>
+/// or <c>"soak"</c>. All other classes are in the tier <c>test</c>, so no test is in none.
 /// </summary>
 /// <param name="Filter">The words for xunit, without any <c>-trait</c>.</param>
 /// <param name="TestLimit">A test that takes longer hangs, on a busy machine too, and ends its project.</param>
@@ -18,7 +18,9 @@ internal sealed record Selection(string[] Filter, TimeSpan TestLimit, TimeSpan R
 
     public static Selection EndToEnd { get; } = All with { Filter = ["-trait-", "Tier=soak"], Trait = "Tier=e2e" };
 
-    /// <summary>What the tests must have. Tests for a quiet machine need not be asked: none of them is in the tier <c>test</c>.</summary>
+    /// <summary>
+    /// What the tests must have. Tests for a quiet machine need not be asked: none of them is in the tier <c>test</c>.
+    /// </summary>
     private string? Trait { get; init; }
 
     /// <summary>A run of eng/soak.sh: classes of any tier, which a variable makes long.</summary>

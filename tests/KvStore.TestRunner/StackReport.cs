@@ -5,12 +5,17 @@ using Microsoft.Diagnostics.Runtime;
 
 namespace KvStore.TestRunner;
 
-/// <summary>Reports the state of a .NET process: the stacks of its threads, and the async methods that wait, which are on no stack.</summary>
+/// <summary>
+/// Reports the state of a .NET process: the stacks of its threads, and the async methods that wait, which are on no
+/// stack.
+/// </summary>
 internal static partial class StackReport
 {
     private const int FramesMax = 25;
 
-    /// <summary>The bits of <c>Task.m_stateFlags</c> that say that a task has run to its end, failed or was cancelled.</summary>
+    /// <summary>
+    /// The bits of <c>Task.m_stateFlags</c> that say that a task has run to its end, failed or was cancelled.
+    /// </summary>
     private const int TaskEnded = 0x1600000;
 
     /// <param name="shell">The shell that runs the process, as its only child.</param>

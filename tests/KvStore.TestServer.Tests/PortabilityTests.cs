@@ -6,7 +6,9 @@ using KvStore.Testing;
 
 namespace KvStore.TestServer.Tests;
 
-/// <summary>The tests run on Linux only. So they read the compiled assemblies for anything that would fail on macOS or Windows.</summary>
+/// <summary>
+/// The tests run on Linux only. So they read the compiled assemblies for anything that would fail on macOS or Windows.
+/// </summary>
 public sealed class PortabilityTests
 {
     [Fact]

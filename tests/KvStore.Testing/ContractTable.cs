@@ -1,6 +1,9 @@
 namespace KvStore.Testing;
 
-/// <summary>The tables behind docs/reference/compatibility.md, for tests that hold all rows of a kind against the product or against etcd.</summary>
+/// <summary>
+/// The tables behind docs/reference/compatibility.md, for tests that hold all rows of a kind against the product or
+/// against etcd.
+/// </summary>
 public static class ContractTable
 {
     /// <summary>The columns of every row.</summary>

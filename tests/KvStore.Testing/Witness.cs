@@ -1,8 +1,8 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// A test's observations, kept in a file beside it for docs/reference/compatibility.md. KVSTORE_REWRITE=1 writes the file. Otherwise a run must observe
-/// everything in the file, and may observe more.
+/// A test's observations, kept in a file beside it for docs/reference/compatibility.md. KVSTORE_REWRITE=1 writes the
+/// file. Otherwise a run must observe everything in the file, and may observe more.
 /// </summary>
 public sealed class Witness
 {

@@ -5,8 +5,9 @@ using KvStore.Simulation;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D3, D5, D6, D7: a random life of a log in which one call of the disk is the last, or fails, for every call in turn. Whatever
-/// the loss of power keeps, the next process finds everything that was synced and nothing that was never written.
+/// D3, D5, D6, D7: a random life of a log in which one call of the disk is the last, or fails, for every call in turn.
+/// Whatever the loss of power keeps, the next process finds everything that was synced and nothing that was never
+/// written.
 /// </summary>
 public sealed class CrashTests
 {
@@ -86,7 +87,9 @@ public sealed class CrashTests
         fixture.Disk.Calls.Should().Be(calls);
     }
 
-    /// <summary>D3 (fsyncgate): what the page cache shows after a failed sync is written again before anybody relies on it.</summary>
+    /// <summary>
+    /// D3 (fsyncgate): what the page cache shows after a failed sync is written again before anybody relies on it.
+    /// </summary>
     [Fact]
     public void Open_AfterFailedSyncAndKill_WhatItReportsIsDurable()
     {

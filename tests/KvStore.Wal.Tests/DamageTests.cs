@@ -2,7 +2,9 @@ using static KvStore.Wal.Tests.LogFixture;
 
 namespace KvStore.Wal.Tests;
 
-/// <summary>D2, D10: damage to what was synced is refused with file and offset, never served and never repaired away.</summary>
+/// <summary>
+/// D2, D10: damage to what was synced is refused with file and offset, never served and never repaired away.
+/// </summary>
 public sealed class DamageTests
 {
     /// <summary>D2: a wrong checksum with a later record that was written after a sync.</summary>
@@ -89,7 +91,9 @@ public sealed class DamageTests
         harmless.Should().BeInRange(0, 11 * 7 * 8);
     }
 
-    /// <summary>D10: no later record proves that the last batch was synced, and its own zeros look like unwritten space.</summary>
+    /// <summary>
+    /// D10: no later record proves that the last batch was synced, and its own zeros look like unwritten space.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -136,7 +140,10 @@ public sealed class DamageTests
         fixture.OpenRefused().Should().Contain("its entries up to 3 were committed");
     }
 
-    /// <summary>No later record proves that it was synced, and no single bit explains it. But a torn write would have left zeros.</summary>
+    /// <summary>
+    /// No later record proves that it was synced, and no single bit explains it. But a torn write would have left
+    /// zeros.
+    /// </summary>
     [Fact]
     public void LastRecord_CompleteButWithSeveralWrongBits_IsRefused()
     {

@@ -5,8 +5,8 @@ using static KvStore.Wal.Tests.LogFixture;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D8, CVE-2020-15106, CVE-2020-15112: any bytes in a segment lead to a recovery with contiguous indexes or to a refusal, never to
-/// another exception and never to more memory than the file justifies.
+/// D8, CVE-2020-15106, CVE-2020-15112: any bytes in a segment lead to a recovery with contiguous indexes or to a
+/// refusal, never to another exception and never to more memory than the file justifies.
 /// </summary>
 public sealed class DecoderFuzzTests
 {
@@ -28,7 +28,9 @@ public sealed class DecoderFuzzTests
             OpenAny(fixture, path, Mutated(content, prng));
     }
 
-    /// <summary>The checksum is no secret: records that are well formed but contradict each other are refused as well.</summary>
+    /// <summary>
+    /// The checksum is no secret: records that are well formed but contradict each other are refused as well.
+    /// </summary>
     [Fact]
     public void Open_ValidRecordsThatContradict_Refused()
     {
@@ -80,7 +82,8 @@ public sealed class DecoderFuzzTests
             fixture.Disk.Kill();
         }
 
-        // The simulated disk copies what it is given (segment, head of the next one); the decoder itself stays within the file.
+        // The simulated disk copies what it is given (segment, head of the next one); the decoder itself stays within
+        // the file.
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 20 * (content.Length + 4096) + (256 << 10));
     }
 

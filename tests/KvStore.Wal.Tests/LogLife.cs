@@ -5,8 +5,8 @@ using KvStore.Simulation;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// A random but repeatable use of a log, with a model beside it. The model keeps the state after every record since the last
-/// sync: a crash may leave any of them, and nothing else.
+/// A random but repeatable use of a log, with a model beside it. The model keeps the state after every record since the
+/// last sync: a crash may leave any of them, and nothing else.
 /// </summary>
 internal sealed class LogLife
 {

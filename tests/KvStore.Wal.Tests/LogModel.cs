@@ -28,7 +28,9 @@ internal sealed record LogModel(HardState HardState, LogIndex MarkIndex, Term Ma
         };
     }
 
-    /// <summary>As recovery completes it: a term that only entries show, a commit index that only the mark shows.</summary>
+    /// <summary>
+    /// As recovery completes it: a term that only entries show, a commit index that only the mark shows.
+    /// </summary>
     public LogModel Completed()
     {
         var commit = LogIndex.Max(HardState.Commit, MarkIndex);

@@ -3,12 +3,17 @@ using static KvStore.Wal.Tests.LogFixture;
 
 namespace KvStore.Wal.Tests;
 
-/// <summary>D1, D5: what a crash can leave behind the last synced record never stops a member and never reads as a record.</summary>
+/// <summary>
+/// D1, D5: what a crash can leave behind the last synced record never stops a member and never reads as a record.
+/// </summary>
 public sealed class TornTailTests
 {
     private readonly LogFixture _fixture = new();
 
-    /// <summary>D1: the last record is cut or zeroed from any byte on; everything before it, which is what was acknowledged, stays.</summary>
+    /// <summary>
+    /// D1: the last record is cut or zeroed from any byte on; everything before it, which is what was acknowledged,
+    /// stays.
+    /// </summary>
     [Theory]
     [InlineData(true, 10)]
     [InlineData(false, 10)]
@@ -36,7 +41,9 @@ public sealed class TornTailTests
         }
     }
 
-    /// <summary>D1 with disk sectors: any of the sectors of an un-synced batch may be there, in any combination.</summary>
+    /// <summary>
+    /// D1 with disk sectors: any of the sectors of an un-synced batch may be there, in any combination.
+    /// </summary>
     [Fact]
     public void UnsyncedBatch_AnySectorsMissing_BootsWithEverythingSynced()
     {

@@ -241,7 +241,9 @@ public sealed class WriteAheadLogTests
             .Be(StorageFailure.Locked);
     }
 
-    /// <summary>A reader and a writer that changed together would pass all other tests, and refuse the logs of earlier releases.</summary>
+    /// <summary>
+    /// A reader and a writer that changed together would pass all other tests, and refuse the logs of earlier releases.
+    /// </summary>
     [Fact]
     public void Checksum_CoversThePlaceTheFieldsAndThePayload()
     {

@@ -4,8 +4,8 @@ using System.CommandLine.Parsing;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Lists the possible completions at the cursor. Shell scripts call `kvctl __complete WORDS… CURRENT`, so that they always know the commands and flags
-/// of the installed program.
+/// Lists the possible completions at the cursor. Shell scripts call `kvctl __complete WORDS… CURRENT`, so that they
+/// always know the commands and flags of the installed program.
 /// </summary>
 internal static class Completer
 {
@@ -15,7 +15,9 @@ internal static class Completer
     /// <summary>The same command without descriptions.</summary>
     public const string BareWord = "__completeNoDesc";
 
-    /// <summary>One line for each completion, with a tab before its description. Without any, the shell completes file names.</summary>
+    /// <summary>
+    /// One line for each completion, with a tab before its description. Without any, the shell completes file names.
+    /// </summary>
     /// <param name="root">All commands.</param>
     /// <param name="words">The words after the program's name. The last one is incomplete and may be empty.</param>
     public static IEnumerable<string> Of(Command root, IReadOnlyList<string> words)
@@ -45,7 +47,9 @@ internal static class Completer
             .Select(static item => $"{item.Label}\t{item.Detail}");
     }
 
-    /// <summary>Saved bash scripts of older releases split words at the equals sign: "--order", "=", "A" becomes "--order", "A".</summary>
+    /// <summary>
+    /// Saved bash scripts of older releases split words at the equals sign: "--order", "=", "A" becomes "--order", "A".
+    /// </summary>
     private static List<string> Rejoined(IReadOnlyList<string> words)
     {
         var whole = words.Where((word, at) => word != "=" || at == 0).ToList();

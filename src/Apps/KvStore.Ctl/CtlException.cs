@@ -4,7 +4,9 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Ends the program with an exit code and the line `Error: text` on standard error. An empty text means no line.</summary>
+/// <summary>
+/// Ends the program with an exit code and the line `Error: text` on standard error. An empty text means no line.
+/// </summary>
 internal sealed class CtlException : Exception
 {
     public CtlException(ExitCode code, string text)

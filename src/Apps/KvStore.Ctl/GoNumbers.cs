@@ -6,7 +6,10 @@ namespace KvStore.Ctl;
 /// <summary>Reads and writes numbers and durations as Go does, with its error texts.</summary>
 internal static class GoNumbers
 {
-    /// <summary>As for pflag, 0x10, 0o20, 0b10000 and 1_6 are 16. But 016 is 16 too, not octal: released scripts may pad numbers.</summary>
+    /// <summary>
+    /// As for pflag, 0x10, 0o20, 0b10000 and 1_6 are 16. But 016 is 16 too, not octal: released scripts may pad
+    /// numbers.
+    /// </summary>
     public const int RadixOfPrefix = 0;
 
     private const decimal SecondsMax = 9_223_372_036.854775807m; // time.Duration: nanoseconds of 63 bits
@@ -139,7 +142,10 @@ internal static class GoNumbers
             );
     }
 
-    /// <summary>The digits without prefix and underscores. Empty if an underscore is not between two digits, or between the prefix and a digit.</summary>
+    /// <summary>
+    /// The digits without prefix and underscores. Empty if an underscore is not between two digits, or between the
+    /// prefix and a digit.
+    /// </summary>
     private static string PlainDigits(ReadOnlySpan<char> number, out int radix)
     {
         (radix, var prefixLength) = number switch

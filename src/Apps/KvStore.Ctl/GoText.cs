@@ -6,8 +6,9 @@ using Google.Protobuf;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Text as bytes, like Go's strings. In this program, every text from outside (arguments, input lines, keys, values) has one char per byte. It is converted
-/// back to bytes when it is written, so nothing is lost or replaced. Comments call this the GoText form.
+/// Text as bytes, like Go's strings. In this program, every text from outside (arguments, input lines, keys, values)
+/// has one char per byte. It is converted back to bytes when it is written, so nothing is lost or replaced. Comments
+/// call this the GoText form.
 /// </summary>
 internal static class GoText
 {
@@ -27,19 +28,24 @@ internal static class GoText
     public static ByteString ToBytes(string text) => ByteString.CopyFrom(Encoding.Latin1.GetBytes(text));
 
     /// <summary>
-    /// Converts to a normal .NET string, for names, passwords and paths. Invalid UTF-8 is refused, because replacing its bytes could make two different names
-    /// the same.
+    /// Converts to a normal .NET string, for names, passwords and paths. Invalid UTF-8 is refused, because replacing
+    /// its bytes could make two different names the same.
     /// </summary>
     /// <exception cref="CtlException">The text is not valid UTF-8.</exception>
     public static string ToUnicode(string text) => Decode(text, Quote(text));
 
-    /// <summary>As <see cref="ToUnicode"/>, but the error does not contain the text. For passwords and tokens.</summary>
+    /// <summary>
+    /// As <see cref="ToUnicode"/>, but the error does not contain the text. For passwords and tokens.
+    /// </summary>
     public static string ToSecret(string text) => Decode(text, "the password or token");
 
     /// <summary>Converts to a normal .NET string for display. Invalid UTF-8 becomes U+FFFD.</summary>
     public static string ToShown(string text) => Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(text));
 
-    /// <summary>Removes whitespace at both ends. string.Trim would also remove the bytes 0x85 and 0xA0, which can be the last byte of a letter.</summary>
+    /// <summary>
+    /// Removes whitespace at both ends. string.Trim would also remove the bytes 0x85 and 0xA0, which can be the last
+    /// byte of a letter.
+    /// </summary>
     public static string Trim(string text) => text.Trim(' ', '\t', '\n', '\v', '\f', '\r');
 
     private static string Decode(string text, string name)
@@ -110,7 +116,9 @@ internal static class GoText
         };
 }
 
-/// <summary>Reads lines as Go does: only a line feed ends a line, because a value may contain a carriage return.</summary>
+/// <summary>
+/// Reads lines as Go does: only a line feed ends a line, because a value may contain a carriage return.
+/// </summary>
 internal static class GoLines
 {
     public static bool TryRead(TextReader input, out string line) => TryRead(input, InputLimit.BytesMin, out line);

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Ctl;
 
-/// <summary>Stops the program after a signal, or when the reader of its output is gone. Commands first release what they hold, such as a lock.</summary>
+/// <summary>
+/// Stops the program after a signal, or when the reader of its output is gone. Commands first release what they hold,
+/// such as a lock.
+/// </summary>
 internal sealed class Interruption : IDisposable
 {
     private const int OfShell = 128; // a shell adds it to the number of the signal that ended a program
@@ -11,7 +14,10 @@ internal sealed class Interruption : IDisposable
     private const int BrokenPipe = 13;
     private const int Terminate = 15;
 
-    /// <summary>.NET starts a thread for a signal's handler. So the end of a reader that the same interrupt has killed may be noticed first.</summary>
+    /// <summary>
+    /// .NET starts a thread for a signal's handler. So the end of a reader that the same interrupt has killed may be
+    /// noticed first.
+    /// </summary>
     private static readonly TimeSpan HandlerDelayMax = TimeSpan.FromMilliseconds(200);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -23,13 +29,20 @@ internal sealed class Interruption : IDisposable
 
     public CancellationToken Stopping => _stopping.Token;
 
-    /// <summary>Cancelled by SIGTERM or SIGHUP. Unlike an interrupt from the terminal, these usually reach only this process and not its children.</summary>
+    /// <summary>
+    /// Cancelled by SIGTERM or SIGHUP. Unlike an interrupt from the terminal, these usually reach only this process and
+    /// not its children.
+    /// </summary>
     public CancellationToken Terminating => _terminating.Token;
 
-    /// <summary>Starts to handle signals. Call it before any other registration, because .NET never handles a signal that was ignored at the first one.</summary>
+    /// <summary>
+    /// Starts to handle signals. Call it before any other registration, because .NET never handles a signal that was
+    /// ignored at the first one.
+    /// </summary>
     /// <param name="holdsLock">
-    /// True if the command holds a lock until a signal. As in etcdctl, it then handles interrupts even in the background of a script, where the shell
-    /// makes programs ignore them. It also handles the end of its terminal, unless `nohup` started it.
+    ///  True if the command holds a lock until a signal. As in etcdctl, it then handles interrupts even in the
+    ///  background of a script, where the shell makes programs ignore them. It also handles the end of its terminal,
+    ///  unless `nohup` started it.
     /// </param>
     public void Listen(bool holdsLock)
     {
@@ -44,7 +57,8 @@ internal sealed class Interruption : IDisposable
             );
         }
 
-        // Handlers run on different threads, so an interrupt may arrive after a signal that was sent later. Only two interrupts give up a lock.
+        // Handlers run on different threads, so an interrupt may arrive after a signal that was sent later. Only two
+        // interrupts give up a lock.
         Handle(PosixSignal.SIGINT, Interrupt, () => !holdsLock || Interlocked.Increment(ref _interrupts) > 1);
         // `timeout` and a closing terminal send their signal twice, which must not leave the lock behind.
         Handle(PosixSignal.SIGTERM, Terminate, () => !holdsLock);
@@ -60,10 +74,14 @@ internal sealed class Interruption : IDisposable
     }
 
     /// <summary>
-    /// Ends the program by the signal that stopped it, as etcdctl does. An exit code of 128 and the signal's number is not the same: the shell would assume that
-    /// the program handled the signal, and a loop would continue after an interrupt.
+    /// Ends the program by the signal that stopped it, as etcdctl does. An exit code of 128 and the signal's number is
+    /// not the same: the shell would assume that the program handled the signal, and a loop would continue after an
+    /// interrupt.
     /// </summary>
-    /// <returns>The exit code, if no signal stopped the program, or if signals cannot end it, such as the first process of a container.</returns>
+    /// <returns>
+    /// The exit code, if no signal stopped the program, or if signals cannot end it, such as the first process of a
+    /// container.
+    /// </returns>
     public int End(ExitCode code)
     {
         var signal = SignalBehind(code);
@@ -82,7 +100,10 @@ internal sealed class Interruption : IDisposable
         _terminating.Dispose();
     }
 
-    /// <summary>An interrupt has priority over a reader that is gone: a terminal interrupts both programs, and the shell checks how the first one ended.</summary>
+    /// <summary>
+    /// An interrupt has priority over a reader that is gone: a terminal interrupts both programs, and the shell checks
+    /// how the first one ended.
+    /// </summary>
     private int SignalBehind(ExitCode code)
     {
         if (_isReaderGone && code == ExitCode.Interrupted)

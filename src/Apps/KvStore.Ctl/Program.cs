@@ -14,7 +14,8 @@ internal static class Program
         ProcessVariables.EnsureHome();
         ProcessSignals.IgnoreHarmless();
         using var interruption = new Interruption();
-        // With Latin1, one char is one byte (GoText). Byte-order mark detection is off, because a value may begin with such bytes.
+        // With Latin1, one char is one byte (GoText). Byte-order mark detection is off, because a value may begin with
+        // such bytes.
         var output = new StreamWriter(Open(OutputDescriptor.Output, interruption), Encoding.Latin1, OutputBufferBytes);
         var errors = new StreamWriter(Open(OutputDescriptor.Errors, interruption), Encoding.Latin1);
         using var input = new StreamReader(

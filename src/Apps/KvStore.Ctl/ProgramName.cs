@@ -1,7 +1,8 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The name that the program was called by. Through a link named `etcdctl` or `etcdutl`, it behaves like that tool, for existing scripts.
+/// The name that the program was called by. Through a link named `etcdctl` or `etcdutl`, it behaves like that tool, for
+/// existing scripts.
 /// </summary>
 internal static class ProgramName
 {
@@ -9,10 +10,16 @@ internal static class ProgramName
     public const string OnlineTool = "etcdctl";
     public const string OfflineTool = "etcdutl";
 
-    /// <summary>One of the three names; any other name counts as `kvctl`. .NET shows only the target of a link, so the name comes from the kernel.</summary>
+    /// <summary>
+    /// One of the three names; any other name counts as `kvctl`. .NET shows only the target of a link, so the name
+    /// comes from the kernel.
+    /// </summary>
     public static string Current { get; } = Of(GivenBytes.Program ?? Own);
 
-    /// <summary>The name as the user typed it, for completion scripts. It is `kvctl` under `dotnet`, or if a shell would need quotes around it.</summary>
+    /// <summary>
+    /// The name as the user typed it, for completion scripts. It is `kvctl` under `dotnet`, or if a shell would need
+    /// quotes around it.
+    /// </summary>
     public static string Typed =>
         Path.GetFileName(GivenBytes.Program) is [not '-', ..] and not "dotnet" and var name
         && name.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')

@@ -1,8 +1,9 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The scripts that complete kvctl's commands and flags in a shell. They call the program that was typed (<see cref="Completer"/>), or kvctl if that word is an
-/// alias. An alias is never run, because it may contain a command such as `del`.
+/// The scripts that complete kvctl's commands and flags in a shell. They call the program that was typed
+/// (<see cref="Completer"/>), or kvctl if that word is an alias. An alias is never run, because it may contain a
+/// command such as `del`.
 /// </summary>
 internal static class ShellScripts
 {

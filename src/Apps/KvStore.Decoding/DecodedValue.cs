@@ -25,8 +25,8 @@ public enum ValueKind
 
 /// <summary>
 /// A stored value, ready to be shown. Any bytes can be decoded: those that are not understood have the kind
-/// <see cref="ValueKind.Bytes"/>. No string from it has a bidirectional mark, or a control character but line breaks and tabs.
-/// It is immutable, so any thread may use it.
+/// <see cref="ValueKind.Bytes"/>. No string from it has a bidirectional mark, or a control character but line breaks
+/// and tabs. It is immutable, so any thread may use it.
 /// </summary>
 public sealed class DecodedValue
 {
@@ -125,7 +125,10 @@ public sealed class DecodedValue
     /// <summary>What <c>kubectl get -o json</c> prints. Null unless the kind is Kubernetes or JSON.</summary>
     public string? ToJson() => Shown() is { } tree ? JsonText.Indented(tree) : null;
 
-    /// <summary>For a larger JSON document: the object, the text, or the bytes in base64. Null if it is encrypted, or hidden as a whole.</summary>
+    /// <summary>
+    /// For a larger JSON document: the object, the text, or the bytes in base64. Null if it is encrypted, or hidden as
+    /// a whole.
+    /// </summary>
     public JsonNode? ToJsonNode() =>
         Kind switch
         {
@@ -138,7 +141,9 @@ public sealed class DecodedValue
             _ => null,
         };
 
-    /// <summary>Whole lines for a terminal, for every kind: YAML, JSON, text, or the summary and a dump of the bytes.</summary>
+    /// <summary>
+    /// Whole lines for a terminal, for every kind: YAML, JSON, text, or the summary and a dump of the bytes.
+    /// </summary>
     public void WriteTo(TextWriter output)
     {
         switch (Kind)
@@ -197,8 +202,9 @@ public sealed class DecodedValue
     }
 
     /// <summary>
-    /// Only the name of a KMS v2 cannot have colons, and nothing marks the end of another. So it goes on while the parts look like those of a time,
-    /// as k3s has them, of a name or of a number. Random ciphertext does that once in 5,000 values. That of a KMS v1 begins with a length, and never does.
+    /// Only the name of a KMS v2 cannot have colons, and nothing marks the end of another. So it goes on while the
+    /// parts look like those of a time, as k3s has them, of a name or of a number. Random ciphertext does that once in
+    /// 5,000 values. That of a KMS v1 begins with a length, and never does.
     /// </summary>
     private static string WholeName(string name, string rest, bool isCertain)
     {

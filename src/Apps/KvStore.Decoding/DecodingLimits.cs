@@ -12,7 +12,9 @@ internal sealed class DecodingLimits
     /// <summary>The schemas of large custom resources have about 40 levels.</summary>
     public const int DepthMax = 100;
 
-    /// <summary>Fields and items of lists. Two bytes of input can make one, and each takes about 100 bytes of memory.</summary>
+    /// <summary>
+    /// Fields and items of lists. Two bytes of input can make one, and each takes about 100 bytes of memory.
+    /// </summary>
     public const int PartsMax = 500_000;
 
     /// <summary>Indentation makes the text of a deep value up to 200 times as large as the value.</summary>
@@ -35,7 +37,9 @@ internal sealed class DecodingLimits
             throw new UndecodableException("too large to format");
     }
 
-    /// <summary>An upper bound: each part may begin two lines of JSON, and each space or line break a line of YAML.</summary>
+    /// <summary>
+    /// An upper bound: each part may begin two lines of JSON, and each space or line break a line of YAML.
+    /// </summary>
     private static long Indentation(Tree tree, long depth) =>
         (8 * depth)
         + tree switch

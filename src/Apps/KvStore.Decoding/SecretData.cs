@@ -5,14 +5,16 @@ using System.Text;
 namespace KvStore.Decoding;
 
 /// <summary>
-/// Replaces the data of Secrets by their sizes. Damage can move data into any field, so this lists what may be shown, and hides the rest.
-/// Each method that hides changes the tree, and returns whether it hid anything.
+/// Replaces the data of Secrets by their sizes. Damage can move data into any field, so this lists what may be shown,
+/// and hides the rest. Each method that hides changes the tree, and returns whether it hid anything.
 /// </summary>
 internal static class SecretData
 {
     private const string LastApplied = "kubectl.kubernetes.io/last-applied-configuration";
 
-    /// <summary>Some tools keep a token, or a compressed copy of the object, in an annotation. Names and IDs are shorter.</summary>
+    /// <summary>
+    /// Some tools keep a token, or a compressed copy of the object, in an annotation. Names and IDs are shorter.
+    /// </summary>
     private const int AnnotationLengthMax = 100;
 
     private static readonly SearchValues<char> NameCharacters = SearchValues.Create(
@@ -27,7 +29,9 @@ internal static class SecretData
         return key.EndsWith("/secrets"u8);
     }
 
-    /// <summary>Whether bytes that could not be decoded name the kind Secret, in protobuf, CBOR, JSON or YAML.</summary>
+    /// <summary>
+    /// Whether bytes that could not be decoded name the kind Secret, in protobuf, CBOR, JSON or YAML.
+    /// </summary>
     public static bool IsNamedIn(ReadOnlySpan<byte> value)
     {
         for (var rest = value; rest.IndexOf("Secret"u8) is >= 0 and var at; rest = rest[(at + 1)..])
@@ -48,14 +52,19 @@ internal static class SecretData
                 _ => null,
             });
 
-    /// <summary>An object of an unknown kind has numbers for names. If it holds the copy of a Secret, it may be that Secret with a damaged kind.</summary>
+    /// <summary>
+    /// An object of an unknown kind has numbers for names. If it holds the copy of a Secret, it may be that Secret with
+    /// a damaged kind.
+    /// </summary>
     public static bool HideInOther(TreeMap other)
     {
         var hasHidden = HideEmbedded(other);
         return hasHidden && other["1"] is not null ? Hide(other) : hasHidden;
     }
 
-    /// <summary>Hides Secrets within other objects, such as the manifests that a custom resource carries as fields or as text.</summary>
+    /// <summary>
+    /// Hides Secrets within other objects, such as the manifests that a custom resource carries as fields or as text.
+    /// </summary>
     public static bool HideEmbedded(Tree tree)
     {
         if (tree is TreeList list)
@@ -142,7 +151,9 @@ internal static class SecretData
         };
 
     /// <param name="map">Its fields are replaced.</param>
-    /// <param name="hideWithin">Returns whether it hid something within a field, or null if the whole field is to be hidden.</param>
+    /// <param name="hideWithin">
+    /// Returns whether it hid something within a field, or null if the whole field is to be hidden.
+    /// </param>
     private static bool Replace(TreeMap map, Func<string, Tree, bool?> hideWithin)
     {
         CheckNames(map);

@@ -47,7 +47,9 @@ internal sealed record TreeMap(Dictionary<string, Tree> Fields) : Tree
     }
 }
 
-/// <summary>Data of a Secret. Writers print only its label; the content is kept to find out whether it has changed.</summary>
+/// <summary>
+/// Data of a Secret. Writers print only its label; the content is kept to find out whether it has changed.
+/// </summary>
 internal sealed record TreeHidden(Tree Content, int Bytes) : Tree
 {
     public string Label => FormattableString.Invariant($"<hidden: {Bytes} bytes>");

@@ -6,7 +6,10 @@ using KvStore.TestServer;
 
 namespace KvStore.DevServer;
 
-/// <summary>Serves until Ctrl+C or SIGTERM. It refuses all settings that it does not support, so that nobody relies on a data directory or on TLS.</summary>
+/// <summary>
+/// Serves until Ctrl+C or SIGTERM. It refuses all settings that it does not support, so that nobody relies on a data
+/// directory or on TLS.
+/// </summary>
 internal sealed class ServeCommand : Command
 {
     private const string Notice =

@@ -24,7 +24,9 @@ public interface IWorkload
 /// <summary>A client that sends one call at a time. Not thread-safe.</summary>
 public interface ILoadClient : IDisposable
 {
-    /// <summary>Sends one call and returns the size of the answer. Throws <see cref="KvStore.Grpc.GrpcException"/> if it failed.</summary>
+    /// <summary>
+    /// Sends one call and returns the size of the answer. Throws <see cref="KvStore.Grpc.GrpcException"/> if it failed.
+    /// </summary>
     ValueTask<long> CallAsync(CancellationToken cancellationToken);
 }
 

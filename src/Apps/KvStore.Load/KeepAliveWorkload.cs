@@ -6,7 +6,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>Renews leases in turn, with a stream for each client. The leases are granted before the first run; later runs use them again.</summary>
+/// <summary>
+/// Renews leases in turn, with a stream for each client. The leases are granted before the first run; later runs use
+/// them again.
+/// </summary>
 public sealed class KeepAliveWorkload(int leases, TimeSpan timeToLive, CallOptions options) : IWorkload
 {
     private const string KeepAlivePath = "/etcdserverpb.Lease/LeaseKeepAlive";

@@ -14,7 +14,9 @@ public sealed record KeySpace
 
     public string Prefix { get; init; } = "";
 
-    /// <summary>The length of a key without the prefix. If it is too short for the numbers, the keys are longer.</summary>
+    /// <summary>
+    /// The length of a key without the prefix. If it is too short for the numbers, the keys are longer.
+    /// </summary>
     public int KeyBytes { get; init; } = 16;
 
     /// <summary>The number of keys.</summary>
@@ -34,7 +36,10 @@ public sealed record KeySpace
     /// <summary>The end of the range of all keys with the prefix, which must not be empty.</summary>
     public ByteString End => EndOf(Prefix);
 
-    /// <summary>The end of the range of all keys with a prefix, which must not be empty. UTF-8 has no byte 0xFF, so the last byte can be incremented.</summary>
+    /// <summary>
+    /// The end of the range of all keys with a prefix, which must not be empty. UTF-8 has no byte 0xFF, so the last
+    /// byte can be incremented.
+    /// </summary>
     public static ByteString EndOf(string prefix)
     {
         var end = ByteString.CopyFromUtf8(prefix).ToByteArray();
@@ -64,7 +69,10 @@ public sealed class KeySequence(KeySpace keys, bool isSequential)
         isSequential ? Interlocked.Increment(ref _next) % keys.Count : (long)random.Below((ulong)keys.Count);
 }
 
-/// <summary>An encoded request in which only the number of the key changes, so that creating requests uses little processor time.</summary>
+/// <summary>
+/// An encoded request in which only the number of the key changes, so that creating requests uses little processor
+/// time.
+/// </summary>
 internal sealed class RequestTemplate
 {
     private readonly KeySpace _keys;

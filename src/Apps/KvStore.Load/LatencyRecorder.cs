@@ -2,7 +2,9 @@ using HdrHistogram;
 
 namespace KvStore.Load;
 
-/// <summary>Records latencies in a histogram with three significant digits. Thread-safe. Recording does not allocate memory.</summary>
+/// <summary>
+/// Records latencies in a histogram with three significant digits. Thread-safe. Recording does not allocate memory.
+/// </summary>
 public sealed class LatencyRecorder
 {
     /// <summary>The maximum of the histogram. Longer latencies count as this one.</summary>

@@ -5,7 +5,9 @@ namespace KvStore.Load;
 /// <summary>The number of clients, the rate and the duration of a run.</summary>
 public sealed record LoadPlan
 {
-    /// <summary>The connections, over which the clients are spread. Empty for a workload with its own connections.</summary>
+    /// <summary>
+    /// The connections, over which the clients are spread. Empty for a workload with its own connections.
+    /// </summary>
     public IReadOnlyList<GrpcChannel> Channels { get; init; } = [];
 
     /// <summary>The number of clients. Each sends one call at a time.</summary>
@@ -17,7 +19,9 @@ public sealed record LoadPlan
     /// <summary>How long to measure. Ignored if <see cref="Total"/> is set.</summary>
     public TimeSpan Duration { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>The run ends after this many calls of all clients together. Null: it ends after <see cref="Duration"/>.</summary>
+    /// <summary>
+    /// The run ends after this many calls of all clients together. Null: it ends after <see cref="Duration"/>.
+    /// </summary>
     public long? Total { get; init; }
 
     /// <summary>Calls per second of all clients together. Null: as fast as possible.</summary>
@@ -27,7 +31,8 @@ public sealed record LoadPlan
     public Pace Pace { get; init; } = Pace.OwnTurns;
 
     /// <summary>
-    /// True: at the end, wait for running calls and measure them, so that the server does not apply any after the run. False: cancel them.
+    /// True: at the end, wait for running calls and measure them, so that the server does not apply any after the run.
+    /// False: cancel them.
     /// </summary>
     public bool FinishesCalls { get; init; }
 
@@ -50,14 +55,14 @@ public sealed record LoadPlan
 public enum Pace
 {
     /// <summary>
-    /// Every client has its own schedule, with even intervals. The latency starts at the scheduled time, so that it includes the delay of calls that had to wait
-    /// for a slow server (coordinated omission).
+    /// Every client has its own schedule, with even intervals. The latency starts at the scheduled time, so that it
+    /// includes the delay of calls that had to wait for a slow server (coordinated omission).
     /// </summary>
     OwnTurns,
 
     /// <summary>
-    /// All clients share one schedule. The next free client sends the next call; if none is free, the call is skipped. The latency starts when the call is sent.
-    /// etcdctl's checks work like this, and their limits depend on it.
+    /// All clients share one schedule. The next free client sends the next call; if none is free, the call is skipped.
+    /// The latency starts when the call is sent. etcdctl's checks work like this, and their limits depend on it.
     /// </summary>
     SharedTurns,
 }

@@ -18,7 +18,10 @@ public sealed record LoadResult
 
     public required LatencySummary Latency { get; init; }
 
-    /// <summary>The longest waiting time of a call without an answer at the end. Such calls are not in <see cref="Latency"/>. 0: none.</summary>
+    /// <summary>
+    /// The longest waiting time of a call without an answer at the end. Such calls are not in <see cref="Latency"/>. 0:
+    /// none.
+    /// </summary>
     public double UnansweredMicros { get; init; }
 
     /// <summary>The value of <see cref="Done"/> for each second of the measured time.</summary>

@@ -6,7 +6,9 @@ namespace KvStore.Load;
 /// <summary>Runs the clients of one workload. Use an instance for one run.</summary>
 public sealed class LoadRun(IWorkload workload, LoadPlan plan)
 {
-    /// <summary>The pause of a client after a failed call, so that it does not flood a server that refuses everything.</summary>
+    /// <summary>
+    /// The pause of a client after a failed call, so that it does not flood a server that refuses everything.
+    /// </summary>
     private static readonly TimeSpan PauseAfterFailure = TimeSpan.FromMilliseconds(10);
 
     private long _started;
@@ -126,8 +128,9 @@ public sealed class LoadRun(IWorkload workload, LoadPlan plan)
     }
 
     /// <summary>
-    /// Waits until a call is due, and returns the start of its latency. If the client was still busy at the due time, the latency starts at the due time. If the
-    /// client had to wait, it starts now, because a late timer is not the server's fault.
+    /// Waits until a call is due, and returns the start of its latency. If the client was still busy at the due time,
+    /// the latency starts at the due time. If the client had to wait, it starts now, because a late timer is not the
+    /// server's fault.
     /// </summary>
     private async ValueTask<long> WhenAsync(int number, long call, CancellationToken cancellationToken)
     {

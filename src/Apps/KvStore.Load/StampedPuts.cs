@@ -33,8 +33,9 @@ internal sealed class StampedPuts(KeySpace keys, CallOptions options, TimeProvid
 }
 
 /// <summary>
-/// The events of one stream that are not counted yet. One put causes many events, one for each watcher of the stream. They are counted together. Otherwise,
-/// reading the clock and updating the histogram would cost more than reading the event, and the server may run on the same machine.
+/// The events of one stream that are not counted yet. One put causes many events, one for each watcher of the stream.
+/// They are counted together. Otherwise, reading the clock and updating the histogram would cost more than reading the
+/// event, and the server may run on the same machine.
 /// </summary>
 internal sealed class ArrivedEvents(Tally events)
 {
@@ -60,7 +61,9 @@ internal sealed class ArrivedEvents(Tally events)
         return bytes == 0;
     }
 
-    /// <summary>Counts the events as delivered now. Called before each wait, and before the events of another put.</summary>
+    /// <summary>
+    /// Counts the events as delivered now. Called before each wait, and before the events of another put.
+    /// </summary>
     public void Tell()
     {
         if (_count > 0)
@@ -69,7 +72,10 @@ internal sealed class ArrivedEvents(Tally events)
     }
 }
 
-/// <summary>The time of a put, in the first bytes of its value. A watcher in the same process finds it without decoding the event.</summary>
+/// <summary>
+/// The time of a put, in the first bytes of its value. A watcher in the same process finds it without decoding the
+/// event.
+/// </summary>
 internal static class EventStamp
 {
     /// <summary>The size of a stamp, and the minimum size of a value.</summary>

@@ -2,10 +2,15 @@ using System.Collections.Concurrent;
 
 namespace KvStore.Load;
 
-/// <summary>Counts the calls of one run. Calls before <see cref="Begin"/> belong to the warm-up and are not measured. Thread-safe.</summary>
+/// <summary>
+/// Counts the calls of one run. Calls before <see cref="Begin"/> belong to the warm-up and are not measured.
+/// Thread-safe.
+/// </summary>
 public sealed class Tally(TimeProvider time)
 {
-    /// <summary>The maximum length of the timeline, which is enough for a chart. Later calls count in its last second.</summary>
+    /// <summary>
+    /// The maximum length of the timeline, which is enough for a chart. Later calls count in its last second.
+    /// </summary>
     private const int SecondsMax = 3600;
 
     private readonly LatencyRecorder _latencies = new();

@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>
-/// Updates a key if its mod revision has not changed, else reads it, as control planes such as Kubernetes do. Each client has its own keys, so after the first
-/// round every transaction succeeds.
+/// Updates a key if its mod revision has not changed, else reads it, as control planes such as Kubernetes do. Each
+/// client has its own keys, so after the first round every transaction succeeds.
 /// </summary>
 public sealed class TxnWorkload(KeySpace keys, LoadPlan plan, CallOptions options) : IWorkload
 {

@@ -31,7 +31,8 @@ public sealed class WatchRun
         _time = writers.Time;
         _onMeasuring = writers.OnMeasuring;
         Events = new Tally(_time);
-        // Waits for all puts at the end. An abandoned put may still be applied, and then the number of expected events would be wrong.
+        // Waits for all puts at the end. An abandoned put may still be applied, and then the number of expected events
+        // would be wrong.
         var plan = writers with { OnMeasuring = OnWriting, FinishesCalls = true };
         _writers = new LoadRun(new StampedPuts(keys with { Prefix = watch.Prefix }, options, _time), plan);
     }
@@ -193,10 +194,15 @@ public sealed record WatchPlan
     /// <summary>The number of additional streams that never read their events. Each has one watcher.</summary>
     public int StuckStreams { get; init; }
 
-    /// <summary>The connections of the stuck streams. Create them with <see cref="StuckOptions"/>, so that the streams are full after few events.</summary>
+    /// <summary>
+    /// The connections of the stuck streams. Create them with <see cref="StuckOptions"/>, so that the streams are full
+    /// after few events.
+    /// </summary>
     public IReadOnlyList<GrpcChannel> StuckChannels { get; init; } = [];
 
-    /// <summary>The default window of HTTP/2 (RFC 9113, section 6.9.2), which is the smallest that the client supports.</summary>
+    /// <summary>
+    /// The default window of HTTP/2 (RFC 9113, section 6.9.2), which is the smallest that the client supports.
+    /// </summary>
     public static GrpcChannelOptions StuckOptions { get; } = new() { InitialStreamWindowBytes = 65_535 };
 
     /// <summary>How long to wait for the last events after the writers have stopped.</summary>

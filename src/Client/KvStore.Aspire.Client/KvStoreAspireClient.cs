@@ -7,11 +7,13 @@ using OpenTelemetry.Trace;
 // The namespace of the extended type, so that the methods are found without another using directive.
 namespace Microsoft.Extensions.Hosting;
 
-/// <summary>Registers clients for the resources of an Aspire application, each with a health check, traces and metrics.</summary>
+/// <summary>
+/// Registers clients for the resources of an Aspire application, each with a health check, traces and metrics.
+/// </summary>
 /// <remarks>
-/// The connection string lists the endpoints, separated by commas. The section <c>Aspire:KvStore:Client</c> may set the other properties of
-/// <see cref="KvClientOptions"/>, and <c>DisableHealthChecks</c>, <c>DisableTracing</c> and <c>DisableMetrics</c>. Its subsection with the name of a
-/// connection overrides it.
+/// The connection string lists the endpoints, separated by commas. The section <c>Aspire:KvStore:Client</c> may set the
+/// other properties of <see cref="KvClientOptions"/>, and <c>DisableHealthChecks</c>, <c>DisableTracing</c> and
+/// <c>DisableMetrics</c>. Its subsection with the name of a connection overrides it.
 /// </remarks>
 public static class KvStoreAspireClient
 {
@@ -32,7 +34,10 @@ public static class KvStoreAspireClient
         return AddMonitoring(builder, connectionName, clientKey: null);
     }
 
-    /// <summary>Registers <see cref="KvClient"/> and <see cref="IKvClient"/> as keyed services. The key is the name of the connection.</summary>
+    /// <summary>
+    /// Registers <see cref="KvClient"/> and <see cref="IKvClient"/> as keyed services. The key is the name of the
+    /// connection.
+    /// </summary>
     /// <inheritdoc cref="AddKvStoreClient"/>
     public static IHostApplicationBuilder AddKeyedKvStoreClient(
         this IHostApplicationBuilder builder,

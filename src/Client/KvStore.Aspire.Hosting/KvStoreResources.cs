@@ -16,8 +16,8 @@ public static class KvStoreResources
             .InformationalVersion.Split('+')[0];
 
     /// <summary>
-    /// Adds a container with one member, without TLS or users. The image is <c>localhost/kvstore</c> with the version of this package. Load it
-    /// first, or name your registry with <c>WithImageRegistry</c>.
+    /// Adds a container with one member, without TLS or users. The image is <c>localhost/kvstore</c> with the version
+    /// of this package. Load it first, or name your registry with <c>WithImageRegistry</c>.
     /// </summary>
     /// <param name="builder">The app host.</param>
     /// <param name="name">The name of the resource and of its connection string.</param>
@@ -42,7 +42,9 @@ public static class KvStoreResources
 
     /// <summary>Keeps the data between runs of the app host.</summary>
     /// <param name="builder">The resource.</param>
-    /// <param name="name">The name of the volume. Null: a name made from those of the application and the resource.</param>
+    /// <param name="name">
+    /// The name of the volume. Null: a name made from those of the application and the resource.
+    /// </param>
     public static IResourceBuilder<KvStoreResource> WithDataVolume(
         this IResourceBuilder<KvStoreResource> builder,
         string? name = null

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Hosting;
 namespace KvStore.Client.DataProtection;
 
 /// <summary>
-/// Limits the first read of the key ring while the host starts. ASP.NET Core makes that read only to have the keys early: the host waits for
-/// it, and ignores its failure. Thread-safe.
+/// Limits the first read of the key ring while the host starts. ASP.NET Core makes that read only to have the keys
+/// early: the host waits for it, and ignores its failure. Thread-safe.
 /// </summary>
 internal sealed class HostStart : IHostedLifecycleService
 {

@@ -10,7 +10,10 @@ namespace Microsoft.AspNetCore.DataProtection;
 /// <summary>Keeps the keys of data protection in the store.</summary>
 public static class KvStoreDataProtection
 {
-    /// <summary>Stores the key ring with the registered client. The keys are not encrypted unless you also call a <c>ProtectKeysWith</c> method.</summary>
+    /// <summary>
+    /// Stores the key ring with the registered client. The keys are not encrypted unless you also call a
+    /// <c>ProtectKeysWith</c> method.
+    /// </summary>
     /// <param name="builder">The result of <c>AddDataProtection</c>.</param>
     /// <param name="prefix">The prefix of the keys in the store. No other data may have this prefix.</param>
     /// <param name="clientKey">The key of a keyed client. Null: the client without a key.</param>

@@ -5,7 +5,10 @@ using Microsoft.AspNetCore.DataProtection.Repositories;
 
 namespace KvStore.Client.DataProtection;
 
-/// <summary>The key ring, with one key of the store for each XML element. The interface is synchronous, so each method blocks its thread.</summary>
+/// <summary>
+/// The key ring, with one key of the store for each XML element. The interface is synchronous, so each method blocks
+/// its thread.
+/// </summary>
 internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart start)
 #if NET9_0_OR_GREATER
     : IDeletableXmlRepository
@@ -13,12 +16,17 @@ internal sealed class KvStoreXmlRepository(IKvCalls kv, string prefix, HostStart
     : IXmlRepository
 #endif
 {
-    /// <summary>A key has about 1,000 characters, and 3,000 if it is encrypted with a certificate. The limit also bounds the nesting.</summary>
+    /// <summary>
+    /// A key has about 1,000 characters, and 3,000 if it is encrypted with a certificate. The limit also bounds the
+    /// nesting.
+    /// </summary>
     private const int CharactersMax = 32 * 1024;
 
     public IReadOnlyCollection<XElement> GetAllElements() => ReadAll().ConvertAll(static stored => stored.Element);
 
-    /// <summary>The friendly name is optional and may repeat, so a random part keeps one element from replacing another.</summary>
+    /// <summary>
+    /// The friendly name is optional and may repeat, so a random part keeps one element from replacing another.
+    /// </summary>
     public void StoreElement(XElement element, string friendlyName)
     {
         var xml = element.ToString(SaveOptions.DisableFormatting);

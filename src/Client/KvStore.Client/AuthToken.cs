@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// The authentication token of all calls. The client logs in before its first call, and again when the server refuses the token. If many calls are refused at
-/// once, one of them logs in and the others wait for it. Thread-safe.
+/// The authentication token of all calls. The client logs in before its first call, and again when the server refuses
+/// the token. If many calls are refused at once, one of them logs in and the others wait for it. Thread-safe.
 /// </summary>
 #pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
 internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
@@ -17,18 +17,22 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
 
     private const string NotEnabled = "etcdserver: authentication is not enabled";
 
-    /// <summary>Users or roles changed after the call was checked. Clients with a certificate get this error too, although they have no token.</summary>
+    /// <summary>
+    /// Users or roles changed after the call was checked. Clients with a certificate get this error too, although they
+    /// have no token.
+    /// </summary>
     private const string OldRevision = "etcdserver: revision of auth store is old";
 
     /// <summary>
-    /// The errors that a new token corrects. After one of them, any call may be sent again, even a write: the server checks the token before it proposes anything,
-    /// or, for the second error, applies the proposal without effect.
+    /// The errors that a new token corrects. After one of them, any call may be sent again, even a write: the server
+    /// checks the token before it proposes anything, or, for the second error, applies the proposal without effect.
     /// </summary>
     private static readonly string[] _mendable = ["etcdserver: invalid auth token", OldRevision, NoUser];
 
     /// <summary>
-    /// The errors of calls without a token that a first log-in may correct. Without a token, the server uses the name in the client's certificate, which may be
-    /// unknown or have fewer permissions. Older versions of etcd also return the first error for a watch without any user.
+    /// The errors of calls without a token that a first log-in may correct. Without a token, the server uses the name
+    /// in the client's certificate, which may be unknown or have fewer permissions. Older versions of etcd also return
+    /// the first error for a watch without any user.
     /// </summary>
     private static readonly string[] _mendableWithoutToken =
     [
@@ -42,7 +46,9 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
     public bool HasCredentials =>
         options.Token is null && !string.IsNullOrEmpty(options.User) && options.Password is not null;
 
-    /// <summary>The current token. Null if the cluster does not need one, or if the client has no credentials.</summary>
+    /// <summary>
+    /// The current token. Null if the cluster does not need one, or if the client has no credentials.
+    /// </summary>
     public ValueTask<string?> CurrentAsync(CancellationToken cancellationToken)
     {
         var state = Volatile.Read(ref _state);
@@ -51,10 +57,14 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
             : new ValueTask<string?>(FetchAsync(state, cancellationToken));
     }
 
-    /// <summary>Whether the cause is a change of users. This can happen several times while many users are changed.</summary>
+    /// <summary>
+    /// Whether the cause is a change of users. This can happen several times while many users are changed.
+    /// </summary>
     public static bool IsOvertaken(string refusal) => refusal.Contains(OldRevision, StringComparison.Ordinal);
 
-    /// <summary>Whether a refused call or watch may succeed if it is sent again, with a new token if the client has credentials.</summary>
+    /// <summary>
+    /// Whether a refused call or watch may succeed if it is sent again, with a new token if the client has credentials.
+    /// </summary>
     /// <param name="refusal">The server's error text.</param>
     /// <param name="sent">The refused token. Null if none was sent.</param>
     public bool Mends(string refusal, string? sent) =>
@@ -63,7 +73,9 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
             // A token from the options cannot be replaced.
             : options.Token is null && IsOvertaken(refusal);
 
-    /// <summary>Replaces a refused token, unless another call has already replaced it. Null without credentials.</summary>
+    /// <summary>
+    /// Replaces a refused token, unless another call has already replaced it. Null without credentials.
+    /// </summary>
     public Task<string?> RenewAsync(string? refused, CancellationToken cancellationToken)
     {
         var state = Volatile.Read(ref _state);
@@ -114,8 +126,8 @@ internal sealed class AuthToken(GrpcChannel channel, KvClientOptions options)
         }
         catch (GrpcException off) when (off.Message == NotEnabled)
         {
-            // As in etcd's client, credentials for a cluster without authentication are not an error. If authentication is turned on later, the server
-            // refuses a call without a token, and the client logs in.
+            // As in etcd's client, credentials for a cluster without authentication are not an error. If authentication
+            // is turned on later, the server refuses a call without a token, and the client logs in.
             return null;
         }
         catch (GrpcException denied) when (isLogIn)

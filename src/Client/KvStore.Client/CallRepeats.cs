@@ -4,13 +4,17 @@ using KvStore.Grpc.Client;
 namespace KvStore.Client;
 
 /// <summary>
-/// Decides whether and when one failed call is sent again. Reads and idempotent writes are repeated if a member is unavailable, other writes only if they
-/// were certainly never sent. Every call is repeated if it was refused before anything was done: because of its token, because users changed, or by a
-/// learner. Made at the first failure, so that a call that succeeds at once does not pay for it.
+/// Decides whether and when one failed call is sent again. Reads and idempotent writes are repeated if a member is
+/// unavailable, other writes only if they were certainly never sent. Every call is repeated if it was refused before
+/// anything was done: because of its token, because users changed, or by a learner. Made at the first failure, so that
+/// a call that succeeds at once does not pay for it.
 /// </summary>
 internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? timeout, long started)
 {
-    /// <summary>The first pause after all members answered that they are unavailable, as in etcd's client. Most elections are short.</summary>
+    /// <summary>
+    /// The first pause after all members answered that they are unavailable, as in etcd's client. Most elections are
+    /// short.
+    /// </summary>
     private static readonly TimeSpan UnavailablePause = TimeSpan.FromMilliseconds(25);
 
     private GrpcException? _last;
@@ -105,7 +109,9 @@ internal sealed class CallRepeats(CallSender sender, RepeatRule rule, TimeSpan? 
         return _isTokenRefused = true;
     }
 
-    /// <summary>The state of the whole call when it was cancelled, for callers that cancel at their own time limit.</summary>
+    /// <summary>
+    /// The state of the whole call when it was cancelled, for callers that cancel at their own time limit.
+    /// </summary>
     private GrpcException Canceled(GrpcException last, bool neverSent) =>
         new(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: last)
         {
@@ -120,10 +126,14 @@ internal static class BackOff
 {
     private const double Factor = 1.6;
 
-    /// <summary>Far less than gRPC's two minutes, because sessions and locks depend on finding a restarted member soon.</summary>
+    /// <summary>
+    /// Far less than gRPC's two minutes, because sessions and locks depend on finding a restarted member soon.
+    /// </summary>
     private const double MillisMax = 1_000;
 
-    /// <summary>The next pause. It is up to a fifth shorter, so that clients that failed together do not come back together.</summary>
+    /// <summary>
+    /// The next pause. It is up to a fifth shorter, so that clients that failed together do not come back together.
+    /// </summary>
     /// <param name="pauses">The number of pauses since the last success.</param>
     /// <param name="first">The first pause.</param>
     public static TimeSpan After(int pauses, TimeSpan first)

@@ -7,7 +7,9 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client;
 
-/// <summary>Sends typed calls with the caller's token, and sends them again as <see cref="CallRepeats"/> decides. Thread-safe.</summary>
+/// <summary>
+/// Sends typed calls with the caller's token, and sends them again as <see cref="CallRepeats"/> decides. Thread-safe.
+/// </summary>
 internal sealed class CallSender : IDisposable
 {
     /// <summary>How often a refused call is sent again, as in etcd's client.</summary>
@@ -55,7 +57,8 @@ internal sealed class CallSender : IDisposable
         _token = new AuthToken(_channel, options);
         Watches = new SharedStreams(this);
         CleanUps = new CleanUps(options);
-        // etcd's client uses TLS for host:port if it has TLS settings. Released programs with such options rely on clear text.
+        // etcd's client uses TLS for host:port if it has TLS settings. Released programs with such options rely on
+        // clear text.
         if (options.Tls is not null && !Array.Exists(endpoints, static endpoint => endpoint.IsTls))
             Telemetry.Log.TlsUnused(string.Join(", ", Reachability.Endpoints));
     }
@@ -72,7 +75,10 @@ internal sealed class CallSender : IDisposable
 
     public CleanUps CleanUps { get; }
 
-    /// <summary>Cancelled when the client is disposed. Ordinary unary calls do not use it, because they would pay for a linked token.</summary>
+    /// <summary>
+    /// Cancelled when the client is disposed. Ordinary unary calls do not use it, because they would pay for a linked
+    /// token.
+    /// </summary>
     public CancellationToken Disposed { get; }
 
     public Task<TResponse> ReadAsync<TRequest, TResponse>(
@@ -96,8 +102,8 @@ internal sealed class CallSender : IDisposable
         CallAsync(path, request, parser, CallKind.Write, _options.CallTimeout, onDoubt: null, cancellationToken);
 
     /// <summary>
-    /// Sends a write that may be applied twice without harm. <paramref name="onDoubt"/> is called for each attempt with an unknown outcome. Such an
-    /// attempt may be applied at any later time, for example when a frozen member wakes up.
+    /// Sends a write that may be applied twice without harm. <paramref name="onDoubt"/> is called for each attempt with
+    /// an unknown outcome. Such an attempt may be applied at any later time, for example when a frozen member wakes up.
     /// </summary>
     public Task<TResponse> WriteIdempotentAsync<TRequest, TResponse>(
         string path,
@@ -132,7 +138,9 @@ internal sealed class CallSender : IDisposable
         }
     }
 
-    /// <summary>Reads a stream, and ends it with <see cref="ObjectDisposedException"/> when the client is disposed.</summary>
+    /// <summary>
+    /// Reads a stream, and ends it with <see cref="ObjectDisposedException"/> when the client is disposed.
+    /// </summary>
     public async IAsyncEnumerable<T> UntilDisposedAsync<T>(
         IAsyncEnumerable<T> stream,
         [EnumeratorCancellation] CancellationToken cancellationToken
@@ -157,7 +165,9 @@ internal sealed class CallSender : IDisposable
         }
     }
 
-    /// <summary>Sends a read with a stream of answers. Until the first answer, it is sent again if its connection is lost.</summary>
+    /// <summary>
+    /// Sends a read with a stream of answers. Until the first answer, it is sent again if its connection is lost.
+    /// </summary>
     public IAsyncEnumerable<TResponse> StreamAsync<TRequest, TResponse>(
         string path,
         TRequest request,
@@ -233,7 +243,9 @@ internal sealed class CallSender : IDisposable
     /// <param name="path">The method.</param>
     /// <param name="parser">The parser of the answers.</param>
     /// <param name="token">The authentication token. The caller has to replace it if the stream is refused.</param>
-    /// <param name="requireLeader">True: the member ends the stream when it has no leader, instead of sending nothing.</param>
+    /// <param name="requireLeader">
+    /// True: the member ends the stream when it has no leader, instead of sending nothing.
+    /// </param>
     /// <param name="cancellationToken">Ends the stream.</param>
     public DuplexCall<TRequest, TResponse> Duplex<TRequest, TResponse>(
         string path,
@@ -286,11 +298,13 @@ internal sealed class CallSender : IDisposable
     }
 
     /// <summary>
-    /// Whether a learner refused the call, so that another endpoint may accept it. Then any call may be sent again, because a learner never proposes
-    /// writes.
+    /// Whether a learner refused the call, so that another endpoint may accept it. Then any call may be sent again,
+    /// because a learner never proposes writes.
     /// </summary>
     /// <param name="refused">The error.</param>
-    /// <param name="refusals">How often this call was refused so far. The limit matters if all endpoints are learners.</param>
+    /// <param name="refusals">
+    /// How often this call was refused so far. The limit matters if all endpoints are learners.
+    /// </param>
     public bool MayTryNext(GrpcException refused, ref int refusals) =>
         refused.Message == NotForLearners && _options.Endpoints.Count > 1 && ++refusals < RefusalsMax;
 
@@ -317,7 +331,8 @@ internal sealed class CallSender : IDisposable
         CallRepeats? repeats = null;
         string? token = null;
         var isInDoubt = false;
-        // etcd loses a write that a follower passed to a frozen leader, and says so only after 7 s. A second attempt is faster.
+        // etcd loses a write that a follower passed to a frozen leader, and says so only after 7 s. A second attempt is
+        // faster.
         var patience =
             kind == CallKind.IdempotentWrite && _options.SilenceTimeout is { Ticks: > 0 } silence
                 ? LongTimes.Pause(silence)
@@ -400,7 +415,9 @@ internal sealed class CallSender : IDisposable
         observed?.End(failure);
     }
 
-    /// <summary>A server's error does not name the endpoint, because programs compare its text. The log needs the endpoint.</summary>
+    /// <summary>
+    /// A server's error does not name the endpoint, because programs compare its text. The log needs the endpoint.
+    /// </summary>
     private static string WithEndpoint(Exception failure) =>
         failure is GrpcException { Detail: null, Endpoint: { } endpoint } and not KvConfigurationException
             ? $"{failure.Message} (at {endpoint})"

@@ -6,17 +6,22 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace KvStore.Client;
 
 /// <summary>
-/// Finishes the calls that release something: it repeats them in the background until they succeed or the client is disposed. Their callers
-/// wait only for a while, so that a program can end in an outage. Thread-safe.
+/// Finishes the calls that release something: it repeats them in the background until they succeed or the client is
+/// disposed. Their callers wait only for a while, so that a program can end in an outage. Thread-safe.
 /// </summary>
 #pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
 internal sealed class CleanUps(KvClientOptions options)
 #pragma warning restore CA1001
 {
-    /// <summary>How long a caller waits: the default <see cref="KvClientOptions.SilenceTimeout"/>, and an election.</summary>
+    /// <summary>
+    /// How long a caller waits: the default <see cref="KvClientOptions.SilenceTimeout"/>, and an election.
+    /// </summary>
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(5);
 
-    /// <summary>Leases that wait for their revocation. Further ones are left to expire, so that an outage cannot fill the memory. A guess.</summary>
+    /// <summary>
+    /// Leases that wait for their revocation. Further ones are left to expire, so that an outage cannot fill the
+    /// memory. A guess.
+    /// </summary>
     private const int LeasesMax = 10_000;
 
     /// <summary>Repeats at a time, so that they do not flood a cluster that has just come back. A guess.</summary>
@@ -82,8 +87,8 @@ internal sealed class CleanUps(KvClientOptions options)
     }
 
     /// <summary>
-    /// Runs a write that goes on for a while after its caller has cancelled. Only its answer tells what there is to clean up, and a clean-up that
-    /// is sent sooner may overtake it.
+    /// Runs a write that goes on for a while after its caller has cancelled. Only its answer tells what there is to
+    /// clean up, and a clean-up that is sent sooner may overtake it.
     /// </summary>
     public async Task<T> LingerAsync<T>(Func<CancellationToken, Task<T>> write, CancellationToken caller)
     {

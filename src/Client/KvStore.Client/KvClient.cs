@@ -3,13 +3,15 @@ using KvStore.Grpc;
 namespace KvStore.Client;
 
 /// <summary>
-/// A client of a KvStore or etcd cluster. It sends each request to an available endpoint. Errors are <see cref="GrpcException"/> with etcd's text. Thread-safe:
-/// use one client for the whole process. Dispose it to close the connections.
+/// A client of a KvStore or etcd cluster. It sends each request to an available endpoint. Errors are
+/// <see cref="GrpcException"/> with etcd's text. Thread-safe: use one client for the whole process. Dispose it to close
+/// the connections.
 /// </summary>
 /// <remarks>
-/// Reads are repeated while members are unavailable. A write is sent again only if it was certainly never sent, or if it was refused before anything was done.
-/// So it is never applied twice. After an error with the code unavailable or deadline exceeded, the write may or may not be applied, and the caller has to
-/// check. Any other code proves that it was not.
+/// Reads are repeated while members are unavailable. A write is sent again only if it was certainly never sent, or if
+/// it was refused before anything was done. So it is never applied twice. After an error with the code unavailable or
+/// deadline exceeded, the write may or may not be applied, and the caller has to check. Any other code proves that it
+/// was not.
 /// </remarks>
 public sealed class KvClient : IKvClient
 {
@@ -66,10 +68,15 @@ public sealed class KvClient : IKvClient
     /// <summary>Limits by prefix, which etcd does not have.</summary>
     public LimitCalls Limits { get; }
 
-    /// <summary>Locks for which a member waits on behalf of the client. <see cref="Locks"/> also work if that member fails.</summary>
+    /// <summary>
+    /// Locks for which a member waits on behalf of the client. <see cref="Locks"/> also work if that member fails.
+    /// </summary>
     public LockCalls Lock { get; }
 
-    /// <summary>Elections for which a member waits on behalf of the client. <see cref="Elections"/> also work if that member fails.</summary>
+    /// <summary>
+    /// Elections for which a member waits on behalf of the client. <see cref="Elections"/> also work if that member
+    /// fails.
+    /// </summary>
     public ElectionCalls Election { get; }
 
     /// <summary>The options of the client.</summary>
@@ -92,9 +99,9 @@ public sealed class KvClient : IKvClient
     IAuthCalls IKvClient.Auth => Auth;
 
     /// <summary>
-    /// Returns a view of the keys with a prefix. The view adds the prefix to every key that it sends, and removes it from every key that it receives. This includes
-    /// watches, locks and elections. Revisions, leases and members are those of the whole cluster. The view uses this client's connections and does not have to be
-    /// disposed.
+    /// Returns a view of the keys with a prefix. The view adds the prefix to every key that it sends, and removes it
+    /// from every key that it receives. This includes watches, locks and elections. Revisions, leases and members are
+    /// those of the whole cluster. The view uses this client's connections and does not have to be disposed.
     /// </summary>
     public KvClient WithPrefix(KvBytes prefix) => new(_sender, _prefix.Then(prefix.ToByteString()), isView: true);
 
@@ -103,8 +110,9 @@ public sealed class KvClient : IKvClient
         Session.OpenAsync(this, timeToLive, cancellationToken);
 
     /// <summary>
-    /// Closes the connections. New calls, watches, other streams and waits for locks or elections end with <see cref="ObjectDisposedException"/>. Open sessions
-    /// are lost. Other calls that were already sent still get their answer. Does nothing for a view.
+    /// Closes the connections. New calls, watches, other streams and waits for locks or elections end with
+    /// <see cref="ObjectDisposedException"/>. Open sessions are lost. Other calls that were already sent still get
+    /// their answer. Does nothing for a view.
     /// </summary>
     public void Dispose()
     {

@@ -8,27 +8,34 @@ namespace KvStore.Client;
 /// <summary>The endpoints of the cluster and the settings of the client.</summary>
 public sealed record KvClientOptions
 {
-    /// <summary>Client URLs of members: `http://`, `https://`, `unix://` or only `host:port`. One available member is enough.</summary>
+    /// <summary>
+    /// Client URLs of members: `http://`, `https://`, `unix://` or only `host:port`. One available member is enough.
+    /// </summary>
     public required IReadOnlyList<string> Endpoints { get; init; }
 
-    /// <summary>The TLS settings for `https://` and `unixs://` endpoints. Other endpoints, also `host:port`, use clear text.</summary>
+    /// <summary>
+    /// The TLS settings for `https://` and `unixs://` endpoints. Other endpoints, also `host:port`, use clear text.
+    /// </summary>
     public TlsClientOptions? Tls { get; init; }
 
-    /// <summary>The user name. With a password, the client logs in before its first call, and again when the server refuses its token.</summary>
+    /// <summary>
+    /// The user name. With a password, the client logs in before its first call, and again when the server refuses its
+    /// token.
+    /// </summary>
     public string? User { get; init; }
 
     /// <summary>The user's password.</summary>
     public string? Password { get; init; }
 
     /// <summary>
-    /// An existing authentication token, which is sent instead of logging in as <see cref="User"/>. If the server refuses it, calls fail, because the client has no
-    /// password to get a new one.
+    /// An existing authentication token, which is sent instead of logging in as <see cref="User"/>. If the server
+    /// refuses it, calls fail, because the client has no password to get a new one.
     /// </summary>
     public string? Token { get; init; }
 
     /// <summary>
-    /// Maximum time of a unary call, including repeats. Null: no limit. The default is longer than an election and the server's own limit (7 s for a write)
-    /// together.
+    /// Maximum time of a unary call, including repeats. Null: no limit. The default is longer than an election and the
+    /// server's own limit (7 s for a write) together.
     /// </summary>
     public TimeSpan? CallTimeout
     {
@@ -37,14 +44,14 @@ public sealed record KvClientOptions
     } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Maximum time to connect to a member. After 250 ms, the client also tries the next member, so this limit matters only if no member answers.
-    /// <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
+    /// Maximum time to connect to a member. After 250 ms, the client also tries the next member, so this limit matters
+    /// only if no member answers. <see cref="Timeout.InfiniteTimeSpan"/>: no limit.
     /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// While calls are running, the client sends a ping after this time without data, to detect lost members. Null: no pings. Servers do not accept more than one
-    /// ping every 5 s.
+    /// While calls are running, the client sends a ping after this time without data, to detect lost members. Null: no
+    /// pings. Servers do not accept more than one ping every 5 s.
     /// </summary>
     public TimeSpan? KeepAliveTime
     {
@@ -56,9 +63,9 @@ public sealed record KvClientOptions
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(6);
 
     /// <summary>
-    /// How long a member may send nothing while calls wait for it. After half of this time, the client sends a health check. If that gets no answer
-    /// either, but another member or connection answers, reads, watches and locks continue there, and open writes fail with an unknown outcome. Null: only pings
-    /// detect lost members.
+    /// How long a member may send nothing while calls wait for it. After half of this time, the client sends a health
+    /// check. If that gets no answer either, but another member or connection answers, reads, watches and locks
+    /// continue there, and open writes fail with an unknown outcome. Null: only pings detect lost members.
     /// </summary>
     public TimeSpan? SilenceTimeout
     {
@@ -75,22 +82,33 @@ public sealed record KvClientOptions
     /// <summary>Receives a line for each event on the connections. Called by any thread. Must not throw.</summary>
     public Action<string>? OnTrace { get; init; }
 
-    /// <summary>Receives the client's log, in the category <see cref="KvClient.TelemetryName"/>. `AddKvClient` sets the host's factory.</summary>
+    /// <summary>
+    /// Receives the client's log, in the category <see cref="KvClient.TelemetryName"/>. `AddKvClient` sets the host's
+    /// factory.
+    /// </summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 
-    /// <summary>Creates the client's meter. Null: all clients of the process share one. `AddKvClient` sets the host's factory.</summary>
+    /// <summary>
+    /// Creates the client's meter. Null: all clients of the process share one. `AddKvClient` sets the host's factory.
+    /// </summary>
     public IMeterFactory? MeterFactory { get; init; }
 
     /// <summary>
-    /// True: if no endpoint can work with these options, calls throw <see cref="KvConfigurationException"/> at once. False: they wait as in an outage, for
-    /// example for certificate files that another process is still writing.
+    /// True: if no endpoint can work with these options, calls throw <see cref="KvConfigurationException"/> at once.
+    /// False: they wait as in an outage, for example for certificate files that another process is still writing.
     /// </summary>
     public bool FailsFast { get; init; } = true;
 
-    /// <summary>True: `kvctl top` leaves out this client's reads, as it does those of the console. For programs that only look at the cluster.</summary>
+    /// <summary>
+    /// True: `kvctl top` leaves out this client's reads, as it does those of the console. For programs that only look
+    /// at the cluster.
+    /// </summary>
     public bool IsObserver { get; init; }
 
-    /// <summary>The first pause before the client connects again, or opens a broken stream again. Further pauses grow to one second.</summary>
+    /// <summary>
+    /// The first pause before the client connects again, or opens a broken stream again. Further pauses grow to one
+    /// second.
+    /// </summary>
     public TimeSpan ResumePause { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The clock for timeouts and renewals.</summary>

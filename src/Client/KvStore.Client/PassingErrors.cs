@@ -7,8 +7,9 @@ namespace KvStore.Client;
 public static class PassingErrors
 {
     /// <summary>
-    /// Whether the same call may succeed later, without a change by anybody: the cluster was away, late or too busy. A full store and a request that is
-    /// too large are not passing. The failed call may have been done, so repeat only what may happen twice.
+    /// Whether the same call may succeed later, without a change by anybody: the cluster was away, late or too busy. A
+    /// full store and a request that is too large are not passing. The failed call may have been done, so repeat only
+    /// what may happen twice.
     /// </summary>
     public static bool IsPassing(this GrpcException failure)
     {
@@ -18,7 +19,10 @@ public static class PassingErrors
             || IsBusy(failure.Status.Message);
     }
 
-    /// <summary>Whether a stream may be opened again. One that ended without a status is reported as internal, as in etcd's client.</summary>
+    /// <summary>
+    /// Whether a stream may be opened again. One that ended without a status is reported as internal, as in etcd's
+    /// client.
+    /// </summary>
     public static bool MayResume(this GrpcException failure) =>
         failure.IsPassing() || failure.NeverSent || failure.Code == StatusCode.Internal;
 

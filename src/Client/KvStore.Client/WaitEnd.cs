@@ -2,7 +2,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Client;
 
-/// <summary>Ends a stream or a long wait when its caller cancels it or the client is disposed, and tells which of the two happened.</summary>
+/// <summary>
+/// Ends a stream or a long wait when its caller cancels it or the client is disposed, and tells which of the two
+/// happened.
+/// </summary>
 internal sealed class WaitEnd(CancellationToken caller, CancellationToken disposed) : IDisposable
 {
     private readonly CancellationTokenSource _either = CancellationTokenSource.CreateLinkedTokenSource(

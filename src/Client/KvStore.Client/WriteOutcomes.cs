@@ -6,12 +6,16 @@ using KvStore.Protocol;
 namespace KvStore.Client;
 
 /// <summary>
-/// Decides whether a failed write is known to have changed nothing. That needs proof: the request was not sent, or the server's status is one
-/// that it gives only for requests without effect. Any other failure has an unknown outcome, and gets the code that says so.
+/// Decides whether a failed write is known to have changed nothing. That needs proof: the request was not sent, or the
+/// server's status is one that it gives only for requests without effect. Any other failure has an unknown outcome, and
+/// gets the code that says so.
 /// </summary>
 internal static class WriteOutcomes
 {
-    /// <summary>Refusals that come with the code Unknown. The Lock and Election services give that code to all errors, also to timeouts.</summary>
+    /// <summary>
+    /// Refusals that come with the code Unknown. The Lock and Election services give that code to all errors, also to
+    /// timeouts.
+    /// </summary>
     private static readonly HashSet<string> _refusalsWithoutCode =
     [
         .. new[]
@@ -51,7 +55,8 @@ internal static class WriteOutcomes
             or StatusCode.OutOfRange
             or StatusCode.Unimplemented
             or StatusCode.Unauthenticated => true,
-            // gRPC has this code also for an answer that is too large, with the same text as for a request. Only the size tells them apart.
+            // gRPC has this code also for an answer that is too large, with the same text as for a request. Only the
+            // size tells them apart.
             StatusCode.ResourceExhausted => failure.InnerException is null
                 && (IsOfStore(text) || NamesSizeOf(request, text)),
             StatusCode.DataLoss => text == EtcdErrors.Corrupt.Text,
@@ -71,7 +76,10 @@ internal static class WriteOutcomes
             Detail = failure.Detail,
         };
 
-    /// <summary>Whether <see cref="AsUnknown"/> made this from an error that is no sign of an outage, and so may come again each time.</summary>
+    /// <summary>
+    /// Whether <see cref="AsUnknown"/> made this from an error that is no sign of an outage, and so may come again each
+    /// time.
+    /// </summary>
     public static bool MayLast(GrpcException failure) =>
         failure.InnerException
             is GrpcException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) } original

@@ -7,7 +7,10 @@ using Microsoft.Extensions.Hosting;
 
 namespace KvStore.TestServer;
 
-/// <summary>Serves gRPC and HTTP for a member. It reads no configuration, writes no log and handles no signals, because the process is the user's.</summary>
+/// <summary>
+/// Serves gRPC and HTTP for a member. It reads no configuration, writes no log and handles no signals, because the
+/// process is the user's.
+/// </summary>
 internal sealed class ClientListener : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();

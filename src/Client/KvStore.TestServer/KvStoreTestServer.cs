@@ -3,8 +3,8 @@ using System.Net;
 namespace KvStore.TestServer;
 
 /// <summary>
-/// A real member inside this process, alone in its cluster. It serves etcd's v3 API on a loopback port and keeps its data in memory.
-/// Servers share nothing, so each test can have its own. Thread-safe.
+/// A real member inside this process, alone in its cluster. It serves etcd's v3 API on a loopback port and keeps its
+/// data in memory. Servers share nothing, so each test can have its own. Thread-safe.
 /// </summary>
 public sealed class KvStoreTestServer : IAsyncDisposable
 {
@@ -30,8 +30,8 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     public string Endpoint => Endpoints[0];
 
     /// <summary>
-    /// The clock of leases and login tokens, which <see cref="AdvanceAsync"/> moves. Give it to code that must see the same time. Its timers
-    /// run in real time.
+    /// The clock of leases and login tokens, which <see cref="AdvanceAsync"/> moves. Give it to code that must see the
+    /// same time. Its timers run in real time.
     /// </summary>
     public TimeProvider Clock => _state.Clock;
 
@@ -66,8 +66,9 @@ public sealed class KvStoreTestServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Moves <see cref="Clock"/> forward, and returns when all expired leases and their keys are deleted. The time passes in one step, so
-    /// clients cannot renew their leases in between. As in a real cluster, leases do not age while the server is stopped.
+    /// Moves <see cref="Clock"/> forward, and returns when all expired leases and their keys are deleted. The time
+    /// passes in one step, so clients cannot renew their leases in between. As in a real cluster, leases do not age
+    /// while the server is stopped.
     /// </summary>
     /// <exception cref="ArgumentOutOfRangeException">The time is negative, or leads beyond the year 9999.</exception>
     public Task AdvanceAsync(TimeSpan time, CancellationToken cancellationToken = default) =>
@@ -80,12 +81,15 @@ public sealed class KvStoreTestServer : IAsyncDisposable
             cancellationToken
         );
 
-    /// <summary>Begins an outage: connections break, and clients cannot connect. The server keeps its data and its port. Does nothing if it is stopped.</summary>
+    /// <summary>
+    /// Begins an outage: connections break, and clients cannot connect. The server keeps its data and its port. Does
+    /// nothing if it is stopped.
+    /// </summary>
     public Task StopAsync(CancellationToken cancellationToken = default) => InTurnAsync(CloseAsync, cancellationToken);
 
     /// <summary>
-    /// Stops the server if it runs, starts it with its data, and returns when it is ready. As after a real restart, the time of each lease
-    /// starts again from its last checkpoint or its full time to live, plus one second.
+    /// Stops the server if it runs, starts it with its data, and returns when it is ready. As after a real restart, the
+    /// time of each lease starts again from its last checkpoint or its full time to live, plus one second.
     /// </summary>
     public Task RestartAsync(CancellationToken cancellationToken = default) =>
         InTurnAsync(
@@ -100,7 +104,9 @@ public sealed class KvStoreTestServer : IAsyncDisposable
             cancellationToken
         );
 
-    /// <summary>Stops the server and frees its port. If the member had an internal error, throws that exception.</summary>
+    /// <summary>
+    /// Stops the server and frees its port. If the member had an internal error, throws that exception.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _turn.WaitAsync().ConfigureAwait(false);
@@ -151,8 +157,8 @@ public sealed record KvStoreTestServerOptions
     public int Port { get; init; }
 
     /// <summary>
-    /// True: only <see cref="KvStoreTestServer.AdvanceAsync"/> moves the clock, so no lease expires on a slow machine or at a breakpoint.
-    /// False, the default: real time passes, too.
+    /// True: only <see cref="KvStoreTestServer.AdvanceAsync"/> moves the clock, so no lease expires on a slow machine
+    /// or at a breakpoint. False, the default: real time passes, too.
     /// </summary>
     public bool IsClockFrozen { get; init; }
 

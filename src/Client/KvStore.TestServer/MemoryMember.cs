@@ -9,10 +9,14 @@ using KvStore.Wal;
 
 namespace KvStore.TestServer;
 
-/// <summary>The node and the services of the real server on a platform in memory, from one start to the next stop.</summary>
+/// <summary>
+/// The node and the services of the real server on a platform in memory, from one start to the next stop.
+/// </summary>
 internal sealed class MemoryMember : IAsyncDisposable
 {
-    /// <summary>A segment of the log is allocated as a whole. This size keeps it out of the large object heap.</summary>
+    /// <summary>
+    /// A segment of the log is allocated as a whole. This size keeps it out of the large object heap.
+    /// </summary>
     private const int SegmentBytes = 64 * 1024;
 
     /// <summary>The lowest cost that bcrypt supports. The server's default would add 70 ms to each login.</summary>

@@ -1,6 +1,8 @@
 namespace KvStore.TestServer;
 
-/// <summary>The system's clock, or a frozen one, plus the time that the test has added. Timers are the system's. Any thread.</summary>
+/// <summary>
+/// The system's clock, or a frozen one, plus the time that the test has added. Timers are the system's. Any thread.
+/// </summary>
 internal sealed class MovableClock(bool isFrozen) : TimeProvider
 {
     private readonly long _started = System.GetTimestamp();

@@ -12,7 +12,9 @@ internal sealed class NoPeers : IPeerNetwork, IPeerCalls
     public static GrpcStatus Refusal { get; } =
         new(StatusCode.FailedPrecondition, "kvstore: a member in memory cannot have other members");
 
-    /// <summary>Such a call must be refused: the new member could never answer, so the cluster would lose its majority for ever.</summary>
+    /// <summary>
+    /// Such a call must be refused: the new member could never answer, so the cluster would lose its majority for ever.
+    /// </summary>
     public static bool AddsMember(GrpcCall call) =>
         call.Method.Path is "/etcdserverpb.Cluster/MemberAdd" or "/kvstore.membership.Membership/Join";
 

@@ -6,8 +6,9 @@ using KvStore.Platform;
 namespace KvStore.TestServer;
 
 /// <summary>
-/// Runs all lanes of a member in turn, in one task of the thread pool. Without a disk, no lane ever waits, so a member needs no thread
-/// of its own. The one task also knows when all lanes are empty: then every earlier message has had all its effects.
+/// Runs all lanes of a member in turn, in one task of the thread pool. Without a disk, no lane ever waits, so a member
+/// needs no thread of its own. The one task also knows when all lanes are empty: then every earlier message has had all
+/// its effects.
 /// </summary>
 internal sealed class PooledLanes : ILaneFactory
 {

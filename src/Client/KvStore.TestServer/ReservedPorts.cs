@@ -5,12 +5,15 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace KvStore.TestServer;
 
 /// <summary>
-/// The server's ports. While the server is stopped, their sockets are bound but do not listen. So clients cannot connect, and the system
-/// does not give the ports to other tests.
+/// The server's ports. While the server is stopped, their sockets are bound but do not listen. So clients cannot
+/// connect, and the system does not give the ports to other tests.
 /// </summary>
 internal sealed class ReservedPorts : IDisposable
 {
-    /// <summary>A child process that another thread is just starting keeps a closed socket open for a moment. These attempts wait five seconds for it.</summary>
+    /// <summary>
+    /// A child process that another thread is just starting keeps a closed socket open for a moment. These attempts
+    /// wait five seconds for it.
+    /// </summary>
     private const int AttemptsMax = 500;
 
     private static readonly TimeSpan AttemptPause = TimeSpan.FromMilliseconds(10);

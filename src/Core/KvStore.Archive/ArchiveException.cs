@@ -1,6 +1,8 @@
 namespace KvStore.Archive;
 
-/// <summary>The archive does not have what is needed. The message is for an operator, and names the object if there is one.</summary>
+/// <summary>
+/// The archive does not have what is needed. The message is for an operator, and names the object if there is one.
+/// </summary>
 public sealed class ArchiveException(string message) : Exception(message)
 {
     /// <summary>True if an object is missing, changed or foreign. False for a wrong key or a newer format.</summary>

@@ -4,15 +4,19 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Removes the versions that a compaction made unreachable. Works in bounded batches on the Apply lane, between apply batches, and resumes after a restart.
+/// Removes the versions that a compaction made unreachable. Works in bounded batches on the Apply lane, between apply
+/// batches, and resumes after a restart.
 /// </summary>
 /// <remarks>
-/// S-1: of a key's versions up to the compacted revision r, the newest one stays if it is a put. Every tombstone at exactly r stays
-/// too, so that a watch from r still delivers the delete (M9). A later compaction removes those tombstones.
-/// S-2: nothing is removed while a view is open that was opened before the compaction, because that view may read it. Later views
-/// refuse reads below r, and a search for a revision at or above r never goes past the version that stays.
-/// S-3: the finished mark is written in the same batch as the last removals. After an earlier crash, the next start finds the
-/// remaining removals again (M10). Every step can be repeated, because it depends only on the data that is still stored.
+/// S-1: of a key's versions up to the compacted revision r, the newest one stays if it is a put. Every tombstone at
+///   exactly r stays too, so that a watch from r still delivers the delete (M9). A later compaction removes those
+///   tombstones.
+/// S-2: nothing is removed while a view is open that was opened before the compaction, because that view may read it.
+///   Later views refuse reads below r, and a search for a revision at or above r never goes past the version that
+///   stays.
+/// S-3: the finished mark is written in the same batch as the last removals. After an earlier crash, the next start
+///   finds the remaining removals again (M10). Every step can be repeated, because it depends only on the data that is
+///   still stored.
 /// </remarks>
 public sealed class CompactionSweep
 {
@@ -22,7 +26,10 @@ public sealed class CompactionSweep
     private readonly StoreBatch _batch = new();
     private readonly ByteWriter _keyKey = new();
 
-    /// <summary>The entries of tombstones at exactly the compacted revision, in revision order. The next compaction handles them.</summary>
+    /// <summary>
+    /// The entries of tombstones at exactly the compacted revision, in revision order. The next compaction handles
+    /// them.
+    /// </summary>
     private List<SupersededQueue.Entry> _kept = [];
 
     /// <summary>The entries kept by the previous compaction. This one handles them first.</summary>
@@ -120,8 +127,8 @@ public sealed class CompactionSweep
             ref var previous = ref _state.Slabs.Records[record.Previous];
             if ((previous.IsTombstone && previous.Main == _target.Value) || previous.Previous != 0)
             {
-                // The key was deleted and put again within the compacted revision. The tombstone stays, so this entry is kept for
-                // the next compaction, and so are later entries of the same key that depend on it.
+                // The key was deleted and put again within the compacted revision. The tombstone stays, so this entry
+                // is kept for the next compaction, and so are later entries of the same key that depend on it.
                 _kept.Add(entry);
                 return;
             }
@@ -175,7 +182,9 @@ public enum SweepProgress
     /// <summary>There is no unfinished compaction.</summary>
     Idle = 0,
 
-    /// <summary>A view that was opened before the compaction is still open and may read the old versions: try again later.</summary>
+    /// <summary>
+    /// A view that was opened before the compaction is still open and may read the old versions: try again later.
+    /// </summary>
     WaitingForViews,
 
     /// <summary>A batch was removed; there is more to remove.</summary>
@@ -186,8 +195,8 @@ public enum SweepProgress
 }
 
 /// <summary>
-/// The versions that replaced an older one or are tombstones, in revision order. Only there can a compaction find something to
-/// remove, so the cost of a sweep depends on the removed versions, not on all stored ones.
+/// The versions that replaced an older one or are tombstones, in revision order. Only there can a compaction find
+/// something to remove, so the cost of a sweep depends on the removed versions, not on all stored ones.
 /// </summary>
 internal sealed class SupersededQueue
 {

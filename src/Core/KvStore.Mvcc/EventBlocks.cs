@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Memory for encoded events. Events share large blocks that are never reused. An event in use keeps its block alive, so nothing has to be returned.
+/// Memory for encoded events. Events share large blocks that are never reused. An event in use keeps its block alive,
+/// so nothing has to be returned.
 /// </summary>
 internal sealed class EventBlocks
 {

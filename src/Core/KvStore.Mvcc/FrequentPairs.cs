@@ -4,12 +4,13 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Keeps small stored pairs that are read again and again, because the search in the store is a tenth of such a call. The pair of a revision
-/// never changes, so nothing here becomes wrong; a newer version of the key has another revision. Any thread, no locks: entries are immutable.
+/// Keeps small stored pairs that are read again and again, because the search in the store is a tenth of such a call.
+/// The pair of a revision never changes, so nothing here becomes wrong; a newer version of the key has another
+/// revision. Any thread, no locks: entries are immutable.
 /// </summary>
 /// <remarks>
-/// Each revision has one slot. A pair is kept only after two misses in a row in its slot. So reads that are spread over millions of keys
-/// seldom allocate, and seldom push out a pair that is in use.
+/// Each revision has one slot. A pair is kept only after two misses in a row in its slot. So reads that are spread over
+/// millions of keys seldom allocate, and seldom push out a pair that is in use.
 /// </remarks>
 internal sealed class FrequentPairs(int slots)
 {
@@ -38,7 +39,8 @@ internal sealed class FrequentPairs(int slots)
         slot.LastMissed = revision;
     }
 
-    // The table is created by the first read, so that a start does not pay for it. If two threads create it, one table is lost.
+    // The table is created by the first read, so that a start does not pay for it. If two threads create it, one table
+    // is lost.
     private ref Slot SlotOf(ItemRevision revision)
     {
         var table = _slots ??= new Slot[slots];

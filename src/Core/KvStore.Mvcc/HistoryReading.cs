@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// One read of past events from the <c>R</c> table, for unsynced watchers. If the index can name the wanted changes cheaply, only these are
-/// fetched. Otherwise the table is scanned. The limits count all that is loaded, wanted or not, because they bound the time of a read.
+/// One read of past events from the <c>R</c> table, for unsynced watchers. If the index can name the wanted changes
+/// cheaply, only these are fetched. Otherwise the table is scanned. The limits count all that is loaded, wanted or not,
+/// because they bound the time of a read.
 /// </summary>
 internal sealed class HistoryReading(
     IndexSlabs slabs,
@@ -21,7 +22,9 @@ internal sealed class HistoryReading(
 
     private readonly EventBlocks _blocks = new(BlockBytes);
 
-    /// <summary>The version of each key's last event in this read. The dictionary key is the number of the key's newest version.</summary>
+    /// <summary>
+    /// The version of each key's last event in this read. The dictionary key is the number of the key's newest version.
+    /// </summary>
     private readonly Dictionary<uint, uint> _reached = [];
 
     private Revision _last;
@@ -83,7 +86,10 @@ internal sealed class HistoryReading(
         return to.Next;
     }
 
-    /// <summary>False if the read must end before this revision. The first is read whatever its size; otherwise the reader would make no progress.</summary>
+    /// <summary>
+    /// False if the read must end before this revision. The first is read whatever its size; otherwise the reader would
+    /// make no progress.
+    /// </summary>
     private bool TryEnter(Revision revision)
     {
         if (revision == _last)
@@ -115,7 +121,9 @@ internal sealed class HistoryReading(
         return new KeyEvent(type, revision, pair[keyRange], pair, previous);
     }
 
-    /// <summary>The live version before an event. For an event at the compacted revision, it is removed already or will be soon.</summary>
+    /// <summary>
+    /// The live version before an event. For an event at the compacted revision, it is removed already or will be soon.
+    /// </summary>
     private ItemRevision? PreviousOf(ReadOnlySpan<byte> key, ItemRevision revision)
     {
         if (revision.Main <= version.Compacted)
@@ -128,8 +136,8 @@ internal sealed class HistoryReading(
     }
 
     /// <summary>
-    /// Finds the version of an event. It starts after the key's last event in this read, or else at the newest version and goes
-    /// back. So a key with many changes is searched only once per read, not once per event.
+    /// Finds the version of an event. It starts after the key's last event in this read, or else at the newest version
+    /// and goes back. So a key with many changes is searched only once per read, not once per event.
     /// </summary>
     private uint RecordAt(uint newest, ItemRevision revision)
     {

@@ -3,12 +3,15 @@ using System.Runtime.CompilerServices;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Iterates over the live keys of a range at one revision, in ascending order. Use it on one thread, while its reader is open and
-/// unchanged. The spans passed to it must stay valid meanwhile.
+/// Iterates over the live keys of a range at one revision, in ascending order. Use it on one thread, while its reader
+/// is open and unchanged. The spans passed to it must stay valid meanwhile.
 /// </summary>
 public ref struct KeyCursor
 {
-    /// <summary>The maximum number of levels of inner nodes. Every inner node has at least two children, so a higher tree would need more than 2^32 keys.</summary>
+    /// <summary>
+    /// The maximum number of levels of inner nodes. Every inner node has at least two children, so a higher tree would
+    /// need more than 2^32 keys.
+    /// </summary>
     internal const int HeightMax = 31;
 
     private readonly IndexSlabs _slabs;

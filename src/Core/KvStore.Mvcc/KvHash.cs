@@ -4,13 +4,16 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
 
-/// <summary>Computes etcd's hash of the key space at a revision (HashKV), in steps. The view must stay open until the end.</summary>
+/// <summary>
+/// Computes etcd's hash of the key space at a revision (HashKV), in steps. The view must stay open until the end.
+/// </summary>
 /// <remarks>
-/// CRC-32C over the name of etcd's bucket, and then, in order, over every stored revision up to the hashed one. For each revision
-/// it covers the key as etcd stores it (main, '_', sub, and 't' for a tombstone) and the stored pair. Revisions up to the compacted
-/// one count only if they are their key's live version at the hashed revision. If etcd's index keeps no key there, etcd skips none,
-/// so KvStore then includes the revisions that a finished sweep would keep. So the hash never depends on the progress of a sweep.
-/// The empty record of a bump (<see cref="StoredRevisions.PutBump"/>) counts, because etcd's index takes it for a live key.
+/// CRC-32C over the name of etcd's bucket, and then, in order, over every stored revision up to the hashed one. For
+/// each revision it covers the key as etcd stores it (main, '_', sub, and 't' for a tombstone) and the stored pair.
+/// Revisions up to the compacted one count only if they are their key's live version at the hashed revision. If etcd's
+/// index keeps no key there, etcd skips none, so KvStore then includes the revisions that a finished sweep would keep.
+/// So the hash never depends on the progress of a sweep. The empty record of a bump
+/// (<see cref="StoredRevisions.PutBump"/>) counts, because etcd's index takes it for a live key.
 /// </remarks>
 public sealed class KvHash
 {
@@ -40,13 +43,17 @@ public sealed class KvHash
     /// <summary>The hashed revision.</summary>
     public Revision Revision { get; }
 
-    /// <summary>The compacted revision that the hash takes into account; -1 if there was no compaction, as in HashKVResponse.</summary>
+    /// <summary>
+    /// The compacted revision that the hash takes into account; -1 if there was no compaction, as in HashKVResponse.
+    /// </summary>
     public long CompactRevision => _view.Compacted == Revision.Zero ? -1 : _view.Compacted.Value;
 
     /// <summary>Hashes a limited number of stored revisions. True when all are hashed.</summary>
     public bool Next(int revisionsMax) => Next(revisionsMax, long.MaxValue);
 
-    /// <summary>As <see cref="Next(int)"/>, but also ends with the revision that reaches <paramref name="bytesMax"/>.</summary>
+    /// <summary>
+    /// As <see cref="Next(int)"/>, but also ends with the revision that reaches <paramref name="bytesMax"/>.
+    /// </summary>
     public bool Next(int revisionsMax, long bytesMax)
     {
         using var scan = ScanFrom(_next);
@@ -98,9 +105,9 @@ public sealed class KvHash
     }
 
     /// <summary>
-    /// True if etcd's index keeps at least one key at a revision. It keeps keys that are live there, except those that this
-    /// revision itself deleted and put again, because it then finds the tombstone (key_index.go, doCompact). All keys checked
-    /// before the first kept one belong to a single transaction.
+    /// True if etcd's index keeps at least one key at a revision. It keeps keys that are live there, except those that
+    /// this revision itself deleted and put again, because it then finds the tombstone (key_index.go, doCompact). All
+    /// keys checked before the first kept one belong to a single transaction.
     /// </summary>
     private static bool KeepsAny(MvccView view, Revision at)
     {

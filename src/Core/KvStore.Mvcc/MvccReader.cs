@@ -3,13 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Reads keys, their versions, their number and their stored pairs, at the latest or a past revision. There are two readers: a
-/// published <see cref="MvccView"/>, and the <see cref="MvccWriter"/> within its batch.
+/// Reads keys, their versions, their number and their stored pairs, at the latest or a past revision. There are two
+/// readers: a published <see cref="MvccView"/>, and the <see cref="MvccWriter"/> within its batch.
 /// </summary>
 /// <remarks>
 /// The parameter <c>at</c> is <see cref="Revision.Zero"/> for the latest revision, or lies in [<see cref="Compacted"/>,
-/// <see cref="Current"/>]. The caller must refuse all other revisions with etcd's error. A range is [key, end). An empty end means
-/// a single key; an end of one zero byte means "no upper bound".
+/// <see cref="Current"/>]. The caller must refuse all other revisions with etcd's error. A range is [key, end). An
+/// empty end means a single key; an end of one zero byte means "no upper bound".
 /// </remarks>
 public abstract class MvccReader
 {
@@ -43,8 +43,8 @@ public abstract class MvccReader
     }
 
     /// <summary>
-    /// The live key at a position among all live keys of the latest revision. The position counts keys, or bytes as <see cref="Measure"/>
-    /// does, from 0 to below their total. The cost is O(log n).
+    /// The live key at a position among all live keys of the latest revision. The position counts keys, or bytes as
+    /// <see cref="Measure"/> does, from 0 to below their total. The cost is O(log n).
     /// </summary>
     public ReadOnlySpan<byte> KeyAt(long position, bool inBytes) => IndexSelect.KeyAt(_slabs, Root, position, inBytes);
 
@@ -57,8 +57,8 @@ public abstract class MvccReader
     }
 
     /// <summary>
-    /// The number of live keys in a range. The cost is O(log n) at the latest revision. At a past one, it also depends on the
-    /// number of later creations and deletions.
+    /// The number of live keys in a range. The cost is O(log n) at the latest revision. At a past one, it also depends
+    /// on the number of later creations and deletions.
     /// </summary>
     public long Count(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end, Revision at)
     {
@@ -68,7 +68,10 @@ public abstract class MvccReader
         return IndexSearch.Count(_slabs, Root, in range, MainOf(at));
     }
 
-    /// <summary>The live keys of a range and their bytes, at the latest revision. The cost is O(log n). All members get the same result.</summary>
+    /// <summary>
+    /// The live keys of a range and their bytes, at the latest revision. The cost is O(log n). All members get the same
+    /// result.
+    /// </summary>
     public RangeSize Measure(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
         if (!end.IsEmpty)
@@ -79,8 +82,8 @@ public abstract class MvccReader
     }
 
     /// <summary>
-    /// Appends the stored <c>mvccpb.KeyValue</c> of a version that this reader returned: <see cref="KeyVersion.StoredBytes"/>
-    /// bytes, without tag and length.
+    /// Appends the stored <c>mvccpb.KeyValue</c> of a version that this reader returned:
+    /// <see cref="KeyVersion.StoredBytes"/> bytes, without tag and length.
     /// </summary>
     public virtual void CopyKeyValue(in KeyVersion version, ByteWriter destination)
     {
@@ -92,10 +95,16 @@ public abstract class MvccReader
         );
     }
 
-    /// <summary>Appends the stored pair of a revision, for <c>prev_kv</c>. If compaction has removed it, returns false and appends nothing.</summary>
+    /// <summary>
+    /// Appends the stored pair of a revision, for <c>prev_kv</c>. If compaction has removed it, returns false and
+    /// appends nothing.
+    /// </summary>
     public abstract bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 
-    /// <summary>Call this before reading a long list: neighbouring pairs are then found by stepping instead of searching, starting with the first.</summary>
+    /// <summary>
+    /// Call this before reading a long list: neighbouring pairs are then found by stepping instead of searching,
+    /// starting with the first.
+    /// </summary>
     public virtual void ExpectList() { }
 
     internal static KeyVersion MetaOf(in VersionRecord record) =>
@@ -109,7 +118,10 @@ public abstract class MvccReader
 
     private protected virtual void BeforeRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end) { }
 
-    /// <summary>Converts a revision for the index. A read below the compacted revision could reach memory that the sweep has freed.</summary>
+    /// <summary>
+    /// Converts a revision for the index. A read below the compacted revision could reach memory that the sweep has
+    /// freed.
+    /// </summary>
     private protected long MainOf(Revision at)
     {
         if (at == Revision.Zero || at == Current)
@@ -123,13 +135,15 @@ public abstract class MvccReader
 }
 
 /// <summary>The index's data about one version of a key, without its value.</summary>
-/// <param name="Modified">The revision that wrote the version. It is also the address of the stored <c>mvccpb.KeyValue</c>.</param>
+/// <param name="Modified">
+/// The revision that wrote the version. It is also the address of the stored <c>mvccpb.KeyValue</c>.
+/// </param>
 /// <param name="Created">The revision of the put that created the key (or re-created it after a delete).</param>
 /// <param name="Version">The number of puts since the key was created, including the first.</param>
 /// <param name="Lease">The lease the version is attached to.</param>
 /// <param name="StoredBytes">
-/// The length of the stored <c>mvccpb.KeyValue</c>: exactly the number of bytes that <see cref="MvccReader.CopyKeyValue"/> appends,
-/// so that a length prefix can be written first.
+///  The length of the stored <c>mvccpb.KeyValue</c>: exactly the number of bytes that
+///  <see cref="MvccReader.CopyKeyValue"/> appends, so that a length prefix can be written first.
 /// </param>
 public readonly record struct KeyVersion(
     ItemRevision Modified,

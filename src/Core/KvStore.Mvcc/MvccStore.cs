@@ -5,8 +5,9 @@ namespace KvStore.Mvcc;
 
 /// <summary>The key space in an ordered store: its index in memory, its writer and its published views.</summary>
 /// <remarks>
-/// Only the Apply lane may use <see cref="Writer"/> and <see cref="Sweep"/>. Any thread may use <see cref="OpenView"/> and the
-/// view. A snapshot replaces the store with a new instance; the old ordered store is closed when its last view is closed.
+/// Only the Apply lane may use <see cref="Writer"/> and <see cref="Sweep"/>. Any thread may use <see cref="OpenView"/>
+/// and the view. A snapshot replaces the store with a new instance; the old ordered store is closed when its last view
+/// is closed.
 /// </remarks>
 public sealed class MvccStore
 {
@@ -39,8 +40,9 @@ public sealed class MvccStore
     internal StoreState State => _state;
 
     /// <summary>
-    /// True if any view is open. Only the lane that owns the store may ask: the Apply lane, or the lane that took the store over
-    /// after it was replaced. When no view is open and no new one can be opened, the ordered store may be closed.
+    /// True if any view is open. Only the lane that owns the store may ask: the Apply lane, or the lane that took the
+    /// store over after it was replaced. When no view is open and no new one can be opened, the ordered store may be
+    /// closed.
     /// </summary>
     public bool HasOpenViews
     {
@@ -51,7 +53,9 @@ public sealed class MvccStore
         }
     }
 
-    /// <summary>Reads the metadata of a store and builds the index. The caller still has to close the ordered store.</summary>
+    /// <summary>
+    /// Reads the metadata of a store and builds the index. The caller still has to close the ordered store.
+    /// </summary>
     public static MvccStore Open(IOrderedStore store, MvccOptions options, ITraceSink trace)
     {
         var slabs = new IndexSlabs();
@@ -67,17 +71,21 @@ public sealed class MvccStore
 public sealed record MvccOptions
 {
     /// <summary>
-    /// The size of one block of encoded events. A block stays in memory as long as any watcher uses one of its events. So larger
-    /// blocks keep more memory alive, and smaller ones need more allocations. 64 KiB is below the garbage collector's threshold for large objects.
+    /// The size of one block of encoded events. A block stays in memory as long as any watcher uses one of its events.
+    /// So larger blocks keep more memory alive, and smaller ones need more allocations. 64 KiB is below the garbage
+    /// collector's threshold for large objects.
     /// </summary>
     public int EventBlockBytes { get; init; } = 64 * 1024;
 
-    /// <summary>How many small pairs are kept in memory for repeated reads. Each has at most 1 KiB, so all take up to 18 MiB.</summary>
+    /// <summary>
+    /// How many small pairs are kept in memory for repeated reads. Each has at most 1 KiB, so all take up to 18 MiB.
+    /// </summary>
     public int FrequentPairsMax { get; init; } = 16_384;
 
     /// <summary>
-    /// The maximum number of bytes that one command may add to the batch. A batch is one array, which is limited to 2 GiB, and it
-    /// also contains some MiB of earlier commands. The value decides whether a command succeeds, so it must be the same on all members.
+    /// The maximum number of bytes that one command may add to the batch. A batch is one array, which is limited to 2
+    /// GiB, and it also contains some MiB of earlier commands. The value decides whether a command succeeds, so it must
+    /// be the same on all members.
     /// </summary>
     public long ChangeBytesMax { get; init; } = int.MaxValue - (64L << 20);
 }

@@ -5,13 +5,13 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The state of the store when the view was opened. Any thread, no locks, cheap to open. While it is open, all index nodes, records
-/// and stored revisions that it can reach are kept, so close it soon.
+/// The state of the store when the view was opened. Any thread, no locks, cheap to open. While it is open, all index
+/// nodes, records and stored revisions that it can reach are kept, so close it soon.
 /// </summary>
 /// <remarks>
-/// The sweep of a later compaction starts only when all earlier views are closed (<see cref="SweepProgress.WaitingForViews"/>). So
-/// a view that is open for long (for a snapshot or a hash) delays the sweep, but not the compaction itself. One caller at a time.
-/// Closing twice is allowed; reading after closing is not.
+/// The sweep of a later compaction starts only when all earlier views are closed
+/// (<see cref="SweepProgress.WaitingForViews"/>). So a view that is open for long (for a snapshot or a hash) delays the
+/// sweep, but not the compaction itself. One caller at a time. Closing twice is allowed; reading after closing is not.
 /// </remarks>
 public sealed class MvccView : MvccReader, IDisposable
 {
@@ -50,7 +50,10 @@ public sealed class MvccView : MvccReader, IDisposable
         }
     }
 
-    /// <summary>Only the first pair of a view may be a frequent one, so that a list cannot push out many keys that clients read one by one.</summary>
+    /// <summary>
+    /// Only the first pair of a view may be a frequent one, so that a list cannot push out many keys that clients read
+    /// one by one.
+    /// </summary>
     public override void CopyKeyValue(in KeyVersion version, ByteWriter destination)
     {
         Check.That(version.Modified.Main <= Current, "a view reads only revisions up to its own");
@@ -71,17 +74,23 @@ public sealed class MvccView : MvccReader, IDisposable
 
     public override void ExpectList() => _reads.ExpectList();
 
-    /// <summary>Call this before a list waits for its client. The view then holds no buffers, memory tables or files of the store.</summary>
+    /// <summary>
+    /// Call this before a list waits for its client. The view then holds no buffers, memory tables or files of the
+    /// store.
+    /// </summary>
     public void PauseList() => _reads.Pause();
 
-    /// <summary>From now on, copying a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/>, and does not wait.</summary>
+    /// <summary>
+    /// From now on, copying a pair that is only on disk fails with <see cref="StorageFailure.NotInMemory"/>, and does
+    /// not wait.
+    /// </summary>
     public void StayInMemory() => _reads.StayInMemory();
 
     /// <summary>
-    /// Appends the events of some keys in [from, to] in revision order to <paramref name="events"/>, until one of the limits is reached. It
-    /// reads only whole revisions, and at least one. Returns the first revision that was not read (to + 1 after the last one).
-    /// <paramref name="from"/> must not be below <see cref="MvccReader.Compacted"/>, and <paramref name="to"/> not above
-    /// <see cref="MvccReader.Current"/>.
+    /// Appends the events of some keys in [from, to] in revision order to <paramref name="events"/>, until one of the
+    /// limits is reached. It reads only whole revisions, and at least one. Returns the first revision that was not read
+    /// (to + 1 after the last one). <paramref name="from"/> must not be below <see cref="MvccReader.Compacted"/>, and
+    /// <paramref name="to"/> not above <see cref="MvccReader.Current"/>.
     /// </summary>
     public Revision ReadEvents(
         WantedKeys keys,
@@ -101,9 +110,13 @@ public sealed class MvccView : MvccReader, IDisposable
         return reading.Read(keys, from, to, events);
     }
 
-    /// <summary>Starts etcd's hash of the key space at a revision in [Compacted, Current]; zero means the current revision.</summary>
+    /// <summary>
+    /// Starts etcd's hash of the key space at a revision in [Compacted, Current]; zero means the current revision.
+    /// </summary>
     /// <param name="at">The revision.</param>
-    /// <param name="isForMembers">Leaves out the record of a bump, which members of earlier releases do not have.</param>
+    /// <param name="isForMembers">
+    /// Leaves out the record of a bump, which members of earlier releases do not have.
+    /// </param>
     public KvHash BeginHash(Revision at, bool isForMembers = false)
     {
         var revision = at == Revision.Zero ? Current : at;

@@ -4,12 +4,12 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The only writer of the store, on the Apply lane. It collects transactions in one batch. <see cref="Commit"/> writes the batch to
-/// the store and publishes it, each in one step. As a reader, it sees its own uncommitted changes.
+/// The only writer of the store, on the Apply lane. It collects transactions in one batch. <see cref="Commit"/> writes
+/// the batch to the store and publishes it, each in one step. As a reader, it sees its own uncommitted changes.
 /// </summary>
 /// <remarks>
-/// A transaction cannot be undone. The caller must check everything that could refuse it before the first change. After an
-/// unexpected error the process stops, and nothing of the batch is in the store (M5).
+/// A transaction cannot be undone. The caller must check everything that could refuse it before the first change. After
+/// an unexpected error the process stops, and nothing of the batch is in the store (M5).
 /// </remarks>
 public sealed class MvccWriter : MvccReader
 {
@@ -19,7 +19,9 @@ public sealed class MvccWriter : MvccReader
     /// <summary>The maximum size of a deletion's two rows without the key. They have few numbers.</summary>
     private const int DeleteBytesMax = 64;
 
-    /// <summary>The lists of a batch are kept up to this length, about 1 MiB each. Only a large deletion needs more.</summary>
+    /// <summary>
+    /// The lists of a batch are kept up to this length, about 1 MiB each. Only a large deletion needs more.
+    /// </summary>
     private const int KeptEventsMax = 16_384;
 
     private readonly StoreState _state;
@@ -46,13 +48,19 @@ public sealed class MvccWriter : MvccReader
 
     public override Revision Compacted => _state.Scheduled;
 
-    /// <summary>The store batch of the current apply batch. The state machine adds its own records to it before <see cref="Commit"/>.</summary>
+    /// <summary>
+    /// The store batch of the current apply batch. The state machine adds its own records to it before
+    /// <see cref="Commit"/>.
+    /// </summary>
     public StoreBatch Batch { get; } = new();
 
     /// <summary>The changes of keys since the last commit. Valid until the next change.</summary>
     public ReadOnlySpan<KeyEvent> BatchEvents => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_events);
 
-    /// <summary>The size of all stored key-value pairs in bytes, including old versions that the sweep has not removed yet. Differs between members.</summary>
+    /// <summary>
+    /// The size of all stored key-value pairs in bytes, including old versions that the sweep has not removed yet.
+    /// Differs between members.
+    /// </summary>
     public long RetainedBytes => _state.RetainedBytes;
 
     /// <summary>The memory of the index. Differs between members.</summary>
@@ -77,22 +85,36 @@ public sealed class MvccWriter : MvccReader
     /// <summary>The number of operations since the store was opened.</summary>
     public WriteCounts Counts => _counts;
 
-    /// <summary>Counts each key that is read or changed, so that a command with a million keys does not look like a store that hangs.</summary>
+    /// <summary>
+    /// Counts each key that is read or changed, so that a command with a million keys does not look like a store that
+    /// hangs.
+    /// </summary>
     public WorkMeter Meter { get; set; } = new();
 
     private protected override IndexRoot Root => _state.Tree.Root;
 
-    /// <summary>The maximum number of bytes that one command may add to the batch. The caller must check this before the first change.</summary>
+    /// <summary>
+    /// The maximum number of bytes that one command may add to the batch. The caller must check this before the first
+    /// change.
+    /// </summary>
     public long ChangeBytesMax { get; }
 
-    /// <summary>The maximum number of bytes that a put adds to the batch, including a later deletion of the key in the same command.</summary>
+    /// <summary>
+    /// The maximum number of bytes that a put adds to the batch, including a later deletion of the key in the same
+    /// command.
+    /// </summary>
     public static long BytesOfPut(int keyBytes, long valueBytes) =>
         PutBytesMax + (2L * keyBytes) + valueBytes + BytesOfDelete(keyBytes);
 
-    /// <summary>The maximum number of bytes that the deletion of one key adds to the batch. The key is in both rows.</summary>
+    /// <summary>
+    /// The maximum number of bytes that the deletion of one key adds to the batch. The key is in both rows.
+    /// </summary>
     public static long BytesOfDelete(int keyBytes) => DeleteBytesMax + (2L * keyBytes);
 
-    /// <summary>The maximum number of bytes that the deletion of a range adds to the batch. To compute it, all keys of the range are read.</summary>
+    /// <summary>
+    /// The maximum number of bytes that the deletion of a range adds to the batch. To compute it, all keys of the range
+    /// are read.
+    /// </summary>
     public long BytesOfDelete(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
         if (end.IsEmpty)
@@ -139,7 +161,9 @@ public sealed class MvccWriter : MvccReader
         return new PutOutcome(revision, previous);
     }
 
-    /// <summary>Deletes the live keys of a range. Returns them in key order, in a list that the next call reuses.</summary>
+    /// <summary>
+    /// Deletes the live keys of a range. Returns them in key order, in a list that the next call reuses.
+    /// </summary>
     public IReadOnlyList<DeletedKey> DeleteRange(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
         Check.That(_inTxn, "a delete is part of a transaction");
@@ -187,8 +211,9 @@ public sealed class MvccWriter : MvccReader
     }
 
     /// <summary>
-    /// Adds a compaction to the batch. The writer can no longer read lower revisions from now on, and new views cannot after the
-    /// commit. Call this only between transactions, with a revision in (Compacted, Current]. <see cref="MvccStore.Sweep"/> removes the old versions.
+    /// Adds a compaction to the batch. The writer can no longer read lower revisions from now on, and new views cannot
+    /// after the commit. Call this only between transactions, with a revision in (Compacted, Current].
+    /// <see cref="MvccStore.Sweep"/> removes the old versions.
     /// </summary>
     public void ScheduleCompact(Revision revision)
     {
@@ -200,7 +225,9 @@ public sealed class MvccWriter : MvccReader
         _state.Scheduled = revision;
     }
 
-    /// <summary>Writes the batch to the store in one write and publishes the new state. Not allowed within a transaction.</summary>
+    /// <summary>
+    /// Writes the batch to the store in one write and publishes the new state. Not allowed within a transaction.
+    /// </summary>
     public CommittedBatch Commit()
     {
         Check.That(!_inTxn, "a batch contains only complete transactions");
@@ -317,7 +344,9 @@ public sealed class MvccWriter : MvccReader
 
 /// <summary>The changes of one apply batch. Immutable; any lane may read it.</summary>
 /// <param name="Before">The store's revision before the batch.</param>
-/// <param name="After">The store's revision after the batch; equal to <paramref name="Before"/> if no key changed.</param>
+/// <param name="After">
+/// The store's revision after the batch; equal to <paramref name="Before"/> if no key changed.
+/// </param>
 /// <param name="Events">The changes of (Before, After], in revision order.</param>
 public sealed record CommittedBatch(Revision Before, Revision After, ReadOnlyMemory<KeyEvent> Events);
 

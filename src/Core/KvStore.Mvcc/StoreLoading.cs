@@ -5,12 +5,12 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Reads the <c>k</c> table once at the start and builds the index from it. Old versions that an interrupted sweep did not remove
-/// are added to the queue of superseded versions again, so the sweep continues (M10).
+/// Reads the <c>k</c> table once at the start and builds the index from it. Old versions that an interrupted sweep did
+/// not remove are added to the queue of superseded versions again, so the sweep continues (M10).
 /// </summary>
 /// <remarks>
-/// AggressiveOptimization compiles the code for each row fully at its first call. The precompiled code (ReadyToRun) calls the base
-/// library for every span and list. .NET would replace it only after half of a million rows are read.
+/// AggressiveOptimization compiles the code for each row fully at its first call. The precompiled code (ReadyToRun)
+/// calls the base library for every span and list. .NET would replace it only after half of a million rows are read.
 /// </remarks>
 internal sealed class StoreLoading
 {
@@ -105,7 +105,8 @@ internal sealed class StoreLoading
     }
 
     /// <summary>
-    /// Adds the rows that came after a longer key of which their key is a prefix (see <see cref="StoreKeys"/>). They are rare and are added one by one.
+    /// Adds the rows that came after a longer key of which their key is a prefix (see <see cref="StoreKeys"/>). They
+    /// are rare and are added one by one.
     /// </summary>
     private IndexRoot AddStragglers(IndexRoot root)
     {
@@ -131,8 +132,8 @@ internal sealed class StoreLoading
     }
 
     /// <summary>
-    /// Sorts by main revision first, as plain numbers, which is several times faster than comparing records. Then it sorts the few
-    /// entries with the same main revision.
+    /// Sorts by main revision first, as plain numbers, which is several times faster than comparing records. Then it
+    /// sorts the few entries with the same main revision.
     /// </summary>
     private SupersededQueue SortSuperseded()
     {

@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
 
-/// <summary>The state that the writer and the sweep share. Apply lane only, except for the published versions.</summary>
+/// <summary>
+/// The state that the writer and the sweep share. Apply lane only, except for the published versions.
+/// </summary>
 internal sealed class StoreState
 {
     public StoreState(IOrderedStore store, IndexSlabs slabs, LoadedStore loaded)

@@ -1,11 +1,15 @@
 namespace KvStore.Mvcc;
 
-/// <summary>The keys whose events a read of the history returns, as sorted ranges that do not overlap. Immutable.</summary>
+/// <summary>
+/// The keys whose events a read of the history returns, as sorted ranges that do not overlap. Immutable.
+/// </summary>
 public sealed class WantedKeys
 {
     private readonly List<(byte[] From, byte[]? To)> _ranges = [];
 
-    /// <param name="ranges">Each is [From, To), and not empty. A null for To means no upper bound. They may overlap. The list gets sorted.</param>
+    /// <param name="ranges">
+    /// Each is [From, To), and not empty. A null for To means no upper bound. They may overlap. The list gets sorted.
+    /// </param>
     public WantedKeys(List<(byte[] From, byte[]? To)> ranges)
     {
         ranges.Sort(static (left, right) => left.From.AsSpan().SequenceCompareTo(right.From));

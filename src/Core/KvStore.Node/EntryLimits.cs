@@ -3,8 +3,9 @@ using System.Threading;
 namespace KvStore.Node;
 
 /// <summary>
-/// How much memory the application of one entry may need, in bytes. Every member applies it, so the limits follow the member with the least
-/// memory. They decide only what enters the log, never what an entry changes (ADR 0045). Any thread.
+/// How much memory the application of one entry may need, in bytes. Every member applies it, so the limits follow the
+/// member with the least memory. They decide only what enters the log, never what an entry changes (ADR 0045). Any
+/// thread.
 /// </summary>
 public sealed class EntryLimits
 {

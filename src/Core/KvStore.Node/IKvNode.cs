@@ -27,15 +27,18 @@ public interface IKvNode
     AuthTable Auth { get; }
 
     /// <summary>
-    /// True if reads that <paramref name="table"/> allowed may be answered from the views opened so far. This is so if users and
-    /// roles have not changed in between, or if authentication was disabled all the time (N-7).
+    /// True if reads that <paramref name="table"/> allowed may be answered from the views opened so far. This is so if
+    /// users and roles have not changed in between, or if authentication was disabled all the time (N-7).
     /// </summary>
     bool IsCurrent(AuthTable table);
 
     /// <summary>The limits by prefix after the last commit.</summary>
     LimitTable Limits { get; }
 
-    /// <summary>True if <paramref name="table"/> matches all views that were opened since it was read from <see cref="Limits"/> (N-7).</summary>
+    /// <summary>
+    /// True if <paramref name="table"/> matches all views that were opened since it was read from <see cref="Limits"/>
+    /// (N-7).
+    /// </summary>
     bool IsCurrent(LimitTable table);
 
     WatchStatistics Watch { get; }
@@ -44,28 +47,39 @@ public interface IKvNode
     StoreSizes Sizes { get; }
 
     /// <summary>
-    /// Opens a view of the data that this member has applied, to read on the caller's own thread. For a linearizable read, first
-    /// ask for <see cref="NodeRequest.ReadIndex"/>, unless <see cref="NodeStatus.AnswersAlone"/> is true.
+    /// Opens a view of the data that this member has applied, to read on the caller's own thread. For a linearizable
+    /// read, first ask for <see cref="NodeRequest.ReadIndex"/>, unless <see cref="NodeStatus.AnswersAlone"/> is true.
     /// </summary>
     MvccView OpenView();
 
     /// <summary>
-    /// Proposes an encoded command. The reply comes when its entry is applied. The command may be applied even if its caller has
-    /// given up (R16). False if the node is overloaded; then there is no reply.
+    /// Proposes an encoded command. The reply comes when its entry is applied. The command may be applied even if its
+    /// caller has given up (R16). False if the node is overloaded; then there is no reply.
     /// </summary>
     bool TryPropose(RequestId id, ReadOnlyMemory<byte> command);
 
-    /// <summary>Proposes several commands in order, as one message. The node keeps the array. False if it is overloaded; then none has a reply.</summary>
+    /// <summary>
+    /// Proposes several commands in order, as one message. The node keeps the array. False if it is overloaded; then
+    /// none has a reply.
+    /// </summary>
     bool TryPropose(Proposal[] group);
 
-    /// <summary>Sends any other request; each request documents its reply. False if the node is overloaded; then there is no reply.</summary>
+    /// <summary>
+    /// Sends any other request; each request documents its reply. False if the node is overloaded; then there is no
+    /// reply.
+    /// </summary>
     bool TryAsk(RequestId id, NodeRequest request);
 
     /// <summary>Sends a message of a watch stream to the Watch lane, which answers through the stream's sink.</summary>
     bool TryPost(in WatchMessage message);
 
-    /// <summary>Reduces the store's files to their minimum size. Runs on the caller's thread and may take minutes; all other work continues.</summary>
-    /// <exception cref="StorageException">The files were not reduced. With <see cref="StorageFailure.NoSpace"/>, nothing was changed.</exception>
+    /// <summary>
+    /// Reduces the store's files to their minimum size. Runs on the caller's thread and may take minutes; all other
+    /// work continues.
+    /// </summary>
+    /// <exception cref="StorageException">
+    /// The files were not reduced. With <see cref="StorageFailure.NoSpace"/>, nothing was changed.
+    /// </exception>
     void MergeStore();
 }
 

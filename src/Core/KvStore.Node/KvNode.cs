@@ -8,12 +8,14 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// One member: its five lanes and their connections. Any thread may call every method; all except <see cref="MergeStore"/> return
-/// at once. The result of a call is passed to <see cref="NodePlatform.Replies"/> with the request's id.
+/// One member: its five lanes and their connections. Any thread may call every method; all except
+/// <see cref="MergeStore"/> return at once. The result of a call is passed to <see cref="NodePlatform.Replies"/> with
+/// the request's id.
 /// </summary>
 /// <remarks>
-/// A request id must be unique among all members of the cluster, even after restarts. The id is stored in the log, and every member
-/// that applies the entry passes on a reply with it. The API takes the first bits from the member's id and starts the rest at a random number.
+/// A request id must be unique among all members of the cluster, even after restarts. The id is stored in the log, and
+/// every member that applies the entry passes on a reply with it. The API takes the first bits from the member's id and
+/// starts the rest at a random number.
 /// </remarks>
 public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 {
@@ -59,7 +61,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         var applyTo = new ApplyOutboxes();
         var backgroundTo = new BackgroundOutboxes();
         var logTo = new Outbox<ConsensusMessage>();
-        // A member with data ignores the plan: after a restore from a snapshot, it may belong to another cluster than its flags say.
+        // A member with data ignores the plan: after a restore from a snapshot, it may belong to another cluster than
+        // its flags say.
         var isPlanned = (plan.Cluster, plan.Self) == (restored.Identity.Cluster, self);
         var peers = new PeerTable(platform.Network, self, isPlanned ? plan.Members : [], restored.Applier.Cluster);
         var consensusLane = new ConsensusLane(
@@ -196,22 +199,29 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
 
     internal Vitals Vitals { get; }
 
-    /// <summary>Restores or creates a member and starts its lanes. Throws <see cref="StorageException"/> if the data is damaged or in use.</summary>
+    /// <summary>
+    /// Restores or creates a member and starts its lanes. Throws <see cref="StorageException"/> if the data is damaged
+    /// or in use.
+    /// </summary>
     public static KvNode Start(NodePlatform platform, NodeOptions options, BootstrapPlan plan)
     {
         options.Validate();
         var node = new KvNode(platform, options, plan);
-        // Send the first tick before any other message. Without a current time, a lane would treat its first message as overdue.
+        // Send the first tick before any other message. Without a current time, a lane would treat its first message as
+        // overdue.
         node.Tick(platform.Now());
         platform.Lanes.Start();
         return node;
     }
 
-    /// <summary>Call this once per <see cref="NodeOptions.TickInterval"/>, with the process's monotonic clock.</summary>
+    /// <summary>
+    /// Call this once per <see cref="NodeOptions.TickInterval"/>, with the process's monotonic clock.
+    /// </summary>
     public void Tick(Instant now)
     {
         Vitals.Tick(now, Status);
-        // If a lane is full, its tick is lost, but the next one has the new time. Log and Background are woken only if they have work.
+        // If a lane is full, its tick is lost, but the next one has the new time. Log and Background are woken only if
+        // they have work.
         _consensus.TryPost(ConsensusMessage.Tick(now), PostingThread.Shared);
         if (!_logHandler.Rests)
             _logLane.TryPost(LogMessage.Tick.Next, PostingThread.Shared);
@@ -237,7 +247,10 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
     public bool TryPropose(Proposal[] group) =>
         _consensus.TryPost(ConsensusMessage.Of(new ConsensusEvent.Proposals(group)), PostingThread.Shared);
 
-    /// <summary>The caller's thread never waits for a file here: it may be a health check, or a renewal that must go on to the next leader.</summary>
+    /// <summary>
+    /// The caller's thread never waits for a file here: it may be a health check, or a renewal that must go on to the
+    /// next leader.
+    /// </summary>
     public bool TryAsk(RequestId id, NodeRequest request) =>
         request.Lane switch
         {

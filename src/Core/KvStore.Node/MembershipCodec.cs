@@ -9,16 +9,17 @@ using StepKind = KvStore.Protocol.Snapshots.MembershipStep.Types.Kind;
 namespace KvStore.Node;
 
 /// <summary>
-/// Encodes and decodes entries of kind Membership. A client requests a change with a <see cref="MembershipRequest"/>. The log
-/// contains it as a <see cref="MembershipCommand"/>, which the state machine applies. Raft gets a <see cref="MembershipChange"/>,
-/// which only changes the voters and learners.
+/// Encodes and decodes entries of kind Membership. A client requests a change with a <see cref="MembershipRequest"/>.
+/// The log contains it as a <see cref="MembershipCommand"/>, which the state machine applies. Raft gets a
+/// <see cref="MembershipChange"/>, which only changes the voters and learners.
 /// </summary>
 internal static class MembershipCodec
 {
     /// <summary>The limit of learners is part of the change, so that all members check the same limit.</summary>
     public static MembershipCommand Of(RequestId request, MembershipRequest change, int learnersMax)
     {
-        // To replace a voter, one joint change adds the new one and removes the old one. So there are never fewer voters than before.
+        // To replace a voter, one joint change adds the new one and removes the old one. So there are never fewer
+        // voters than before.
         var isReplacement = change.Kind == MembershipRequestKind.Promote && !change.Replaces.IsNone;
         var record = new MemberRecord
         {
@@ -47,7 +48,10 @@ internal static class MembershipCodec
         return command;
     }
 
-    /// <summary>Decodes an entry from a peer, with all fields that are checked (no addresses). Null if <see cref="Of"/> cannot have created the entry.</summary>
+    /// <summary>
+    /// Decodes an entry from a peer, with all fields that are checked (no addresses). Null if <see cref="Of"/> cannot
+    /// have created the entry.
+    /// </summary>
     public static MembershipRequest? TryDecode(ReadOnlySpan<byte> entry)
     {
         MembershipCommand command;
@@ -87,9 +91,9 @@ internal static class MembershipCodec
     }
 
     /// <summary>
-    /// Returns the entry for the state machine and raft. An unknown kind of change is replaced by an empty entry, because the
-    /// member table and raft could apply it differently. So a new kind of step may be logged only when every member supports it;
-    /// otherwise older members would continue with other voters.
+    /// Returns the entry for the state machine and raft. An unknown kind of change is replaced by an empty entry,
+    /// because the member table and raft could apply it differently. So a new kind of step may be logged only when
+    /// every member supports it; otherwise older members would continue with other voters.
     /// </summary>
     public static LogEntry OrNothing(in LogEntry entry) =>
         entry.Kind != LogEntryKind.Membership || entry.Data.IsEmpty || TryDecode(entry.Data.Span) is not null
@@ -107,8 +111,8 @@ internal static class MembershipCodec
     }
 
     /// <summary>
-    /// Converts an applied entry for raft. The bytes come from the member's own log, so they are a command that <see cref="Of"/>
-    /// created.
+    /// Converts an applied entry for raft. The bytes come from the member's own log, so they are a command that
+    /// <see cref="Of"/> created.
     /// </summary>
     public static MembershipChange ToRaft(ReadOnlySpan<byte> entry) =>
         entry.IsEmpty ? MembershipChange.LeaveJoint : ToRaft(MembershipCommand.Parser.ParseFrom(entry));
@@ -125,7 +129,10 @@ internal static class MembershipCodec
         };
     }
 
-    /// <summary>C3: raft's membership is always computed from the member table, which is written together with the entry that changed it.</summary>
+    /// <summary>
+    /// C3: raft's membership is always computed from the member table, which is written together with the entry that
+    /// changed it.
+    /// </summary>
     public static Membership MembershipOf(MemberTable table)
     {
         var voters = new List<MemberId>();
@@ -152,7 +159,9 @@ internal static class MembershipCodec
             : new Membership { Voters = voters, Learners = learners };
     }
 
-    /// <summary>Raft only counts votes. So a promoted learner is a new voter, and changed addresses or settings have no effect.</summary>
+    /// <summary>
+    /// Raft only counts votes. So a promoted learner is a new voter, and changed addresses or settings have no effect.
+    /// </summary>
     private static SingleChangeKind VotesAfter(StepKind kind) =>
         kind switch
         {

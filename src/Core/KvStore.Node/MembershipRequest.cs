@@ -7,24 +7,34 @@ public sealed record MembershipRequest() : NodeRequest(NodeLane.Consensus)
 {
     public required MembershipRequestKind Kind { get; init; }
 
-    /// <summary>The member to change. <see cref="KvStore.Node.MemberIdentity"/> computes the id of a new member from its addresses and the time.</summary>
+    /// <summary>
+    /// The member to change. <see cref="KvStore.Node.MemberIdentity"/> computes the id of a new member from its
+    /// addresses and the time.
+    /// </summary>
     public required MemberId Member { get; init; }
 
     /// <summary>The peer URLs of an added or updated member.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 
-    /// <summary>The members that answered the leader's <see cref="RollCall"/> for this change. Null if the leader was not asked.</summary>
+    /// <summary>
+    /// The members that answered the leader's <see cref="RollCall"/> for this change. Null if the leader was not asked.
+    /// </summary>
     public IReadOnlySet<MemberId>? Active { get; init; }
 
-    /// <summary>For an added or adopted learner: the leader promotes it by itself when it has started and caught up.</summary>
+    /// <summary>
+    /// For an added or adopted learner: the leader promotes it by itself when it has started and caught up.
+    /// </summary>
     public bool AutoPromote { get; init; }
 
-    /// <summary>For an added or adopted learner: it is a read replica. All members must know <see cref="Platform.PeerFeatures.ReadReplicas"/>.</summary>
+    /// <summary>
+    /// For an added or adopted learner: it is a read replica. All members must know
+    /// <see cref="Platform.PeerFeatures.ReadReplicas"/>.
+    /// </summary>
     public bool IsReadReplica { get; init; }
 
     /// <summary>
-    /// For an added or adopted learner: the voter that it will replace. For a promotion: the voter that the same joint change
-    /// removes; the leader sets it from the learner's record.
+    /// For an added or adopted learner: the voter that it will replace. For a promotion: the voter that the same joint
+    /// change removes; the leader sets it from the learner's record.
     /// </summary>
     public MemberId Replaces { get; init; }
 }
@@ -38,6 +48,8 @@ public enum MembershipRequestKind
     Remove = 3,
     Update = 4,
 
-    /// <summary>Sets whether the leader promotes an existing learner automatically, and whether it is a read replica.</summary>
+    /// <summary>
+    /// Sets whether the leader promotes an existing learner automatically, and whether it is a read replica.
+    /// </summary>
     Adopt = 5,
 }

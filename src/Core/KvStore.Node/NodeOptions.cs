@@ -6,7 +6,9 @@ using KvStore.Wal;
 
 namespace KvStore.Node;
 
-/// <summary>All limits of a member, with their units and reasons. Times are etcd's defaults unless documented otherwise.</summary>
+/// <summary>
+/// All limits of a member, with their units and reasons. Times are etcd's defaults unless documented otherwise.
+/// </summary>
 public sealed record NodeOptions
 {
     /// <summary>The member's directory. Its log and its store are in subdirectories.</summary>
@@ -21,28 +23,34 @@ public sealed record NodeOptions
     /// <summary>The version of this server (major.minor.patch). The leader raises the cluster version to it.</summary>
     public string ServerVersion { get; init; } = "3.7.0";
 
-    /// <summary>Start a cluster of only this member from its data, and remove all other members (--force-new-cluster).</summary>
+    /// <summary>
+    /// Start a cluster of only this member from its data, and remove all other members (--force-new-cluster).
+    /// </summary>
     public bool ForcesNewCluster { get; init; }
 
     // Time
 
-    /// <summary>The time between two ticks, which is also raft's heartbeat interval. All numbers of ticks depend on it.</summary>
+    /// <summary>
+    /// The time between two ticks, which is also raft's heartbeat interval. All numbers of ticks depend on it.
+    /// </summary>
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The number of ticks without a leader before an election. After a failed election, or without <see cref="PreVote"/>, a random
-    /// number is used, up to twice this value minus one.
+    /// The number of ticks without a leader before an election. After a failed election, or without
+    /// <see cref="PreVote"/>, a random number is used, up to twice this value minus one.
     /// </summary>
     public int ElectionTicks { get; init; } = 10;
 
     public bool PreVote { get; init; } = true;
 
-    /// <summary>Do not wait an election timeout after the start. With <see cref="PreVote"/>, this disturbs no leader.</summary>
+    /// <summary>
+    /// Do not wait an election timeout after the start. With <see cref="PreVote"/>, this disturbs no leader.
+    /// </summary>
     public bool ElectsEarly { get; init; }
 
     /// <summary>
-    /// The maximum time that a proposal waits for a leader, and a read for its confirmation: 5 s for the work and two elections
-    /// (etcd's request timeout). A longer time would only collect calls whose clients have given up.
+    /// The maximum time that a proposal waits for a leader, and a read for its confirmation: 5 s for the work and two
+    /// elections (etcd's request timeout). A longer time would only collect calls whose clients have given up.
     /// </summary>
     public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 
@@ -51,7 +59,9 @@ public sealed record NodeOptions
     /// <summary>The time after which a read is tried again if there was no leader.</summary>
     public TimeSpan ReadRetryInterval { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The maximum time that a stopping leader waits for its successor. The whole stop takes at most two seconds (C17).</summary>
+    /// <summary>
+    /// The maximum time that a stopping leader waits for its successor. The whole stop takes at most two seconds (C17).
+    /// </summary>
     public TimeSpan TransferOnStopTimeout { get; init; } = TimeSpan.FromMilliseconds(1500);
 
     /// <summary>The maximum time for a requested transfer of leadership. After it, the caller gets an error.</summary>
@@ -61,33 +71,48 @@ public sealed record NodeOptions
     public TimeSpan PublishRetryInterval { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The time that a lane may need for each step of its batch (<see cref="WorkMeter"/>), on top of an election timeout, before it counts
-    /// as stalled. Several times what a key costs in memory, and a disk of 50 MB/s.
+    /// The time that a lane may need for each step of its batch (<see cref="WorkMeter"/>), on top of an election
+    /// timeout, before it counts as stalled. Several times what a key costs in memory, and a disk of 50 MB/s.
     /// </summary>
     public TimeSpan StepAllowance { get; init; } = TimeSpan.FromMicroseconds(10);
 
     // Admission
 
-    /// <summary>The maximum number of committed entries that are not applied yet. Above it, proposals are refused with "too many requests" (etcd's number).</summary>
+    /// <summary>
+    /// The maximum number of committed entries that are not applied yet. Above it, proposals are refused with "too many
+    /// requests" (etcd's number).
+    /// </summary>
     public ulong CommitApplyGapMax { get; init; } = 5000;
 
-    /// <summary>The maximum size of a command in bytes (etcd's max-request-bytes). The API refuses larger ones earlier; this limit protects the log.</summary>
+    /// <summary>
+    /// The maximum size of a command in bytes (etcd's max-request-bytes). The API refuses larger ones earlier; this
+    /// limit protects the log.
+    /// </summary>
     public int CommandBytesMax { get; init; } = 1_572_864;
 
     public EntryLimits Entries { get; init; } = new();
 
-    /// <summary>The maximum number of proposals that wait for a leader: the calls of a busy member during an election. Further ones are refused.</summary>
+    /// <summary>
+    /// The maximum number of proposals that wait for a leader: the calls of a busy member during an election. Further
+    /// ones are refused.
+    /// </summary>
     public int HeldProposalsMax { get; init; } = 16_384;
 
-    /// <summary>The maximum size in bytes of all proposals that wait for a leader. The followers share as much for what they have forwarded.</summary>
+    /// <summary>
+    /// The maximum size in bytes of all proposals that wait for a leader. The followers share as much for what they
+    /// have forwarded.
+    /// </summary>
     public long HeldBytesMax { get; init; } = 64L << 20;
 
-    /// <summary>The maximum number of uncommitted bytes on a leader; further proposals are refused. Limits memory use while there is no quorum.</summary>
+    /// <summary>
+    /// The maximum number of uncommitted bytes on a leader; further proposals are refused. Limits memory use while
+    /// there is no quorum.
+    /// </summary>
     public long UncommittedBytesMax { get; init; } = 256L << 20;
 
     /// <summary>
-    /// The maximum number of committed bytes that a follower has not applied; it then takes no entries until it has caught up. Also the
-    /// maximum size of the events that wait for a Watch lane that stands still.
+    /// The maximum number of committed bytes that a follower has not applied; it then takes no entries until it has
+    /// caught up. Also the maximum size of the events that wait for a Watch lane that stands still.
     /// </summary>
     public long BacklogBytesMax { get; init; } = 64L << 20;
 
@@ -95,17 +120,24 @@ public sealed record NodeOptions
     public int WaitingReadsMax { get; init; } = 1 << 17;
 
     /// <summary>
-    /// The maximum number of open questions for a read index. Reads that arrive in the meantime share the next question. Each
-    /// question costs a message to and from every member (on a follower two more), however many reads share it. etcd also sends one at a time.
+    /// The maximum number of open questions for a read index. Reads that arrive in the meantime share the next
+    /// question. Each question costs a message to and from every member (on a follower two more), however many reads
+    /// share it. etcd also sends one at a time.
     /// </summary>
     public int ReadQuestionsMax { get; init; } = 1;
 
     // Lanes: the maximum number of waiting messages, and of messages in one batch
 
-    /// <summary>Client calls or groups of them, messages from peers, and events. More than the calls that a member can have open, so a refusal means overload.</summary>
+    /// <summary>
+    /// Client calls or groups of them, messages from peers, and events. More than the calls that a member can have
+    /// open, so a refusal means overload.
+    /// </summary>
     public int ConsensusInboxMax { get; init; } = 65_536;
 
-    /// <summary>The lane handles at most this many messages before it writes and sends the results: a balance between latency and batching.</summary>
+    /// <summary>
+    /// The lane handles at most this many messages before it writes and sends the results: a balance between latency
+    /// and batching.
+    /// </summary>
     public int ConsensusBatchMax { get; init; } = 1_024;
 
     /// <summary>Batches of entries that wait for the disk. One sync covers all waiting batches.</summary>
@@ -114,10 +146,15 @@ public sealed record NodeOptions
     /// <summary>Batches of committed entries, lease calls, and steps of the compaction sweep.</summary>
     public int ApplyInboxMax { get; init; } = 16_384;
 
-    /// <summary>The maximum number of messages in one batch of the Apply lane. A batch needs only one write to the store.</summary>
+    /// <summary>
+    /// The maximum number of messages in one batch of the Apply lane. A batch needs only one write to the store.
+    /// </summary>
     public int ApplyBatchMax { get; init; } = 256;
 
-    /// <summary>Requests of watch streams, credits and commits. If the lane is full, it reads the events of the commit from history later.</summary>
+    /// <summary>
+    /// Requests of watch streams, credits and commits. If the lane is full, it reads the events of the commit from
+    /// history later.
+    /// </summary>
     public int WatchInboxMax { get; init; } = 65_536;
 
     public int WatchBatchMax { get; init; } = 1_024;
@@ -137,12 +174,16 @@ public sealed record NodeOptions
     public WatchLaneOptions Watch { get; init; } = new() { Prng = new Prng(0) };
 
     /// <summary>
-    /// The bytes of the log that need no free space and no member that lacks them; at least half of it is always kept. So a member that
-    /// was disconnected for a moment needs no snapshot, however full the disk is. <see cref="LogTrimmer"/> keeps more if that helps.
+    /// The bytes of the log that need no free space and no member that lacks them; at least half of it is always kept.
+    /// So a member that was disconnected for a moment needs no snapshot, however full the disk is.
+    /// <see cref="LogTrimmer"/> keeps more if that helps.
     /// </summary>
     public long CatchUpBytes { get; init; } = 64L << 20;
 
-    /// <summary>Above this many bytes of entries in memory, a leader frees even those that a follower is waiting for, and reads them again.</summary>
+    /// <summary>
+    /// Above this many bytes of entries in memory, a leader frees even those that a follower is waiting for, and reads
+    /// them again.
+    /// </summary>
     public long LoadedLogBytesMax { get; init; } = 16L << 20;
 
     /// <summary>See <see cref="Raft.RaftOptions.ChunkEntriesMax"/>.</summary>
@@ -152,57 +193,71 @@ public sealed record NodeOptions
     public long InflightBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
-    /// The number of applied entries to keep, if the operator sets it and the disk has room. The receiver of a snapshot still gets all
-    /// later entries. Null: the members that are behind decide, except on a lone member (<see cref="LoneCatchUpEntries"/>).
+    /// The number of applied entries to keep, if the operator sets it and the disk has room. The receiver of a snapshot
+    /// still gets all later entries. Null: the members that are behind decide, except on a lone member
+    /// (<see cref="LoneCatchUpEntries"/>).
     /// </summary>
     public ulong? CatchUpEntries { get; init; }
 
     /// <summary>
-    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent: etcd's default until the log
-    /// is cut for the first time. After that, zero applies, because a new member needs a snapshot anyway.
+    /// Replaces a missing <see cref="CatchUpEntries"/> in a cluster of one member, where nobody can be absent: etcd's
+    /// default until the log is cut for the first time. After that, zero applies, because a new member needs a snapshot
+    /// anyway.
     /// </summary>
     public ulong LoneCatchUpEntries { get; init; } = 5_000;
 
-    /// <summary>The number of applied entries above <see cref="CatchUpEntries"/> before entries are removed again.</summary>
+    /// <summary>
+    /// The number of applied entries above <see cref="CatchUpEntries"/> before entries are removed again.
+    /// </summary>
     public ulong CompactLogEvery { get; init; } = 1_000;
 
-    /// <summary>The time between two flushes of the store. A restart applies the entries after the last flush again.</summary>
+    /// <summary>
+    /// The time between two flushes of the store. A restart applies the entries after the last flush again.
+    /// </summary>
     public TimeSpan FlushInterval { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Flush earlier after this many applied entries. Applying them again takes about a second.</summary>
     public ulong FlushAfterEntries { get; init; } = 100_000;
 
     /// <summary>
-    /// Flush earlier after this many bytes of applied entries. A restart applies all of them again, and 100,000 puts of 10 KB
-    /// would be a gigabyte. This is twice the amount that the store buffers before it flushes by itself, so ordinary loads do not flush more often.
+    /// Flush earlier after this many bytes of applied entries. A restart applies all of them again, and 100,000 puts of
+    /// 10 KB would be a gigabyte. This is twice the amount that the store buffers before it flushes by itself, so
+    /// ordinary loads do not flush more often.
     /// </summary>
     public long FlushAfterBytes { get; init; } = 128L << 20;
 
-    /// <summary>Replaces <see cref="FlushAfterBytes"/> for the first flush after the start: eight of the smallest memory tables.</summary>
+    /// <summary>
+    /// Replaces <see cref="FlushAfterBytes"/> for the first flush after the start: eight of the smallest memory tables.
+    /// </summary>
     public long FirstFlushAfterBytes { get; init; } = 32L << 20;
 
     /// <summary>
-    /// The number of versions that one step of the compaction sweep removes between two batches of entries. A step takes 0.2 to 1
-    /// ms, so that puts hardly wait for it.
+    /// The number of versions that one step of the compaction sweep removes between two batches of entries. A step
+    /// takes 0.2 to 1 ms, so that puts hardly wait for it.
     /// </summary>
     public int SweepVersionsMax { get; init; } = 256;
 
     /// <summary>
-    /// The pause between two steps of the sweep. With it, removing a million versions takes 17 s, half of etcd's time, and calls
-    /// are as fast as at other times (measured). Without pauses it takes one second, in which the 99th percentile of puts is two to three times as high.
+    /// The pause between two steps of the sweep. With it, removing a million versions takes 17 s, half of etcd's time,
+    /// and calls are as fast as at other times (measured). Without pauses it takes one second, in which the 99th
+    /// percentile of puts is two to three times as high.
     /// </summary>
     public TimeSpan SweepPause { get; init; } = TimeSpan.FromMilliseconds(4);
 
     /// <summary>
-    /// A longer pause is split into parts of this length. A timer cannot wait for months, and the timer of a pause that was cut
-    /// short should not stay for hours.
+    /// A longer pause is split into parts of this length. A timer cannot wait for months, and the timer of a pause that
+    /// was cut short should not stay for hours.
     /// </summary>
     public static TimeSpan SweepPauseSlice { get; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>The number of revisions in one step of a hash, so that snapshots and flushes do not wait long.</summary>
+    /// <summary>
+    /// The number of revisions in one step of a hash, so that snapshots and flushes do not wait long.
+    /// </summary>
     public int HashRevisionsMax { get; init; } = 4_096;
 
-    /// <summary>The bytes of values in one step of a hash. So many revisions of the largest values would take seconds.</summary>
+    /// <summary>
+    /// The bytes of values in one step of a hash. So many revisions of the largest values would take seconds.
+    /// </summary>
     public int HashBytesMax { get; init; } = 16 << 20;
 
     /// <summary>Hashes that wait for their turn. Tools ask for one at a time, and each reads the whole store.</summary>
@@ -211,23 +266,27 @@ public sealed record NodeOptions
     /// <summary>How long a store that a snapshot replaced stays open for calls that were about to read it.</summary>
     public TimeSpan OldStoreGrace { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>The maximum number of bytes of entries in one batch of the store. Limits how long the next message waits.</summary>
+    /// <summary>
+    /// The maximum number of bytes of entries in one batch of the store. Limits how long the next message waits.
+    /// </summary>
     public long ApplyBatchBytesMax { get; init; } = 8L << 20;
 
     // Leases
 
     /// <summary>
-    /// How long the time of leases runs on when renewals are no longer answered. A probe needs up to two ticks, and one more is for
-    /// late ticks. The shortest lease has five times as much.
+    /// How long the time of leases runs on when renewals are no longer answered. A probe needs up to two ticks, and one
+    /// more is for late ticks. The shortest lease has five times as much.
     /// </summary>
     public TimeSpan LeaseClockCreditMax => TickInterval * Math.Max(3, ElectionTicks * 3 / 10);
 
-    /// <summary>The minimum time between two checks for expired leases. Leases that expire within it share one write of the log.</summary>
+    /// <summary>
+    /// The minimum time between two checks for expired leases. Leases that expire within it share one write of the log.
+    /// </summary>
     public TimeSpan LeaseExpiryInterval { get; init; } = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
-    /// The maximum number of leases revoked at once; the next ones follow when these are applied. So client calls are still handled
-    /// if many leases expire together (L10).
+    /// The maximum number of leases revoked at once; the next ones follow when these are applied. So client calls are
+    /// still handled if many leases expire together (L10).
     /// </summary>
     public int RevokesAtOnceMax { get; init; } = 1_000;
 
@@ -236,7 +295,9 @@ public sealed record NodeOptions
 
     // Membership
 
-    /// <summary>Refuse membership changes that would leave too few running members (etcd's strict-reconfig-check).</summary>
+    /// <summary>
+    /// Refuse membership changes that would leave too few running members (etcd's strict-reconfig-check).
+    /// </summary>
     public bool StrictReconfigCheck { get; init; } = true;
 
     /// <summary>Read replicas do not count.</summary>
@@ -245,50 +306,62 @@ public sealed record NodeOptions
     /// <summary>This member's <see cref="LeaderPriority"/>.</summary>
     public int Priority { get; init; } = LeaderPriority.Default;
 
-    /// <summary>How long a leader that came by a transfer keeps the leadership from members of a higher priority.</summary>
+    /// <summary>
+    /// How long a leader that came by a transfer keeps the leadership from members of a higher priority.
+    /// </summary>
     public TimeSpan TransferHold { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
-    /// The maximum number of membership changes that wait for an earlier one; further ones are refused ("too many requests"). Much
-    /// more than any client sends at once.
+    /// The maximum number of membership changes that wait for an earlier one; further ones are refused ("too many
+    /// requests"). Much more than any client sends at once.
     /// </summary>
     public int MembershipChangesMax { get; init; } = 64;
 
-    /// <summary>The minimum length of a learner's log for its promotion, in percent of the leader's log (etcd's readyPercentThreshold).</summary>
+    /// <summary>
+    /// The minimum length of a learner's log for its promotion, in percent of the leader's log (etcd's
+    /// readyPercentThreshold).
+    /// </summary>
     public int PromotePercent { get; init; } = 90;
 
     /// <summary>
-    /// The maximum number of missing entries for an automatic promotion, in addition to <see cref="PromotePercent"/>. The learner
-    /// must keep up with the quorum at once. A thousand entries are a tenth of a second at 10,000 small writes per second.
+    /// The maximum number of missing entries for an automatic promotion, in addition to <see cref="PromotePercent"/>.
+    /// The learner must keep up with the quorum at once. A thousand entries are a tenth of a second at 10,000 small
+    /// writes per second.
     /// </summary>
     public ulong AutoPromoteLagEntriesMax { get; init; } = 1_000;
 
     // Snapshots
 
-    /// <summary>The maximum number of snapshots sent at the same time. Each one needs a copy of the store's files.</summary>
+    /// <summary>
+    /// The maximum number of snapshots sent at the same time. Each one needs a copy of the store's files.
+    /// </summary>
     public int SnapshotSendsMax { get; init; } = 4;
 
-    /// <summary>The maximum number of store copies for callers of the Snapshot rpc. Each copy keeps old files on disk.</summary>
+    /// <summary>
+    /// The maximum number of store copies for callers of the Snapshot rpc. Each copy keeps old files on disk.
+    /// </summary>
     public int StoreCopiesMax { get; init; } = StoreCopiesDefault;
 
     /// <summary>The default of <see cref="StoreCopiesMax"/>.</summary>
     public const int StoreCopiesDefault = 4;
 
     /// <summary>
-    /// The size of one chunk in bytes on a fast link, before compression. Large enough to hide the time of an acknowledgement, and small enough
-    /// to be sent again.
+    /// The size of one chunk in bytes on a fast link, before compression. Large enough to hide the time of an
+    /// acknowledgement, and small enough to be sent again.
     /// </summary>
     public int SnapshotChunkBytes { get; init; } = 512 * 1024;
 
     /// <summary>
-    /// The maximum size of a chunk in bytes. The rest of a longer record is sent in the next chunk, so records of any length are
-    /// possible. The value is the largest frame that older members accept; they cannot join the parts of a record.
+    /// The maximum size of a chunk in bytes. The rest of a longer record is sent in the next chunk, so records of any
+    /// length are possible. The value is the largest frame that older members accept; they cannot join the parts of a
+    /// record.
     /// </summary>
     public int SnapshotChunkBytesMax { get; init; } =
         RequestSizes.FormerFrameBytesMax - PeerCodec.AroundOneEntryBytesMax;
 
     /// <summary>
-    /// The maximum number of unacknowledged chunks to one member. 4 MiB is enough for a delay of 100 ms at 40 MB/s, and does not overload a slow disk.
+    /// The maximum number of unacknowledged chunks to one member. 4 MiB is enough for a delay of 100 ms at 40 MB/s, and
+    /// does not overload a slow disk.
     /// </summary>
     public int SnapshotWindowChunks { get; init; } = 8;
 
@@ -296,22 +369,25 @@ public sealed record NodeOptions
     public TimeSpan SnapshotResendInterval { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The time after a failed snapshot before the same member gets another one. Otherwise a member with a full disk would get one with every heartbeat.
+    /// The time after a failed snapshot before the same member gets another one. Otherwise a member with a full disk
+    /// would get one with every heartbeat.
     /// </summary>
     public TimeSpan SnapshotRetryInterval { get; init; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>The time without progress after which a snapshot is stalled. It then gives way to any other one.</summary>
+    /// <summary>
+    /// The time without progress after which a snapshot is stalled. It then gives way to any other one.
+    /// </summary>
     public TimeSpan SnapshotStallTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// The time without progress after which both sides abandon a snapshot. It outlasts the restart of a switch or a VPN. Meanwhile the leader's
-    /// copy keeps old files on disk.
+    /// The time without progress after which both sides abandon a snapshot. It outlasts the restart of a switch or a
+    /// VPN. Meanwhile the leader's copy keeps old files on disk.
     /// </summary>
     public TimeSpan SnapshotResumeTimeout { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>
-    /// How long the chunks of a snapshot may wait in queues, and so delay other messages on a slow link. With less than half a heartbeat
-    /// interval, the pauses of a busy machine would slow the transfer down.
+    /// How long the chunks of a snapshot may wait in queues, and so delay other messages on a slow link. With less than
+    /// half a heartbeat interval, the pauses of a busy machine would slow the transfer down.
     /// </summary>
     public TimeSpan SnapshotQueueDelay => TickInterval / 2;
 
@@ -319,7 +395,9 @@ public sealed record NodeOptions
 
     public string MemberDirectory => DataDirectory + "/member";
 
-    /// <summary>Exists if the leader has found that the data of this member, which had no vote then, differs from the voters'.</summary>
+    /// <summary>
+    /// Exists if the leader has found that the data of this member, which had no vote then, differs from the voters'.
+    /// </summary>
     public string DiffersMark => MemberDirectory + "/differs";
 
     /// <summary>The directory of the log. Set it to put the log on a disk of its own.</summary>

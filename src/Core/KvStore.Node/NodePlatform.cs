@@ -4,7 +4,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>The interfaces through which a member reaches its environment, in production or in simulation. The composition root creates and disposes them.</summary>
+/// <summary>
+/// The interfaces through which a member reaches its environment, in production or in simulation. The composition root
+/// creates and disposes them.
+/// </summary>
 public sealed record NodePlatform
 {
     public required IFileSystem Files { get; init; }
@@ -19,33 +22,47 @@ public sealed record NodePlatform
 
     public required ITraceSink Trace { get; init; }
 
-    /// <summary>Called with the stored facts at the start, and then by the Apply lane after each entry or snapshot that may have changed them.</summary>
+    /// <summary>
+    /// Called with the stored facts at the start, and then by the Apply lane after each entry or snapshot that may have
+    /// changed them.
+    /// </summary>
     public Action<ClusterFacts>? OnClusterFacts { get; init; }
 
-    /// <summary>Called by the Apply lane for each entry, in the order of the log and before the entry's reply. Must not block or throw.</summary>
+    /// <summary>
+    /// Called by the Apply lane for each entry, in the order of the log and before the entry's reply. Must not block or
+    /// throw.
+    /// </summary>
     public Action<AppliedEntry>? OnApplied { get; init; }
 
     /// <summary>Null unless the member has an archive.</summary>
     public IChangeObserver? Changes { get; init; }
 
     /// <summary>
-    /// Called before this run's first vote or entry, by the Log lane, and before each installed snapshot, by the Background lane. May
-    /// wait for the disk. An exception stops the member.
+    /// Called before this run's first vote or entry, by the Log lane, and before each installed snapshot, by the
+    /// Background lane. May wait for the disk. An exception stops the member.
     /// </summary>
     public Action? BeforePromise { get; init; }
 
-    /// <summary>Called before each installed snapshot, after <see cref="BeforePromise"/> and by the same rules.</summary>
+    /// <summary>
+    /// Called before each installed snapshot, after <see cref="BeforePromise"/> and by the same rules.
+    /// </summary>
     public Action? BeforeAdopt { get; init; }
 
-    /// <summary>The clock of <see cref="KvNode.Tick"/>. It is also read when the lanes start, because opening a large store takes time.</summary>
+    /// <summary>
+    /// The clock of <see cref="KvNode.Tick"/>. It is also read when the lanes start, because opening a large store
+    /// takes time.
+    /// </summary>
     public required Func<Instant> Now { get; init; }
 
     /// <summary>
-    /// Replaces the member's own clock of leases. The test server moves only this clock, so that leases expire but waiting calls do
-    /// not time out.
+    /// Replaces the member's own clock of leases. The test server moves only this clock, so that leases expire but
+    /// waiting calls do not time out.
     /// </summary>
     public Func<Instant>? LeaseClock { get; init; }
 
-    /// <summary>The seed for election timeouts and read contexts. In production it comes from the operating system's random generator.</summary>
+    /// <summary>
+    /// The seed for election timeouts and read contexts. In production it comes from the operating system's random
+    /// generator.
+    /// </summary>
     public required ulong Seed { get; init; }
 }

@@ -4,28 +4,34 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// All requests to a node except commands for its log (<see cref="IKvNode.TryAsk"/>). To add a request, write a record here, a case
-/// in the lane that it names, and the work itself.
+/// All requests to a node except commands for its log (<see cref="IKvNode.TryAsk"/>). To add a request, write a record
+/// here, a case in the lane that it names, and the work itself.
 /// </summary>
 /// <param name="Lane">The lane that answers, through <see cref="NodePlatform.Replies"/>.</param>
 public abstract record NodeRequest(NodeLane Lane)
 {
     /// <summary>
-    /// A linearizable read (raft thesis, 6.4). Answered without a body when a new view shows everything that was committed at the
-    /// start of the read. All reads share this object, so that a read allocates nothing for it.
+    /// A linearizable read (raft thesis, 6.4). Answered without a body when a new view shows everything that was
+    /// committed at the start of the read. All reads share this object, so that a read allocates nothing for it.
     /// </summary>
     public static NodeRequest ReadIndex { get; } = new ReadIndexRequest();
 
-    /// <summary>Stops the node: it refuses new calls, transfers its leadership, and then answers (C17). After that, the composition root ends the lanes.</summary>
+    /// <summary>
+    /// Stops the node: it refuses new calls, transfers its leadership, and then answers (C17). After that, the
+    /// composition root ends the lanes.
+    /// </summary>
     public static NodeRequest Stop { get; } = new StopRequest();
 
-    /// <summary>Answered when all compacted versions are removed, however long this takes. The removal does not pause while a caller waits.</summary>
+    /// <summary>
+    /// Answered when all compacted versions are removed, however long this takes. The removal does not pause while a
+    /// caller waits.
+    /// </summary>
     public static NodeRequest AwaitSweep { get; } = new AwaitSweepRequest();
 
     /// <summary>
-    /// A request that only the primary lessor may answer; other members answer "not leader". The Consensus lane first confirms with
-    /// a quorum that this member still leads (L3). Then the Apply lane checks the caller's permissions and answers, when everything
-    /// committed earlier is applied (L4).
+    /// A request that only the primary lessor may answer; other members answer "not leader". The Consensus lane first
+    /// confirms with a quorum that this member still leads (L3). Then the Apply lane checks the caller's permissions
+    /// and answers, when everything committed earlier is applied (L4).
     /// </summary>
     public abstract record OfLease() : NodeRequest(NodeLane.Consensus);
 
@@ -33,8 +39,8 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record KeepAlive(LeaseId Lease, Caller Caller = default) : OfLease;
 
     /// <summary>
-    /// Renews leases together. The answer is a LeaseTtls. It never waits for one of the leases: a renewal that would wait or be refused
-    /// gets <see cref="AskAlone"/>.
+    /// Renews leases together. The answer is a LeaseTtls. It never waits for one of the leases: a renewal that would
+    /// wait or be refused gets <see cref="AskAlone"/>.
     /// </summary>
     public sealed record KeepAlives(IReadOnlyList<KeepAlive> Renewals) : OfLease
     {
@@ -49,33 +55,46 @@ public abstract record NodeRequest(NodeLane Lane)
     public sealed record ListLeases(Caller Caller = default) : NodeRequest(NodeLane.Apply);
 
     /// <summary>
-    /// Finds out which members answer the leader at this moment. <paramref name="Call"/> is set before the answer, which comes
-    /// within an election timeout. Other members answer "not leader".
+    /// Finds out which members answer the leader at this moment. <paramref name="Call"/> is set before the answer,
+    /// which comes within an election timeout. Other members answer "not leader".
     /// </summary>
     public sealed record CallRoll(RollCall Call) : NodeRequest(NodeLane.Consensus);
 
-    /// <summary>Answered when the target is the leader, or with the error. If this member is not the leader, the answer is "not leader".</summary>
+    /// <summary>
+    /// Answered when the target is the leader, or with the error. If this member is not the leader, the answer is "not
+    /// leader".
+    /// </summary>
     public sealed record TransferLeadership(MemberId Target) : NodeRequest(NodeLane.Consensus);
 
     /// <summary>Null ends a withdrawal. There is no answer; the status shows it from the next tick on.</summary>
     public sealed record Withdraw(Withdrawal? Withdrawal) : NodeRequest(NodeLane.Consensus);
 
-    /// <summary>Computes the hash of the key space at a revision (zero: the current one). The answer is this member's HashKVResponse.</summary>
+    /// <summary>
+    /// Computes the hash of the key space at a revision (zero: the current one). The answer is this member's
+    /// HashKVResponse.
+    /// </summary>
     public sealed record HashKv(Revision At, bool IsForMembers = false) : NodeRequest(NodeLane.Background);
 
     /// <summary>
-    /// Copies the store with all data that this member has applied. There can be at most <see cref="NodeOptions.StoreCopiesMax"/>
-    /// copies. The caller must always return the copy, even after an error or without an answer.
+    /// Copies the store with all data that this member has applied. There can be at most
+    /// <see cref="NodeOptions.StoreCopiesMax"/> copies. The caller must always return the copy, even after an error or
+    /// without an answer.
     /// </summary>
     public sealed record CopyStore(StoreCopy Copy) : NodeRequest(NodeLane.Background);
 
-    /// <summary>Returns a copy that the caller no longer needs or waits for. There is no answer; if the lane is full, send the request again.</summary>
+    /// <summary>
+    /// Returns a copy that the caller no longer needs or waits for. There is no answer; if the lane is full, send the
+    /// request again.
+    /// </summary>
     public sealed record GiveBackCopy(StoreCopy Copy) : NodeRequest(NodeLane.Background);
 
     /// <summary>Sends the store to a member that expects it for a repair. There is no answer.</summary>
     public sealed record SendStore(MemberId To, Term Term) : NodeRequest(NodeLane.Background);
 
-    /// <summary>The next store from the repair's source is not offered to raft, but kept for the repair. Null ends this. There is no answer.</summary>
+    /// <summary>
+    /// The next store from the repair's source is not offered to raft, but kept for the repair. Null ends this. There
+    /// is no answer.
+    /// </summary>
     public sealed record ExpectStore(StoreRepair? Repair) : NodeRequest(NodeLane.Background);
 
     public sealed record ReadIndexRequest() : NodeRequest(NodeLane.Consensus);

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The status of the member after the last batch of its Consensus lane. Immutable and consistent. Any thread may read it; the lane
-/// replaces it after each batch with changes.
+/// The status of the member after the last batch of its Consensus lane. Immutable and consistent. Any thread may read
+/// it; the lane replaces it after each batch with changes.
 /// </summary>
 public sealed record NodeStatus
 {
@@ -34,7 +34,9 @@ public sealed record NodeStatus
     /// <summary>The removed members. Their ids are never used again (C2).</summary>
     public IReadOnlyCollection<MemberId> RemovedMembers { get; init; } = [];
 
-    /// <summary>The ID of the history, if the applied log has one. Not every log has: ask <see cref="Acquaintances.History"/>.</summary>
+    /// <summary>
+    /// The ID of the history, if the applied log has one. Not every log has: ask <see cref="Acquaintances.History"/>.
+    /// </summary>
     public ulong History { get; init; }
 
     /// <summary>The version that all members support, as set by the leader. Empty until then.</summary>
@@ -43,18 +45,24 @@ public sealed record NodeStatus
     /// <summary>The target version of a downgrade; empty if there is none.</summary>
     public string DowngradeTarget { get; init; } = "";
 
-    /// <summary>The time when this member learned of the current leader, on the clock of the ticks. Used for "possibly due to previous leader failure".</summary>
+    /// <summary>
+    /// The time when this member learned of the current leader, on the clock of the ticks. Used for "possibly due to
+    /// previous leader failure".
+    /// </summary>
     public Instant LeaderSince { get; init; }
 
-    /// <summary>The time when the last leader was lost, on the same clock. Null while there is a leader, and before the first one.</summary>
+    /// <summary>
+    /// The time when the last leader was lost, on the same clock. Null while there is a leader, and before the first
+    /// one.
+    /// </summary>
     public Instant? LeaderLostAt { get; init; }
 
     /// <summary>On a leader: the progress of the members at the last tick. Empty on other members.</summary>
     public IReadOnlyList<PeerStatus> Peers { get; init; } = [];
 
     /// <summary>
-    /// On a leader: the members that are behind. On such a member: itself. A member that has caught up stays for a moment, with
-    /// <see cref="CatchUpStage.Done"/>.
+    /// On a leader: the members that are behind. On such a member: itself. A member that has caught up stays for a
+    /// moment, with <see cref="CatchUpStage.Done"/>.
     /// </summary>
     public IReadOnlyList<CatchUp> CatchUpReports { get; init; } = [];
 
@@ -70,24 +78,36 @@ public sealed record NodeStatus
     /// <summary>True if a received snapshot is about to replace the store.</summary>
     public bool IsInstalling { get; init; }
 
-    /// <summary>True if the log contains the member's name, its client URLs and the cluster version. The member may then report that it is ready.</summary>
+    /// <summary>
+    /// True if the log contains the member's name, its client URLs and the cluster version. The member may then report
+    /// that it is ready.
+    /// </summary>
     public bool IsPublished { get; init; }
 
-    /// <summary>True if this member was removed from the cluster. The process continues to answer for a moment and then ends.</summary>
+    /// <summary>
+    /// True if this member was removed from the cluster. The process continues to answer for a moment and then ends.
+    /// </summary>
     public bool IsRemoved { get; init; }
 
-    /// <summary>True if this member was removed while it was the leader, and the other members may still need its vote (RAFT-16).</summary>
+    /// <summary>
+    /// True if this member was removed while it was the leader, and the other members may still need its vote
+    /// (RAFT-16).
+    /// </summary>
     public bool IsLeaving { get; init; }
 
     /// <summary>True if the member refuses new calls.</summary>
     public bool IsStopping { get; init; }
 
-    /// <summary>The reason why this member has stopped taking part in raft, or null. Its log contradicts entries that it once acknowledged (R10).</summary>
+    /// <summary>
+    /// The reason why this member has stopped taking part in raft, or null. Its log contradicts entries that it once
+    /// acknowledged (R10).
+    /// </summary>
     public string? Quarantine { get; init; }
 
     /// <summary>
-    /// True if this is the only member, and it has applied all that is committed (N-9). Every view that is opened from now on is
-    /// then recent enough for a linearizable read that has already arrived, without <see cref="NodeRequest.ReadIndex"/>.
+    /// True if this is the only member, and it has applied all that is committed (N-9). Every view that is opened from
+    /// now on is then recent enough for a linearizable read that has already arrived, without
+    /// <see cref="NodeRequest.ReadIndex"/>.
     /// </summary>
     public bool AnswersAlone { get; init; }
 
@@ -124,7 +144,10 @@ public enum NodeRole
 /// <summary>Counters of the Consensus lane since the start, for metrics.</summary>
 public readonly record struct NodeCounters
 {
-    /// <summary>The number of proposals that raft accepted. This counts calls, while etcd_server_proposals_committed_total counts entries.</summary>
+    /// <summary>
+    /// The number of proposals that raft accepted. This counts calls, while etcd_server_proposals_committed_total
+    /// counts entries.
+    /// </summary>
     public long ProposalsAccepted { get; init; }
 
     /// <summary>The number of proposals that were refused or expired before raft accepted them.</summary>
@@ -142,20 +165,29 @@ public readonly record struct NodeCounters
     /// <summary>The number of linearizable reads that a quorum did not confirm within the request timeout.</summary>
     public long ReadsTimedOut { get; init; }
 
-    /// <summary>The number of ticks on a leader that came more than two intervals after the previous one. Its heartbeats were sent late.</summary>
+    /// <summary>
+    /// The number of ticks on a leader that came more than two intervals after the previous one. Its heartbeats were
+    /// sent late.
+    /// </summary>
     public long HeartbeatsLate { get; init; }
 }
 
-/// <summary>The applied state without the key space, for other threads. It is replaced as a whole after each commit.</summary>
+/// <summary>
+/// The applied state without the key space, for other threads. It is replaced as a whole after each commit.
+/// </summary>
 /// <param name="Alarms">The active alarms.</param>
-/// <param name="RetainedBytes">The size of all stored pairs in bytes, including old versions that no compaction has removed.</param>
-/// <param name="Leases">The number of leases. They count for the size, or a client that leaks them would never reach the quota.</param>
+/// <param name="RetainedBytes">
+/// The size of all stored pairs in bytes, including old versions that no compaction has removed.
+/// </param>
+/// <param name="Leases">
+/// The number of leases. They count for the size, or a client that leaks them would never reach the quota.
+/// </param>
 public sealed record AppliedStatus(IReadOnlyList<Alarm> Alarms, long RetainedBytes, int Leases)
 {
     /// <summary>
-    /// The size of the database, as published in metrics, used in alerts and compared with the quota. It is not the size of the
-    /// files: they are compressed, and they keep removed records until a merge. With a quota on the files, writes would be refused
-    /// for reasons that clients cannot see. Never zero, because clients divide by it.
+    /// The size of the database, as published in metrics, used in alerts and compared with the quota. It is not the
+    /// size of the files: they are compressed, and they keep removed records until a merge. With a quota on the files,
+    /// writes would be refused for reasons that clients cannot see. Never zero, because clients divide by it.
     /// </summary>
     public long DatabaseBytes => Math.Max(RetainedBytes + (Leases * Quota.LeaseGrantCostBytes), 1);
 

@@ -5,8 +5,8 @@ namespace KvStore.Node;
 
 /// <summary>
 /// The messages from one lane to another. If the other lane is full, a message waits here and is sent first at the next
-/// <see cref="Flush"/>. So a full inbox delays messages but never loses or reorders them. The limits of the sending lane also limit
-/// the number of waiting messages. Owned by the sending lane.
+/// <see cref="Flush"/>. So a full inbox delays messages but never loses or reorders them. The limits of the sending
+/// lane also limit the number of waiting messages. Owned by the sending lane.
 /// </summary>
 internal sealed class Outbox<TMessage>
 {
@@ -15,7 +15,10 @@ internal sealed class Outbox<TMessage>
 
     public int Waiting => _waiting.Count;
 
-    /// <summary>Call this once, before the lanes start. Lanes that send to each other cannot get their targets when they are created.</summary>
+    /// <summary>
+    /// Call this once, before the lanes start. Lanes that send to each other cannot get their targets when they are
+    /// created.
+    /// </summary>
     public void Attach(ILane<TMessage> lane) => _lane = lane;
 
     public void Post(TMessage message)

@@ -3,8 +3,8 @@ using KvStore.Protocol;
 namespace KvStore.Node;
 
 /// <summary>
-/// A reason to refuse a call for load. Clients get etcd's one error for all of them, so the cause is named only in the metrics and the log.
-/// Each cause has an object of its own for that error, by which it is found again in a reply.
+/// A reason to refuse a call for load. Clients get etcd's one error for all of them, so the cause is named only in the
+/// metrics and the log. Each cause has an object of its own for that error, by which it is found again in a reply.
 /// </summary>
 public sealed class Overload
 {

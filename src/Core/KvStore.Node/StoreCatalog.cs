@@ -6,14 +6,14 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Lists the member's current store and the stores to remove. A snapshot is received into a new store next to the current one.
-/// Replacing the catalog file makes the new store the current one in a single step (C10). Stores that a crash leaves behind are
-/// listed in the catalog, and the next start removes them (D11).
+/// Lists the member's current store and the stores to remove. A snapshot is received into a new store next to the
+/// current one. Replacing the catalog file makes the new store the current one in a single step (C10). Stores that a
+/// crash leaves behind are listed in the catalog, and the next start removes them (D11).
 /// </summary>
 /// <remarks>
-/// The file has the lines "current NAME", "discard NAME" and "log INDEX TERM" (see <see cref="LogBegins"/>). The last line is "sum
-/// CRC-32C", the checksum of the preceding lines. A new file is written, synced and renamed to replace the old one. While the
-/// member runs, the Background lane owns the catalog.
+/// The file has the lines "current NAME", "discard NAME" and "log INDEX TERM" (see <see cref="LogBegins"/>). The last
+/// line is "sum CRC-32C", the checksum of the preceding lines. A new file is written, synced and renamed to replace the
+/// old one. While the member runs, the Background lane owns the catalog.
 /// </remarks>
 internal sealed class StoreCatalog
 {
@@ -21,7 +21,10 @@ internal sealed class StoreCatalog
     private const string StoreName = "db-";
     private const string FirstStore = StoreName + "0";
 
-    /// <summary>The suffix of an unfinished copy of a store. The copy is renamed when it is complete; a killed process may leave it behind.</summary>
+    /// <summary>
+    /// The suffix of an unfinished copy of a store. The copy is renamed when it is complete; a killed process may leave
+    /// it behind.
+    /// </summary>
     private const string UnfinishedCopy = ".tmp";
 
     /// <summary>The catalog lists only a few stores, so a longer file is not a catalog.</summary>
@@ -48,8 +51,9 @@ internal sealed class StoreCatalog
     public bool WasEmpty { get; private set; }
 
     /// <summary>
-    /// The entry after which the log must start. Set before the store goes beyond the end of the log, and cleared when a start has
-    /// found a matching log. While it is set, the store may be ahead of the whole log. At any other time, this would mean that entries of the log are lost.
+    /// The entry after which the log must start. Set before the store goes beyond the end of the log, and cleared when
+    /// a start has found a matching log. While it is set, the store may be ahead of the whole log. At any other time,
+    /// this would mean that entries of the log are lost.
     /// </summary>
     public (LogIndex Index, Term Term)? LogBegins { get; private set; }
 
@@ -61,13 +65,15 @@ internal sealed class StoreCatalog
         if (catalog.WasEmpty)
             catalog.Save();
         else
-            // The process that wrote the file may have failed to sync after the rename. Then the disk still has the old file or none (D5).
+            // The process that wrote the file may have failed to sync after the rename. Then the disk still has the old
+            // file or none (D5).
             files.SyncDirectory(directory);
         return catalog;
     }
 
     /// <summary>
-    /// Removes stores that earlier runs left behind. While <see cref="LogBegins"/> is set, call this only after the start has checked the current store.
+    /// Removes stores that earlier runs left behind. While <see cref="LogBegins"/> is set, call this only after the
+    /// start has checked the current store.
     /// </summary>
     public void RemoveLeftBehind()
     {
@@ -97,7 +103,9 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>Returns a path for a new store. The store is marked for removal until it is adopted.</summary>
-    /// <exception cref="StorageException">The store was not created. With <see cref="StorageFailure.NoSpace"/>, nothing was changed.</exception>
+    /// <exception cref="StorageException">
+    /// The store was not created. With <see cref="StorageFailure.NoSpace"/>, nothing was changed.
+    /// </exception>
     public string Begin()
     {
         var name = string.Create(CultureInfo.InvariantCulture, $"{StoreName}{++_number}");
@@ -116,7 +124,9 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>Creates and opens a store, either empty or as a copy of another.</summary>
-    /// <exception cref="StorageException">The store was not created. With <see cref="StorageFailure.NoSpace"/>, nothing of it is left.</exception>
+    /// <exception cref="StorageException">
+    /// The store was not created. With <see cref="StorageFailure.NoSpace"/>, nothing of it is left.
+    /// </exception>
     public (string Path, IOrderedStore Store) BeginStore(IOrderedStore? copied = null)
     {
         var path = Begin();
@@ -146,8 +156,8 @@ internal sealed class StoreCatalog
     }
 
     /// <summary>
-    /// Makes the store at this path the member's store, durably, and marks the old one for removal. If the store does not come from
-    /// this member's log, <paramref name="logBegins"/> is the entry after which the log must start. With
+    /// Makes the store at this path the member's store, durably, and marks the old one for removal. If the store does
+    /// not come from this member's log, <paramref name="logBegins"/> is the entry after which the log must start. With
     /// <paramref name="keepsOld"/>, the catalog forgets the old store instead, and so never removes it.
     /// </summary>
     public void Adopt(string path, (LogIndex Index, Term Term)? logBegins = null, bool keepsOld = false)
@@ -161,7 +171,9 @@ internal sealed class StoreCatalog
         Save();
     }
 
-    /// <summary>Call this before the store goes beyond the end of the log. The log must then start after this entry.</summary>
+    /// <summary>
+    /// Call this before the store goes beyond the end of the log. The log must then start after this entry.
+    /// </summary>
     public void BeginLog(LogIndex index, Term term)
     {
         LogBegins = (index, term);
@@ -189,7 +201,8 @@ internal sealed class StoreCatalog
         }
         catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
         {
-            // The file still lists the removed store until it is written again. This is harmless: the next start ignores a store that no longer exists.
+            // The file still lists the removed store until it is written again. This is harmless: the next start
+            // ignores a store that no longer exists.
         }
     }
 

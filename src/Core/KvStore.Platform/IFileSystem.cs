@@ -1,18 +1,25 @@
 namespace KvStore.Platform;
 
-/// <summary>The disk of one member. Paths use '/' as separator and are passed on unchanged from the composition root.</summary>
+/// <summary>
+/// The disk of one member. Paths use '/' as separator and are passed on unchanged from the composition root.
+/// </summary>
 /// <remarks>
-/// What may fail. A crash may lose or tear bytes that were not synced, in any combination. A created, renamed or deleted name is
-/// durable only after <see cref="SyncDirectory"/> of its directory. Every failure is a <see cref="StorageException"/>. An error
-/// from a sync is final: the state of the unsynced bytes is unknown, so the process must stop and read the files again at the next
-/// start. In simulation, the member may crash in any call.
+/// What may fail. A crash may lose or tear bytes that were not synced, in any combination. A created, renamed or
+/// deleted name is durable only after <see cref="SyncDirectory"/> of its directory. Every failure is a
+/// <see cref="StorageException"/>. An error from a sync is final: the state of the unsynced bytes is unknown, so the
+/// process must stop and read the files again at the next start. In simulation, the member may crash in any call.
 /// </remarks>
 public interface IFileSystem
 {
-    /// <summary>Opens an existing file for reading and writing. Throws <see cref="StorageFailure.NotFound"/> if it does not exist.</summary>
+    /// <summary>
+    /// Opens an existing file for reading and writing. Throws <see cref="StorageFailure.NotFound"/> if it does not
+    /// exist.
+    /// </summary>
     IFile Open(string path);
 
-    /// <summary>Opens a file of another program. Needs no permission to write, and works while the file is locked.</summary>
+    /// <summary>
+    /// Opens a file of another program. Needs no permission to write, and works while the file is locked.
+    /// </summary>
     IFile OpenForReading(string path) => Open(path);
 
     /// <summary>Creates an empty file, and replaces an existing one.</summary>
@@ -20,12 +27,18 @@ public interface IFileSystem
 
     bool Exists(string path);
 
-    /// <summary>The names (not paths) of the files and directories in a directory, in ordinal order. Empty if the directory does not exist.</summary>
+    /// <summary>
+    /// The names (not paths) of the files and directories in a directory, in ordinal order. Empty if the directory does
+    /// not exist.
+    /// </summary>
     IReadOnlyList<string> List(string directory);
 
     void CreateDirectory(string path);
 
-    /// <summary>Renames a file or directory and replaces an existing one. Once the directory is synced, a crash leaves either the old or the new state.</summary>
+    /// <summary>
+    /// Renames a file or directory and replaces an existing one. Once the directory is synced, a crash leaves either
+    /// the old or the new state.
+    /// </summary>
     void Rename(string from, string to);
 
     void Delete(string path);
@@ -35,10 +48,15 @@ public interface IFileSystem
 
     void SyncDirectory(string path);
 
-    /// <summary>Locks a file exclusively until the result is disposed. Throws <see cref="StorageFailure.Locked"/> if another process holds the lock.</summary>
+    /// <summary>
+    /// Locks a file exclusively until the result is disposed. Throws <see cref="StorageFailure.Locked"/> if another
+    /// process holds the lock.
+    /// </summary>
     IDisposable Lock(string path);
 
-    /// <summary>Like <see cref="Lock"/>, with the system's other kind of lock, which covers bytes. etcd uses it for its log.</summary>
+    /// <summary>
+    /// Like <see cref="Lock"/>, with the system's other kind of lock, which covers bytes. etcd uses it for its log.
+    /// </summary>
     IDisposable LockContents(string path) => Lock(path);
 
     /// <summary>The size and the free space of the disk that has a directory.</summary>
@@ -51,7 +69,9 @@ public interface IFile : IDisposable
     /// <summary>The length in bytes, including preallocated space.</summary>
     long Length { get; }
 
-    /// <summary>Writes all bytes at an offset, which may lie beyond the end. Durable only after <see cref="Sync"/>.</summary>
+    /// <summary>
+    /// Writes all bytes at an offset, which may lie beyond the end. Durable only after <see cref="Sync"/>.
+    /// </summary>
     void WriteAt(long offset, ReadOnlySpan<byte> bytes);
 
     /// <summary>Reads up to the span's length; returns less only at the end of the file.</summary>
@@ -59,7 +79,10 @@ public interface IFile : IDisposable
 
     void Truncate(long length);
 
-    /// <summary>Reserves space up to a length, so that later writes within it cannot fail for lack of space. Reserved space reads as zeros.</summary>
+    /// <summary>
+    /// Reserves space up to a length, so that later writes within it cannot fail for lack of space. Reserved space
+    /// reads as zeros.
+    /// </summary>
     void Preallocate(long length);
 
     /// <summary>Makes all written bytes durable (fdatasync). After an error, the process must stop.</summary>

@@ -1,13 +1,22 @@
 namespace KvStore.Platform;
 
-/// <summary>A bounded, ordered inbox with one consumer at a time. In production a thread drains it, in simulation the simulator does.</summary>
+/// <summary>
+/// A bounded, ordered inbox with one consumer at a time. In production a thread drains it, in simulation the simulator
+/// does.
+/// </summary>
 public interface ILane<in TMessage>
 {
-    /// <summary>Adds a message. False if the lane is full: the caller must slow down or refuse its own caller. Any thread.</summary>
-    /// <remarks>Never waits for space. It may run the lane's handler on this thread, as <see cref="LaneRunPolicy"/> allows; a
-    /// shared thread never waits for a file here.</remarks>
+    /// <summary>
+    /// Adds a message. False if the lane is full: the caller must slow down or refuse its own caller. Any thread.
+    /// </summary>
+    /// <remarks>
+    /// Never waits for space. It may run the lane's handler on this thread, as <see cref="LaneRunPolicy"/> allows; a
+    /// shared thread never waits for a file here.
+    /// </remarks>
     /// <param name="message">The message for the lane's handler.</param>
-    /// <param name="poster">What the calling thread serves. If the thread handles a whole batch, the value of the first message applies.</param>
+    /// <param name="poster">
+    /// What the calling thread serves. If the thread handles a whole batch, the value of the first message applies.
+    /// </param>
     bool TryPost(TMessage message, PostingThread poster = PostingThread.Caller);
 }
 
@@ -31,14 +40,14 @@ public interface ILaneFactory
     void Start();
 
     /// <summary>
-    /// Runs an action after a delay (accurate to a few milliseconds), on a shared thread and never inside this call. Does not run
-    /// it once the lanes have been asked to stop.
+    /// Runs an action after a delay (accurate to a few milliseconds), on a shared thread and never inside this call.
+    /// Does not run it once the lanes have been asked to stop.
     /// </summary>
     void After(TimeSpan delay, Action act);
 
     /// <summary>
-    /// Runs work in parallel to its caller, before the lanes start. The returned action waits until the work has ended and throws
-    /// the exception of the work, if any; it can be called several times.
+    /// Runs work in parallel to its caller, before the lanes start. The returned action waits until the work has ended
+    /// and throws the exception of the work, if any; it can be called several times.
     /// </summary>
     Action Beside(string name, Action work);
 }
@@ -47,14 +56,15 @@ public interface ILaneFactory
 public interface ILaneHandler<TMessage>
 {
     /// <summary>
-    /// Handles the waiting messages in order, on one thread at a time, and never blocks on another lane. The thread is the lane's
-    /// own or, if the policy allows it, the thread that posts. An exception stops the process (in simulation: the member).
+    /// Handles the waiting messages in order, on one thread at a time, and never blocks on another lane. The thread is
+    /// the lane's own or, if the policy allows it, the thread that posts. An exception stops the process (in
+    /// simulation: the member).
     /// </summary>
     void Handle(ReadOnlySpan<TMessage> batch);
 
     /// <summary>
-    /// True if only short work follows in the current batch. A lane that this batch posts to may then run on the same thread after
-    /// the batch. Read by that other lane when it gets the message.
+    /// True if only short work follows in the current batch. A lane that this batch posts to may then run on the same
+    /// thread after the batch. Read by that other lane when it gets the message.
     /// </summary>
     bool PostsLast => false;
 }
@@ -66,19 +76,22 @@ public enum LaneRunPolicy
     OwnThread,
 
     /// <summary>
-    /// Calling threads, as with <see cref="Callers"/>, while there seems to be only one caller: the last batches had one message
-    /// each. For a handler that waits for a disk. With many callers, the lane's own thread waits instead, and their messages gather
-    /// into the next batch. Never a shared thread.
+    /// Calling threads, as with <see cref="Callers"/>, while there seems to be only one caller: the last batches had
+    /// one message each. For a handler that waits for a disk. With many callers, the lane's own thread waits instead,
+    /// and their messages gather into the next batch. Never a shared thread.
     /// </summary>
     LoneCallers,
 
     /// <summary>
-    /// Calling threads: never a shared thread, nor that of another lane. For a handler whose work may take too long for others to
-    /// wait: deleting a range of a million keys, or reading a store that hangs.
+    /// Calling threads: never a shared thread, nor that of another lane. For a handler whose work may take too long for
+    /// others to wait: deleting a range of a million keys, or reading a store that hangs.
     /// </summary>
     Callers,
 
-    /// <summary>Every thread that posts, including the threads of other lanes. The handler does no I/O and no work that grows with the data.</summary>
+    /// <summary>
+    /// Every thread that posts, including the threads of other lanes. The handler does no I/O and no work that grows
+    /// with the data.
+    /// </summary>
     AnyPoster,
 }
 
@@ -89,8 +102,9 @@ public enum PostingThread
     Caller,
 
     /// <summary>
-    /// Work that must go on while a file hangs: the ticks, the reader of a peer's messages, the sending of grouped commands, and calls
-    /// that another member could answer. It runs only lanes that do no I/O (<see cref="LaneRunPolicy.AnyPoster"/>).
+    /// Work that must go on while a file hangs: the ticks, the reader of a peer's messages, the sending of grouped
+    /// commands, and calls that another member could answer. It runs only lanes that do no I/O
+    /// (<see cref="LaneRunPolicy.AnyPoster"/>).
     /// </summary>
     Shared,
 }

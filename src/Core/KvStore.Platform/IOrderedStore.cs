@@ -2,41 +2,58 @@ using System.Buffers;
 
 namespace KvStore.Platform;
 
-/// <summary>An ordered map from bytes to bytes: one key space in lexicographic order. One writer at a time; reads from any thread at any time.</summary>
+/// <summary>
+/// An ordered map from bytes to bytes: one key space in lexicographic order. One writer at a time; reads from any
+/// thread at any time.
+/// </summary>
 /// <remarks>
-/// What may fail. <see cref="Write"/> is atomic and visible at once, but durable only after a later <see cref="Flush"/> has
-/// returned. A crash may lose the last written batches, never one from the middle. Every failure is a
+/// What may fail. <see cref="Write"/> is atomic and visible at once, but durable only after a later <see cref="Flush"/>
+/// has returned. A crash may lose the last written batches, never one from the middle. Every failure is a
 /// <see cref="StorageException"/>.
 /// </remarks>
 public interface IOrderedStore : IDisposable
 {
     void Write(StoreBatch batch);
 
-    /// <summary>Appends the value of a key to <paramref name="destination"/>. If the key does not exist, returns false and appends nothing.</summary>
+    /// <summary>
+    /// Appends the value of a key to <paramref name="destination"/>. If the key does not exist, returns false and
+    /// appends nothing.
+    /// </summary>
     bool TryGet(ReadOnlySpan<byte> key, IBufferWriter<byte> destination);
 
-    /// <summary>As <see cref="TryGet"/>, but it never waits for the disk. False says nothing about the key; an empty value may count as missing.</summary>
+    /// <summary>
+    /// As <see cref="TryGet"/>, but it never waits for the disk. False says nothing about the key; an empty value may
+    /// count as missing.
+    /// </summary>
     bool TryGetFromMemory(ReadOnlySpan<byte> key, IBufferWriter<byte> destination) => TryGet(key, destination);
 
     /// <summary>
-    /// A cursor over [from, to) in ascending order, on the state of the store at this call. An empty <paramref name="toExclusive"/>
-    /// means no upper bound.
+    /// A cursor over [from, to) in ascending order, on the state of the store at this call. An empty
+    /// <paramref name="toExclusive"/> means no upper bound.
     /// </summary>
     IStoreScan Scan(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive);
 
-    /// <summary>Like <see cref="Scan"/>, for reading all of a large table: the store may read ahead on a thread of its own.</summary>
+    /// <summary>
+    /// Like <see cref="Scan"/>, for reading all of a large table: the store may read ahead on a thread of its own.
+    /// </summary>
     IStoreScan ScanAhead(ReadOnlySpan<byte> fromInclusive, ReadOnlySpan<byte> toExclusive) =>
         Scan(fromInclusive, toExclusive);
 
-    /// <summary>Makes every batch written before this call durable. May take long; other calls continue meanwhile.</summary>
+    /// <summary>
+    /// Makes every batch written before this call durable. May take long; other calls continue meanwhile.
+    /// </summary>
     void Flush();
 
-    /// <summary>Writes a complete, consistent copy of the store (with hard links where possible) to a directory that must not exist yet.</summary>
+    /// <summary>
+    /// Writes a complete, consistent copy of the store (with hard links where possible) to a directory that must not
+    /// exist yet.
+    /// </summary>
     void Checkpoint(string directory);
 
     /// <summary>
-    /// Rewrites the files without overwritten and removed data, and returns when the old files are gone. May take minutes; other
-    /// calls continue meanwhile. Needs disk space for a second copy, and fails without it. Ends early when the store is closed. Any thread.
+    /// Rewrites the files without overwritten and removed data, and returns when the old files are gone. May take
+    /// minutes; other calls continue meanwhile. Needs disk space for a second copy, and fails without it. Ends early
+    /// when the store is closed. Any thread.
     /// </summary>
     void Merge()
     {
@@ -47,7 +64,9 @@ public interface IOrderedStore : IDisposable
     StoreSizes Sizes { get; }
 }
 
-/// <summary>Opens and removes stores by directory, so that a new snapshot can be opened next to the store that it replaces.</summary>
+/// <summary>
+/// Opens and removes stores by directory, so that a new snapshot can be opened next to the store that it replaces.
+/// </summary>
 public interface IOrderedStoreProvider
 {
     /// <summary>Opens the store in a directory, or creates an empty one.</summary>
@@ -57,7 +76,9 @@ public interface IOrderedStoreProvider
     void Destroy(string directory);
 }
 
-/// <summary>A cursor over a consistent view of the store. One thread. The spans are valid until the next move.</summary>
+/// <summary>
+/// A cursor over a consistent view of the store. One thread. The spans are valid until the next move.
+/// </summary>
 public interface IStoreScan : IDisposable
 {
     /// <summary>Moves to the next pair (first call: the first pair). False at the end.</summary>
@@ -68,5 +89,7 @@ public interface IStoreScan : IDisposable
     ReadOnlySpan<byte> Value { get; }
 }
 
-/// <summary>An estimate in bytes: all files of the store, including overwritten and deleted data that is not merged yet.</summary>
+/// <summary>
+/// An estimate in bytes: all files of the store, including overwritten and deleted data that is not merged yet.
+/// </summary>
 public readonly record struct StoreSizes(long TotalBytes);

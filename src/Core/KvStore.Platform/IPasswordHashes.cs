@@ -1,12 +1,12 @@
 namespace KvStore.Platform;
 
 /// <summary>
-/// Creates and checks password hashes in bcrypt's text form (<c>$2a$10$…</c>), as etcd stores them. Each call uses tens of
-/// milliseconds of processor time on purpose. Any thread; the caller limits how many calls run at once.
+/// Creates and checks password hashes in bcrypt's text form (<c>$2a$10$…</c>), as etcd stores them. Each call uses tens
+/// of milliseconds of processor time on purpose. Any thread; the caller limits how many calls run at once.
 /// </summary>
 /// <remarks>
-/// bcrypt uses only the first 72 bytes of a password, and system libraries stop at a zero byte. Callers must refuse such passwords
-/// first. An invalid hash matches no password.
+/// bcrypt uses only the first 72 bytes of a password, and system libraries stop at a zero byte. Callers must refuse
+/// such passwords first. An invalid hash matches no password.
 /// </remarks>
 public interface IPasswordHashes
 {

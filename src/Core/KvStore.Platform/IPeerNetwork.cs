@@ -3,25 +3,31 @@ using KvStore.Primitives;
 namespace KvStore.Platform;
 
 /// <summary>
-/// Sends messages to the other members as frames of opaque bytes. A frame may be dropped, delayed or overtaken by a later one. One
-/// connection of one channel keeps the order. Never blocks.
+/// Sends messages to the other members as frames of opaque bytes. A frame may be dropped, delayed or overtaken by a
+/// later one. One connection of one channel keeps the order. Never blocks.
 /// </summary>
 /// <remarks>
-/// A frame of <see cref="PeerChannel.Log"/> is delivered at most once, because it may be a forwarded proposal, which must not be
-/// applied twice. A transport therefore never resends one; raft does, where that is safe. Frames of other channels may also be duplicated.
+/// A frame of <see cref="PeerChannel.Log"/> is delivered at most once, because it may be a forwarded proposal, which
+/// must not be applied twice. A transport therefore never resends one; raft does, where that is safe. Frames of other
+/// channels may also be duplicated.
 /// </remarks>
 public interface IPeerNetwork
 {
-    /// <summary>Queues a frame. Drops it and returns false if the queue to that member is full or the member is unknown.</summary>
+    /// <summary>
+    /// Queues a frame. Drops it and returns false if the queue to that member is full or the member is unknown.
+    /// </summary>
     bool TrySend(MemberId to, PeerChannel channel, ReadOnlyMemory<byte> frame);
 
     /// <summary>
-    /// The largest frame that a member accepts. <see cref="TrySend"/> refuses larger ones every time, so no log entry may need one:
-    /// every entry must reach every member. For a member that has not been heard from, this is the size that current releases accept.
+    /// The largest frame that a member accepts. <see cref="TrySend"/> refuses larger ones every time, so no log entry
+    /// may need one: every entry must reach every member. For a member that has not been heard from, this is the size
+    /// that current releases accept.
     /// </summary>
     int FrameBytesMax(MemberId member) => RequestSizes.FrameBytesMax;
 
-    /// <summary>What a member has said that it understands, when it last connected. Nothing, if it has not been heard from.</summary>
+    /// <summary>
+    /// What a member has said that it understands, when it last connected. Nothing, if it has not been heard from.
+    /// </summary>
     PeerFeatures FeaturesOf(MemberId member) => PeerFeatures.None;
 
     /// <summary>The <see cref="LeaderPriority"/> that a member had when it last connected.</summary>
@@ -36,19 +42,24 @@ public interface IPeerNetwork
 /// <summary>Receives frames from other members. Any thread. The receiver owns the frame afterwards.</summary>
 public interface IPeerInbox
 {
-    /// <summary>False if the inbox is full. The transport then waits (back-pressure on the connection) or drops the frame, depending on the channel.</summary>
+    /// <summary>
+    /// False if the inbox is full. The transport then waits (back-pressure on the connection) or drops the frame,
+    /// depending on the channel.
+    /// </summary>
     bool TryReceive(MemberId from, PeerChannel channel, ReadOnlyMemory<byte> frame);
 
     /// <summary>
-    /// The connection of the <see cref="PeerChannel.Control"/> or <see cref="PeerChannel.Log"/> channel to a member was lost or
-    /// could not be made; raft stops sending ahead to that member. A lost snapshot connection is not reported: its chunks are sent again.
+    /// The connection of the <see cref="PeerChannel.Control"/> or <see cref="PeerChannel.Log"/> channel to a member was
+    /// lost or could not be made; raft stops sending ahead to that member. A lost snapshot connection is not reported:
+    /// its chunks are sent again.
     /// </summary>
     void OnUnreachable(MemberId member);
 }
 
 /// <summary>
-/// Messages and commands that older releases do not know (ADR 0061). A message is sent only to a member that announces its feature, and a
-/// command is proposed only if all members do. The numbers are on the wire, and a released one never changes its meaning.
+/// Messages and commands that older releases do not know (ADR 0061). A message is sent only to a member that announces
+/// its feature, and a command is proposed only if all members do. The numbers are on the wire, and a released one never
+/// changes its meaning.
 /// </summary>
 [Flags]
 public enum PeerFeatures
@@ -64,7 +75,10 @@ public enum PeerFeatures
     /// <summary>The leader answers several keep-alives in one call.</summary>
     RenewalGroups = 4,
 
-    /// <summary>A chunk of a snapshot may be compressed, and may end within any record. The refusal of a snapshot gives its reason.</summary>
+    /// <summary>
+    /// A chunk of a snapshot may be compressed, and may end within any record. The refusal of a snapshot gives its
+    /// reason.
+    /// </summary>
     CompressedSnapshots = 8,
 
     /// <summary>The leader tells a member that is behind how far it has caught up.</summary>
@@ -73,7 +87,9 @@ public enum PeerFeatures
     /// <summary>On request, a member opens the connections that another one cannot open to it.</summary>
     CallBacks = 32,
 
-    /// <summary>A comparison covers each table by itself, lists its records, and aligns the hashes of passwords.</summary>
+    /// <summary>
+    /// A comparison covers each table by itself, lists its records, and aligns the hashes of passwords.
+    /// </summary>
     ComparedTables = 64,
 
     /// <summary>A learner can be a read replica. A learner whose data differs is told so, and stops serving.</summary>
@@ -91,7 +107,9 @@ public enum PeerFeatures
         | ReadReplicas,
 }
 
-/// <summary>The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.</summary>
+/// <summary>
+/// The purpose of a frame. Each channel has its own stream, so that a large frame never delays an election.
+/// </summary>
 public enum PeerChannel
 {
     /// <summary>Heartbeats, votes and other small, urgent messages. Dropped when the queue is full.</summary>

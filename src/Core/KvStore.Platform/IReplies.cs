@@ -3,16 +3,16 @@ using KvStore.Primitives;
 namespace KvStore.Platform;
 
 /// <summary>
-/// Completes waiting calls; implemented by the table of waiting calls. Any lane may complete a call. Only the first completion
-/// counts, and a reply to a call that has already ended is ignored.
+/// Completes waiting calls; implemented by the table of waiting calls. Any lane may complete a call. Only the first
+/// completion counts, and a reply to a call that has already ended is ignored.
 /// </summary>
 public interface IReplies<TReply>
 {
     void Complete(RequestId request, in TReply reply);
 
     /// <summary>
-    /// The request is accepted, and its duration depends on the size of the data. From now on, the wait ends only at the caller's
-    /// own deadline, when the caller leaves, or when the member stops.
+    /// The request is accepted, and its duration depends on the size of the data. From now on, the wait ends only at
+    /// the caller's own deadline, when the caller leaves, or when the member stops.
     /// </summary>
     void Prolong(RequestId request);
 }

@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Platform;
 
-/// <summary>Receives Core's events: logs and metrics in production, the transcript in simulation. Any thread; must not block or throw.</summary>
+/// <summary>
+/// Receives Core's events: logs and metrics in production, the transcript in simulation. Any thread; must not block or
+/// throw.
+/// </summary>
 public interface ITraceSink
 {
     void Emit(in TraceEvent traceEvent);

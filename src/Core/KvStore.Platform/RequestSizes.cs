@@ -1,22 +1,31 @@
 namespace KvStore.Platform;
 
 /// <summary>
-/// The maximum size of one request, and the limits that follow from it: a frame between members, an answer, a chunk of a snapshot.
-/// A member accepts every request that another member may have accepted, whatever its own --max-request-bytes says. The flag can
-/// differ between members and between two starts, and the log keeps the requests accepted earlier.
+/// The maximum size of one request, and the limits that follow from it: a frame between members, an answer, a chunk of
+/// a snapshot. A member accepts every request that another member may have accepted, whatever its own
+/// --max-request-bytes says. The flag can differ between members and between two starts, and the log keeps the requests
+/// accepted earlier.
 /// </summary>
 public static class RequestSizes
 {
-    /// <summary>The largest value of --max-request-bytes. In several places one request is one array, and an array is limited to 2 GiB.</summary>
+    /// <summary>
+    /// The largest value of --max-request-bytes. In several places one request is one array, and an array is limited to
+    /// 2 GiB.
+    /// </summary>
     public const int RequestBytesMax = 512 << 20;
 
     /// <summary>A frame between members: one request of the largest size, with the fields around it.</summary>
     public const int FrameBytesMax = RequestBytesMax + SurroundingBytesMax;
 
-    /// <summary>An answer to a client or to another member: the value that one request stored, with the fields around it.</summary>
+    /// <summary>
+    /// An answer to a client or to another member: the value that one request stored, with the fields around it.
+    /// </summary>
     public const int AnswerBytesMax = RequestBytesMax + SurroundingBytesMax;
 
-    /// <summary>The largest frame for members that do not report their limit (version 0.1.1 and earlier). They close the connection on a larger one.</summary>
+    /// <summary>
+    /// The largest frame for members that do not report their limit (version 0.1.1 and earlier). They close the
+    /// connection on a larger one.
+    /// </summary>
     public const int FormerFrameBytesMax = 16 << 20;
 
     /// <summary>Much more than the names, numbers and lengths around a request need.</summary>

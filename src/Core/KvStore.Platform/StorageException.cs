@@ -36,10 +36,16 @@ public enum StorageFailure
 
     PermissionDenied,
 
-    /// <summary>The file system does not support the call. For example, a read-only image or an automount cannot sync directories.</summary>
+    /// <summary>
+    /// The file system does not support the call. For example, a read-only image or an automount cannot sync
+    /// directories.
+    /// </summary>
     NotSupported,
 
-    /// <summary>This process has reached its limit of open files. The store is not damaged, and the error ends when connections close.</summary>
+    /// <summary>
+    /// This process has reached its limit of open files. The store is not damaged, and the error ends when connections
+    /// close.
+    /// </summary>
     TooManyFiles,
 
     /// <summary>A read that must not wait for the disk needs it. Nothing is wrong with the store.</summary>

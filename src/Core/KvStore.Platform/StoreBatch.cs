@@ -4,19 +4,23 @@ using KvStore.Primitives;
 namespace KvStore.Platform;
 
 /// <summary>
-/// Changes that become visible together. They are encoded as a RocksDB write batch, so that the real store passes them on in one
-/// call; other stores read them with <see cref="Read"/>. Reusable; one owner.
+/// Changes that become visible together. They are encoded as a RocksDB write batch, so that the real store passes them
+/// on in one call; other stores read them with <see cref="Read"/>. Reusable; one owner.
 /// </summary>
 /// <remarks>
-/// Layout: sequence (8 bytes, zero) · count (4 bytes little-endian) · records. A record is a tag (1 = put, 0 = delete) and one or two
-/// varint-length-prefixed strings (RocksDB, db/write_batch.cc). There is no range delete, because it would break RocksDB's insert
-/// hints (db/memtable.cc uses one hint for the skip lists of points and of ranges). Without these hints a put costs half as much again.
+/// Layout: sequence (8 bytes, zero) · count (4 bytes little-endian) · records. A record is a tag (1 = put, 0 = delete)
+/// and one or two varint-length-prefixed strings (RocksDB, db/write_batch.cc). There is no range delete, because it
+/// would break RocksDB's insert hints (db/memtable.cc uses one hint for the skip lists of points and of ranges).
+/// Without these hints a put costs half as much again.
 /// </remarks>
 public sealed class StoreBatch
 {
     private const int HeaderBytes = 12;
 
-    /// <summary>A batch is written at 8 MiB, when the buffer may have doubled to more. Only a single large request needs a larger buffer.</summary>
+    /// <summary>
+    /// A batch is written at 8 MiB, when the buffer may have doubled to more. Only a single large request needs a
+    /// larger buffer.
+    /// </summary>
     private const int KeptBytesMax = 32 << 20;
 
     private const byte DeleteTag = 0;

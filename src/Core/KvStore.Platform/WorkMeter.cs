@@ -3,10 +3,14 @@ using System.Threading;
 namespace KvStore.Platform;
 
 /// <summary>
-/// Counts the work of one lane, so that another thread can tell a lane that works from one that hangs. A step is about one key, or
-/// <see cref="BytesPerStep"/> bytes. The lane counts steps as it makes them, or before one long call that makes them all.
+/// Counts the work of one lane, so that another thread can tell a lane that works from one that hangs. A step is about
+/// one key, or <see cref="BytesPerStep"/> bytes. The lane counts steps as it makes them, or before one long call that
+/// makes them all.
 /// </summary>
-/// <remarks>Only the lane writes. A reader may see numbers of slightly different moments, which changes a verdict by at most one tick.</remarks>
+/// <remarks>
+/// Only the lane writes. A reader may see numbers of slightly different moments, which changes a verdict by at most one
+/// tick.
+/// </remarks>
 public sealed class WorkMeter
 {
     public const int BytesPerStep = 512;
@@ -25,7 +29,10 @@ public sealed class WorkMeter
         Volatile.Write(ref _expected, 0);
     }
 
-    /// <summary>Work in memory follows that may need so many steps, or far fewer. They count only until the next step, which may hang.</summary>
+    /// <summary>
+    /// Work in memory follows that may need so many steps, or far fewer. They count only until the next step, which may
+    /// hang.
+    /// </summary>
     public void Expect(long steps)
     {
         Count(1);

@@ -3,12 +3,15 @@ using System.Buffers;
 namespace KvStore.Primitives;
 
 /// <summary>
-/// A growable buffer that is written at its end and keeps its array between uses. Not thread-safe. The written memory is valid
-/// until the next write, <see cref="Clear()"/> or <see cref="TruncateTo"/>.
+/// A growable buffer that is written at its end and keeps its array between uses. Not thread-safe. The written memory
+/// is valid until the next write, <see cref="Clear()"/> or <see cref="TruncateTo"/>.
 /// </summary>
 public sealed class ByteWriter : IBufferWriter<byte>
 {
-    /// <summary>Arrays of at least this size come from the shared pool: getting their pages from the system costs as much as filling them.</summary>
+    /// <summary>
+    /// Arrays of at least this size come from the shared pool: getting their pages from the system costs as much as
+    /// filling them.
+    /// </summary>
     private const int PooledBytesMin = 128 << 10;
 
     /// <summary>A larger array is not kept for a writer that has become small again.</summary>
@@ -36,7 +39,8 @@ public sealed class ByteWriter : IBufferWriter<byte>
     public void Clear() => WrittenCount = 0;
 
     /// <summary>
-    /// Empties the buffer, and releases its array if that is larger than usual for this writer, so that one large request does not hold memory for ever.
+    /// Empties the buffer, and releases its array if that is larger than usual for this writer, so that one large
+    /// request does not hold memory for ever.
     /// </summary>
     public void Clear(int keptBytesMax)
     {
@@ -50,7 +54,9 @@ public sealed class ByteWriter : IBufferWriter<byte>
             Clear();
     }
 
-    /// <summary>Empties the buffer and returns a very large array to the pool. Written memory must no longer be in use.</summary>
+    /// <summary>
+    /// Empties the buffer and returns a very large array to the pool. Written memory must no longer be in use.
+    /// </summary>
     public void Release()
     {
         Clear();
@@ -90,7 +96,9 @@ public sealed class ByteWriter : IBufferWriter<byte>
     /// <summary>Grows the buffer once for about this many more bytes, instead of doubling it several times.</summary>
     public void Reserve(long bytes) => Ensure((int)Math.Clamp(bytes, 0, Array.MaxLength - WrittenCount));
 
-    /// <summary>Reserves <paramref name="length"/> bytes, counts them as written and returns them to be filled.</summary>
+    /// <summary>
+    /// Reserves <paramref name="length"/> bytes, counts them as written and returns them to be filled.
+    /// </summary>
     public Span<byte> Take(int length)
     {
         Ensure(length);

@@ -8,7 +8,9 @@ public readonly record struct ClusterId(ulong Value)
     public override string ToString() => Value.ToString("x", CultureInfo.InvariantCulture);
 }
 
-/// <summary>The position of one change: the main revision of its transaction, and its position in that transaction, from 0.</summary>
+/// <summary>
+/// The position of one change: the main revision of its transaction, and its position in that transaction, from 0.
+/// </summary>
 public readonly record struct ItemRevision(Revision Main, long Sub) : IComparable<ItemRevision>
 {
     public int CompareTo(ItemRevision other)
@@ -28,7 +30,10 @@ public readonly record struct ItemRevision(Revision Main, long Sub) : IComparabl
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Main.Value}_{Sub}");
 }
 
-/// <summary>The id of a lease. Zero means "no lease". An id that the server chooses is positive; a client may choose any other number.</summary>
+/// <summary>
+/// The id of a lease. Zero means "no lease". An id that the server chooses is positive; a client may choose any other
+/// number.
+/// </summary>
 public readonly record struct LeaseId(long Value) : IComparable<LeaseId>
 {
     public static readonly LeaseId None;
@@ -40,7 +45,9 @@ public readonly record struct LeaseId(long Value) : IComparable<LeaseId>
     public override string ToString() => Value.ToString("x16", CultureInfo.InvariantCulture);
 }
 
-/// <summary>The position of an entry in the raft log. The first entry has index 1; zero means "before the log".</summary>
+/// <summary>
+/// The position of an entry in the raft log. The first entry has index 1; zero means "before the log".
+/// </summary>
 public readonly record struct LogIndex(ulong Value) : IComparable<LogIndex>
 {
     public static readonly LogIndex Zero;
@@ -95,7 +102,9 @@ public readonly record struct MemberId(ulong Value) : IComparable<MemberId>
     public override string ToString() => Value.ToString("x", CultureInfo.InvariantCulture);
 }
 
-/// <summary>Connects a command or a read to the call that waits for it on this member. Zero means that no call waits.</summary>
+/// <summary>
+/// Connects a command or a read to the call that waits for it on this member. Zero means that no call waits.
+/// </summary>
 public readonly record struct RequestId(ulong Value)
 {
     public static readonly RequestId None;
@@ -106,8 +115,8 @@ public readonly record struct RequestId(ulong Value)
 }
 
 /// <summary>
-/// A main revision of the key space; each transaction that changes something creates one. An empty store is at revision 1. Signed,
-/// because clients send signed numbers, and negative ones have a meaning in requests.
+/// A main revision of the key space; each transaction that changes something creates one. An empty store is at revision
+/// 1. Signed, because clients send signed numbers, and negative ones have a meaning in requests.
 /// </summary>
 public readonly record struct Revision(long Value) : IComparable<Revision>
 {

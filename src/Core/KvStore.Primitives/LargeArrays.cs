@@ -5,8 +5,8 @@ using System.Threading;
 namespace KvStore.Primitives;
 
 /// <summary>
-/// A pool that holds large arrays only weakly, so the next full collection frees them. .NET's shared pool keeps dozens of each size for a
-/// minute, even while the heap runs out of memory; it serves only the small sizes here. Any thread.
+/// A pool that holds large arrays only weakly, so the next full collection frees them. .NET's shared pool keeps dozens
+/// of each size for a minute, even while the heap runs out of memory; it serves only the small sizes here. Any thread.
 /// </summary>
 public sealed class LargeArrays : ArrayPool<byte>
 {
@@ -37,14 +37,14 @@ public sealed class LargeArrays : ArrayPool<byte>
     public static HeapLimit? Limit { get; set; }
 
     /// <summary>
-    /// Used without a <see cref="Limit"/>: frees memory after an array of this length could not be allocated. False if it cannot help.
-    /// KvStore does not set it; it stays because earlier releases have published it.
+    /// Used without a <see cref="Limit"/>: frees memory after an array of this length could not be allocated. False if
+    /// it cannot help. KvStore does not set it; it stays because earlier releases have published it.
     /// </summary>
     public static Func<int, bool>? MakeRoom { get; set; }
 
     /// <summary>
-    /// An array that is not cleared and not pooled. At the limit of the heap, large arrays fail first, and a lane cannot give up its work.
-    /// So this tries again after <see cref="HeapLimit.TryMakeRoom"/>.
+    /// An array that is not cleared and not pooled. At the limit of the heap, large arrays fail first, and a lane
+    /// cannot give up its work. So this tries again after <see cref="HeapLimit.TryMakeRoom"/>.
     /// </summary>
     public static byte[] Allocate(int length)
     {
@@ -116,5 +116,7 @@ public sealed class LargeArrays : ArrayPool<byte>
 /// <summary>How a process keeps to a limited heap. Any thread may call the two functions.</summary>
 /// <param name="KeptBytesMax">An empty buffer keeps no larger array.</param>
 /// <param name="BeforeAllocation">Gets the length of a large array before it is allocated.</param>
-/// <param name="TryMakeRoom">Gets the length of an array that did not fit, and the number of that attempt. False if it cannot help.</param>
+/// <param name="TryMakeRoom">
+/// Gets the length of an array that did not fit, and the number of that attempt. False if it cannot help.
+/// </param>
 public sealed record HeapLimit(int KeptBytesMax, Action<int> BeforeAllocation, Func<int, int, bool> TryMakeRoom);

@@ -3,8 +3,9 @@ using System.Numerics;
 namespace KvStore.Primitives;
 
 /// <summary>
-/// A seeded pseudo-random generator (xoshiro256**, Blackman and Vigna 2018; seeded through splitmix64). The same seed gives the
-/// same numbers on every platform and version; the simulator relies on this. Not for secrets. One owner, one thread.
+/// A seeded pseudo-random generator (xoshiro256**, Blackman and Vigna 2018; seeded through splitmix64). The same seed
+/// gives the same numbers on every platform and version; the simulator relies on this. Not for secrets. One owner, one
+/// thread.
 /// </summary>
 public sealed class Prng
 {
@@ -58,7 +59,9 @@ public sealed class Prng
     /// <summary>True with a chance of <paramref name="numerator"/> in <paramref name="denominator"/>.</summary>
     public bool Chance(int numerator, int denominator) => Below(denominator) < numerator;
 
-    /// <summary>An independent generator, so that numbers drawn from one do not change the sequence of the other.</summary>
+    /// <summary>
+    /// An independent generator, so that numbers drawn from one do not change the sequence of the other.
+    /// </summary>
     public Prng Fork() => new(NextUInt64());
 
     public void Fill(Span<byte> destination)

@@ -1,8 +1,8 @@
 namespace KvStore.Primitives;
 
 /// <summary>
-/// An event in Core. Core does not log: these events feed the golden transcripts, the structured logs and the metrics. Each
-/// <see cref="TraceKind"/> documents the meaning of its numbers.
+/// An event in Core. Core does not log: these events feed the golden transcripts, the structured logs and the metrics.
+/// Each <see cref="TraceKind"/> documents the meaning of its numbers.
 /// </summary>
 public readonly record struct TraceEvent(TraceKind Kind, ulong A = 0, ulong B = 0, ulong C = 0, string? Detail = null)
 {
@@ -38,15 +38,18 @@ public enum TraceKind
     /// <summary>A = member, B = its next index.</summary>
     PeerNeedsSnapshot,
 
-    /// <summary>A = new number of voters, B = new number of learners, C = number of outgoing voters (above zero while the membership is joint).</summary>
+    /// <summary>
+    /// A = new number of voters, B = new number of learners, C = number of outgoing voters (above zero while the
+    /// membership is joint).
+    /// </summary>
     MembershipChanged,
 
     /// <summary>A = member that sent the message. Detail says what is wrong with it.</summary>
     PeerFrameRefused,
 
     /// <summary>
-    /// A = peer whose message revealed it (0: found at start), B = last index of the log, C = index that the log is known to have
-    /// held. Detail gives the reason.
+    /// A = peer whose message revealed it (0: found at start), B = last index of the log, C = index that the log is
+    /// known to have held. Detail gives the reason.
     /// </summary>
     RaftQuarantined,
 
@@ -67,7 +70,9 @@ public enum TraceKind
     /// <summary>A = index below which segments were removed, B = their number.</summary>
     WalPrefixRemoved,
 
-    /// <summary>A = 0 (Core has no clock; the file system measures how long a sync takes), B = bytes since the last sync.</summary>
+    /// <summary>
+    /// A = 0 (Core has no clock; the file system measures how long a sync takes), B = bytes since the last sync.
+    /// </summary>
     WalSynced,
 
     // State machine, store
@@ -75,16 +80,23 @@ public enum TraceKind
     /// <summary>A = number of entries, B = duration in microseconds, C = applied index.</summary>
     Applied,
 
-    /// <summary>The lane starts to apply entries, or continues after a commit. The time of the next entry is measured from here.</summary>
+    /// <summary>
+    /// The lane starts to apply entries, or continues after a commit. The time of the next entry is measured from here.
+    /// </summary>
     ApplyStarted,
 
-    /// <summary>A = kind of the entry's command (0: none), B = 1 if the command succeeded, 0 if it was refused. Data is the command.</summary>
+    /// <summary>
+    /// A = kind of the entry's command (0: none), B = 1 if the command succeeded, 0 if it was refused. Data is the
+    /// command.
+    /// </summary>
     EntryApplied,
 
     /// <summary>A = consistent index now on disk.</summary>
     StoreFlushed,
 
-    /// <summary>A = compact revision. The removal of old versions starts; receivers of this event measure how long it takes.</summary>
+    /// <summary>
+    /// A = compact revision. The removal of old versions starts; receivers of this event measure how long it takes.
+    /// </summary>
     CompactionStarted,
 
     /// <summary>One step of a compaction starts; no entry is applied until it ends.</summary>
@@ -124,6 +136,9 @@ public enum TraceKind
 
     // Log (at the end, because the numbers are public)
 
-    /// <summary>A = first entry that the log has now. Earlier ones were kept for a member that is behind; Detail says why they are gone.</summary>
+    /// <summary>
+    /// A = first entry that the log has now. Earlier ones were kept for a member that is behind; Detail says why they
+    /// are gone.
+    /// </summary>
     WalGivenUp,
 }

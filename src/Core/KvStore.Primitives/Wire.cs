@@ -4,8 +4,8 @@ using System.Runtime.CompilerServices;
 namespace KvStore.Primitives;
 
 /// <summary>
-/// The protobuf wire format (varints, tags, length-delimited fields) on spans, for the few frequent messages that are copied
-/// instead of decoded. Reading invalid bytes never throws; it returns false.
+/// The protobuf wire format (varints, tags, length-delimited fields) on spans, for the few frequent messages that are
+/// copied instead of decoded. Reading invalid bytes never throws; it returns false.
 /// </summary>
 public static class Wire
 {
@@ -81,10 +81,12 @@ public static class Wire
     }
 
     /// <summary>
-    /// Reads the next field: a number for varint and fixed types, the bytes for a length-delimited one. False if the bytes are not
-    /// a valid field; the other results and <paramref name="source"/> are then undefined. Groups are not supported.
+    /// Reads the next field: a number for varint and fixed types, the bytes for a length-delimited one. False if the
+    /// bytes are not a valid field; the other results and <paramref name="source"/> are then undefined. Groups are not
+    /// supported.
     /// </summary>
-    // Inlined, and no argument is passed on by reference, so that the caller's loop stays in registers: a request is read several times.
+    // Inlined, and no argument is passed on by reference, so that the caller's loop stays in registers: a request is
+    // read several times.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool TryReadField(
         scoped ref ReadOnlySpan<byte> source,
@@ -154,6 +156,9 @@ public static class Wire
         return (value, 0);
     }
 
-    /// <summary>A field's tag and the number after it, which is its value or the length of its bytes. Length counts the bytes of both.</summary>
+    /// <summary>
+    /// A field's tag and the number after it, which is its value or the length of its bytes. Length counts the bytes of
+    /// both.
+    /// </summary>
     private readonly record struct FieldHead(uint Tag, int Length, ulong Number);
 }

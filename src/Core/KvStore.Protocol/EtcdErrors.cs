@@ -1,9 +1,13 @@
 namespace KvStore.Protocol;
 
-/// <summary>Every error that etcd 3.7 returns, with code and exact text (its api/v3rpc/rpctypes/error.go). Clients compare the text, some tools the code.</summary>
+/// <summary>
+/// Every error that etcd 3.7 returns, with code and exact text (its api/v3rpc/rpctypes/error.go). Clients compare the
+/// text, some tools the code.
+/// </summary>
 /// <remarks>
-/// Two entries have the code Unknown, although the client library knows them by another code: <see cref="MemberNotEnoughStarted"/>
-/// and <see cref="TooManyRequests"/>. etcd's server sends them so, and the Go client maps the text back.
+/// Two entries have the code Unknown, although the client library knows them by another code:
+/// <see cref="MemberNotEnoughStarted"/> and <see cref="TooManyRequests"/>. etcd's server sends them so, and the Go
+/// client maps the text back.
 /// </remarks>
 public static class EtcdErrors
 {

@@ -10,7 +10,9 @@ public static class KvStoreErrors
     public const string KeysBeyondMemory =
         "kvstore: the keys do not fit into this member's memory: compact, delete keys, or raise its memory limit";
 
-    /// <summary>Begins the error of a member without a vote that has stopped serving, in its status and for its clients.</summary>
+    /// <summary>
+    /// Begins the error of a member without a vote that has stopped serving, in its status and for its clients.
+    /// </summary>
     public const string WithdrawnPrefix = "kvstore: this member has stopped serving: ";
 
     /// <summary>Follows <see cref="WithdrawnPrefix"/> if the member's data is wrong, and not only old.</summary>
@@ -80,7 +82,9 @@ public static class KvStoreErrors
     /// <summary>The member's log gives the reason.</summary>
     public static readonly EtcdError MergeFailed = new(GrpcCode.Internal, "kvstore: defragmenting this member failed");
 
-    /// <summary>The words by which clients tell the refusal of a prefix's rate, which passes, from that of its size.</summary>
+    /// <summary>
+    /// The words by which clients tell the refusal of a prefix's rate, which passes, from that of its size.
+    /// </summary>
     public const string RateWords = "per second on each member";
 
     public static bool IsOfRate(string text) =>

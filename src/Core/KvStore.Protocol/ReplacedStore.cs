@@ -3,8 +3,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Protocol;
 
 /// <summary>
-/// The answer that ends a watch whose store has come back with a lower revision. It looks like a compaction, because after that every etcd
-/// client reads its keys again. Only the .NET client and the gRPC proxy make it.
+/// The answer that ends a watch whose store has come back with a lower revision. It looks like a compaction, because
+/// after that every etcd client reads its keys again. Only the .NET client and the gRPC proxy make it.
 /// </summary>
 public static class ReplacedStore
 {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// The reads of a follower. Reads that arrive together are sent to the leader as one question. An answer also answers all earlier
-/// questions, because its index was taken later.
+/// The reads of a follower. Reads that arrive together are sent to the leader as one question. An answer also answers
+/// all earlier questions, because its index was taken later.
 /// </summary>
 internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
 {
@@ -37,7 +37,9 @@ internal sealed class ForwardedReads(RaftOptions options, ulong epoch)
         return true;
     }
 
-    /// <summary>A question or its answer may be lost. Then the latest question is sent again and covers all earlier ones (R5).</summary>
+    /// <summary>
+    /// A question or its answer may be lost. Then the latest question is sent again and covers all earlier ones (R5).
+    /// </summary>
     public bool TryAskAgain(out ReadToken token)
     {
         token = new ReadToken(epoch, _lastSequence);

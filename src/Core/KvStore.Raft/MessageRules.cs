@@ -2,10 +2,13 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft;
 
-/// <summary>Checks every message before it is processed. Peers are authenticated, but they may have bugs (R9, R17).</summary>
+/// <summary>
+/// Checks every message before it is processed. Peers are authenticated, but they may have bugs (R9, R17).
+/// </summary>
 internal static class MessageRules
 {
-    // Numbers grow by one per event, so only a faulty or hostile peer reaches this limit. Below it, no calculation can overflow.
+    // Numbers grow by one per event, so only a faulty or hostile peer reaches this limit. Below it, no calculation can
+    // overflow.
     private const ulong NumberMax = 1UL << 62;
 
     /// <summary>These messages do not carry the sender's term, so they never change the receiver's term.</summary>
@@ -20,7 +23,10 @@ internal static class MessageRules
     public static bool IsOfLeader(RaftMessageKind kind) =>
         kind is RaftMessageKind.Append or RaftMessageKind.Heartbeat or RaftMessageKind.Commit;
 
-    /// <summary>The last entry that the sender of a request for votes, or of its rejection, knows to be committed. Zero for other messages.</summary>
+    /// <summary>
+    /// The last entry that the sender of a request for votes, or of its rejection, knows to be committed. Zero for
+    /// other messages.
+    /// </summary>
     public static (LogIndex Index, Term Term) CommittedIn(in RaftMessage message) =>
         message.Kind switch
         {

@@ -4,16 +4,17 @@ namespace KvStore.Raft;
 
 /// <summary>Decides which member stands for election if several lose their leader at the same time.</summary>
 /// <remarks>
-/// A pre-vote does not commit the member that grants it. So two members could grant each other a pre-vote, both stand for election,
-/// and split the vote. To avoid this, the member with the shorter log or the lower id gives way. A member that still has a leader
-/// does not answer a request for a pre-vote or a vote but remembers it. If it then loses the leader too, it answers the request instead of
-/// sending its own, as if the network had delayed it. Members of earlier releases do not do this and may split a vote.
+/// A pre-vote does not commit the member that grants it. So two members could grant each other a pre-vote, both stand
+/// for election, and split the vote. To avoid this, the member with the shorter log or the lower id gives way. A member
+/// that still has a leader does not answer a request for a pre-vote or a vote but remembers it. If it then loses the
+/// leader too, it answers the request instead of sending its own, as if the network had delayed it. Members of earlier
+/// releases do not do this and may split a vote.
 /// </remarks>
 internal sealed class Precedence
 {
     /// <summary>
-    /// For each lost leader. The second time is for a winner whose disk hangs. Without a limit, a member that can send requests but
-    /// receives no answers could keep the other members from standing for election.
+    /// For each lost leader. The second time is for a winner whose disk hangs. Without a limit, a member that can send
+    /// requests but receives no answers could keep the other members from standing for election.
     /// </summary>
     private const int GiveWayTimesMax = 2;
 
@@ -23,10 +24,14 @@ internal sealed class Precedence
     /// <summary>A leader is known: the next time it is lost, this member may give way again.</summary>
     public void Reset() => _gaveWayTimes = 0;
 
-    /// <summary>The leader sent a message, or the role changed: the remembered request needs no answer any more.</summary>
+    /// <summary>
+    /// The leader sent a message, or the role changed: the remembered request needs no answer any more.
+    /// </summary>
     public void Forget() => _question = null;
 
-    /// <summary>A request for a vote goes before those for pre-votes: its sender has enough of these, and does not ask again.</summary>
+    /// <summary>
+    /// A request for a vote goes before those for pre-votes: its sender has enough of these, and does not ask again.
+    /// </summary>
     public void Remember(in RaftMessage question)
     {
         if (
@@ -36,7 +41,9 @@ internal sealed class Precedence
             _question = question;
     }
 
-    /// <summary>This member has lost its leader too. True if it gives way to the member whose request it remembers.</summary>
+    /// <summary>
+    /// This member has lost its leader too. True if it gives way to the member whose request it remembers.
+    /// </summary>
     public bool TryGiveWay(RaftLog log, out RaftMessage question)
     {
         question = _question.GetValueOrDefault();

@@ -1,6 +1,8 @@
 namespace KvStore.Raft;
 
-/// <summary>The result of a proposal. "Accepted" and "forwarded" do not guarantee success; only the applied entry does (R16).</summary>
+/// <summary>
+/// The result of a proposal. "Accepted" and "forwarded" do not guarantee success; only the applied entry does (R16).
+/// </summary>
 public enum ProposeResult
 {
     /// <summary>The proposal is in this leader's log.</summary>
@@ -18,7 +20,10 @@ public enum ProposeResult
     /// <summary>Leadership is being transferred. The caller may retry.</summary>
     Transferring = 4,
 
-    /// <summary>An earlier membership change is not applied yet, or the leader has not committed an entry in its term (R14). The caller may retry.</summary>
+    /// <summary>
+    /// An earlier membership change is not applied yet, or the leader has not committed an entry in its term (R14). The
+    /// caller may retry.
+    /// </summary>
     MembershipChangePending = 5,
 
     /// <summary>The change is not valid for this membership.</summary>

@@ -2,15 +2,21 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft;
 
-/// <summary>Decides the contents of the log and when an entry is committed. One instance per member; one caller at a time.</summary>
+/// <summary>
+/// Decides the contents of the log and when an entry is committed. One instance per member; one caller at a time.
+/// </summary>
 /// <remarks>
-/// RAFT-1: terms never decrease. RAFT-2: one vote per term. RAFT-3: a committed entry is never overwritten. RAFT-11: a message that promises
-/// durable data is sent only when the data is durable. INVARIANTS.md lists all of them. This file contains the part that all roles
-/// share: terms, votes, the transitions between roles, and the creation of a Ready. Roles/ contains the rest.
+/// RAFT-1: terms never decrease. RAFT-2: one vote per term. RAFT-3: a committed entry is never overwritten. RAFT-11: a
+///   message that promises durable data is sent only when the data is durable. INVARIANTS.md lists all of them. This
+///   file contains the part that all roles share: terms, votes, the transitions between roles, and the creation of a
+///   Ready. Roles/ contains the rest.
 /// </remarks>
 public sealed class RaftCore
 {
-    /// <summary>The minimum wait of a follower that lost the connection to its leader. A running leader sends a heartbeat in every tick.</summary>
+    /// <summary>
+    /// The minimum wait of a follower that lost the connection to its leader. A running leader sends a heartbeat in
+    /// every tick.
+    /// </summary>
     private const int ElectionTicksUnseen = 2;
 
     private readonly Prng _prng;
@@ -64,12 +70,18 @@ public sealed class RaftCore
 
     public LogIndex FirstIndex => Log.FirstIndex;
 
-    /// <summary>The first entry that any member may still need, or zero. Set it on a leader; its heartbeats set it on the others, which may lead next.</summary>
+    /// <summary>
+    /// The first entry that any member may still need, or zero. Set it on a leader; its heartbeats set it on the
+    /// others, which may lead next.
+    /// </summary>
     public LogIndex NeededFrom { get; set; }
 
     public long UnappliedBytes => Log.UncommittedBytes + Log.BacklogBytes;
 
-    /// <summary>The number of reads that are neither answered nor refused yet. On a leader, this includes reads from its followers.</summary>
+    /// <summary>
+    /// The number of reads that are neither answered nor refused yet. On a leader, this includes reads from its
+    /// followers.
+    /// </summary>
     public int PendingReads => _leader.PendingReads + _follower.PendingReads;
 
     public Membership Membership { get; private set; }
@@ -80,7 +92,9 @@ public sealed class RaftCore
     /// <summary>Set it on a learner that has no room for more. It then tells its leader that it is full.</summary>
     public bool TakesNoEntries { get; set; }
 
-    /// <summary>The fitness of the best other voter, as far as the leader knows. Sick if there is none, or no leader.</summary>
+    /// <summary>
+    /// The fitness of the best other voter, as far as the leader knows. Sick if there is none, or no leader.
+    /// </summary>
     public Fitness FitnessOfOthers =>
         Role == RaftRole.Leader ? _leader.BestFitnessWithout(Self)
         : Leader.IsNone ? Fitness.Sick
@@ -89,21 +103,29 @@ public sealed class RaftCore
     /// <summary>True if entries or a vote were handed out, and are not reported as persisted yet.</summary>
     public bool IsPersisting => Log.Tail.HasOutstanding;
 
-    /// <summary>On a leader: the number of its latest round of heartbeats, and of the latest one that a quorum has answered.</summary>
+    /// <summary>
+    /// On a leader: the number of its latest round of heartbeats, and of the latest one that a quorum has answered.
+    /// </summary>
     public (ulong Sent, ulong Answered) HeartbeatRounds => _leader.Rounds;
 
-    /// <summary>On a leader: the best voter to lead next, which answers and is not sick. None if there is no such voter.</summary>
+    /// <summary>
+    /// On a leader: the best voter to lead next, which answers and is not sick. None if there is no such voter.
+    /// </summary>
     public MemberId Successor => Role == RaftRole.Leader && _leader.Successor is { } peer ? peer.Member : MemberId.None;
 
     public bool IsTransferring => !_leader.Transferee.IsNone || (Role == RaftRole.Leader && IsLeaving);
 
     /// <summary>
-    /// True if a change removed this member while it was the leader, and it does not know yet whether the other members would
-    /// remember the change after a restart (RAFT-16). Until then they may need its vote, even if it is no longer the leader.
+    /// True if a change removed this member while it was the leader, and it does not know yet whether the other members
+    /// would remember the change after a restart (RAFT-16). Until then they may need its vote, even if it is no longer
+    /// the leader.
     /// </summary>
     public bool IsLeaving => _leader.IsLeaving;
 
-    /// <summary>The reason why this member has stopped taking part in raft, or null. Its log contradicts entries that it once acknowledged (R10).</summary>
+    /// <summary>
+    /// The reason why this member has stopped taking part in raft, or null. Its log contradicts entries that it once
+    /// acknowledged (R10).
+    /// </summary>
     public string? Quarantine { get; private set; }
 
     /// <summary>A snapshot that was accepted but is not installed yet.</summary>
@@ -119,12 +141,17 @@ public sealed class RaftCore
 
     internal Ready Out => _filling;
 
-    /// <summary>The number of ticks since the election timer was reset by a leader's message, a granted vote or a new term.</summary>
+    /// <summary>
+    /// The number of ticks since the election timer was reset by a leader's message, a granted vote or a new term.
+    /// </summary>
     internal int ElectionElapsed { get; set; }
 
     internal int ElectionTimeout { get; private set; }
 
-    /// <summary>True if this member is a voter and not sick, with no committed membership change to apply and no snapshot to install.</summary>
+    /// <summary>
+    /// True if this member is a voter and not sick, with no committed membership change to apply and no snapshot to
+    /// install.
+    /// </summary>
     internal bool MayCampaign =>
         Membership.IsVoter(Self)
         && Fitness != Fitness.Sick
@@ -159,15 +186,23 @@ public sealed class RaftCore
             _role.Step(message);
     }
 
-    /// <summary>Proposes a command. If <paramref name="leaderOnly"/> is true, it is not forwarded, because only a leader may propose it (R15).</summary>
+    /// <summary>
+    /// Proposes a command. If <paramref name="leaderOnly"/> is true, it is not forwarded, because only a leader may
+    /// propose it (R15).
+    /// </summary>
     public ProposeResult Propose(ReadOnlyMemory<byte> command, bool leaderOnly = false) =>
         Quarantine is null ? _role.Propose(LogEntryKind.Command, command, leaderOnly) : ProposeResult.NoLeader;
 
-    /// <summary>Forwards a command that only the leader of this term may append (RAFT-21). Only on a follower.</summary>
+    /// <summary>
+    /// Forwards a command that only the leader of this term may append (RAFT-21). Only on a follower.
+    /// </summary>
     public ProposeResult ForwardInTerm(ReadOnlyMemory<byte> command) =>
         Quarantine is null && Role == RaftRole.Follower ? _follower.ForwardInTerm(command) : ProposeResult.NoLeader;
 
-    /// <summary>Proposes a membership change. <paramref name="data"/> is its encoding, empty only for <see cref="MembershipChange.LeaveJoint"/>.</summary>
+    /// <summary>
+    /// Proposes a membership change. <paramref name="data"/> is its encoding, empty only for
+    /// <see cref="MembershipChange.LeaveJoint"/>.
+    /// </summary>
     public ProposeResult ProposeMembership(MembershipChange change, ReadOnlyMemory<byte> data)
     {
         Check.That(
@@ -181,13 +216,16 @@ public sealed class RaftCore
         return _role.Propose(LogEntryKind.Membership, data, leaderOnly: false);
     }
 
-    /// <summary>Proposes a membership change that another member forwarded. It is checked when it is applied, and that member answers the client.</summary>
+    /// <summary>
+    /// Proposes a membership change that another member forwarded. It is checked when it is applied, and that member
+    /// answers the client.
+    /// </summary>
     public ProposeResult ProposeMembershipForPeer(ReadOnlyMemory<byte> data) =>
         Quarantine is null ? _role.Propose(LogEntryKind.Membership, data, leaderOnly: false) : ProposeResult.NoLeader;
 
     /// <summary>
-    /// Call this for each committed entry of kind Membership, before <see cref="Applied"/>. Returns the new membership, or the
-    /// unchanged one if the change is invalid. All members get the same result.
+    /// Call this for each committed entry of kind Membership, before <see cref="Applied"/>. Returns the new membership,
+    /// or the unchanged one if the change is invalid. All members get the same result.
     /// </summary>
     public Membership ApplyMembership(MembershipChange change)
     {
@@ -208,7 +246,9 @@ public sealed class RaftCore
     /// <summary>Requests a read index. False if no leader is known or too many reads are waiting.</summary>
     public bool RequestRead(ulong context) => Quarantine is null && _role.RequestRead(context);
 
-    /// <summary>Transfers leadership, or asks the leader to do so. False if no leader is known or the target cannot lead.</summary>
+    /// <summary>
+    /// Transfers leadership, or asks the leader to do so. False if no leader is known or the target cannot lead.
+    /// </summary>
     public bool TransferLeadership(MemberId to) => Quarantine is null && _role.TransferLeadership(to);
 
     /// <summary>Starts an election without waiting for the timer, if this member may stand for election.</summary>
@@ -236,7 +276,10 @@ public sealed class RaftCore
             _leader.OnApplied();
     }
 
-    /// <summary>Offers a complete snapshot, which a member sent in <paramref name="term"/>. False if it is not needed and can be deleted.</summary>
+    /// <summary>
+    /// Offers a complete snapshot, which a member sent in <paramref name="term"/>. False if it is not needed and can be
+    /// deleted.
+    /// </summary>
     public bool OfferSnapshot(in SnapshotMetadata snapshot, MemberId from, Term term)
     {
         if (
@@ -254,7 +297,8 @@ public sealed class RaftCore
             return false;
         }
 
-        // The sender of a snapshot is not always this term's leader: it may have lost the leadership while it was sending.
+        // The sender of a snapshot is not always this term's leader: it may have lost the leadership while it was
+        // sending.
         if (term > Term)
             BecomeFollower(term, MemberId.None);
         if (from == Leader)
@@ -270,7 +314,9 @@ public sealed class RaftCore
         return !IsInLog(snapshot) && Accept(snapshot);
     }
 
-    /// <summary>Reports that the snapshot is installed: the state machine and the start of the log on disk match it.</summary>
+    /// <summary>
+    /// Reports that the snapshot is installed: the state machine and the start of the log on disk match it.
+    /// </summary>
     public void SnapshotInstalled(in SnapshotMetadata snapshot)
     {
         Check.That(Installing == snapshot, "the installed snapshot is the accepted one");
@@ -281,7 +327,9 @@ public sealed class RaftCore
         TellLeader(snapshot.Index);
     }
 
-    /// <summary>Reports whether a snapshot requested in a Ready was delivered, and its <paramref name="index"/>.</summary>
+    /// <summary>
+    /// Reports whether a snapshot requested in a Ready was delivered, and its <paramref name="index"/>.
+    /// </summary>
     public void SnapshotSendFinished(MemberId to, LogIndex index, bool delivered)
     {
         if (Role == RaftRole.Leader)
@@ -289,8 +337,8 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Reports that messages to a peer are being lost. A leader stops sending ahead to that peer until it answers. A follower that
-    /// loses its leader in this way prepares for an election.
+    /// Reports that messages to a peer are being lost. A leader stops sending ahead to that peer until it answers. A
+    /// follower that loses its leader in this way prepares for an election.
     /// </summary>
     public void PeerUnreachable(MemberId peer)
     {
@@ -300,17 +348,22 @@ public sealed class RaftCore
             LoseSightOfLeader();
     }
 
-    /// <summary>Removes entries up to the index; they must be applied. A peer that still needs one of them gets a snapshot.</summary>
+    /// <summary>
+    /// Removes entries up to the index; they must be applied. A peer that still needs one of them gets a snapshot.
+    /// </summary>
     public void CompactLog(LogIndex upTo) => Log.Compact(upTo);
 
     /// <summary>
-    /// Frees the data of applied entries. A leader keeps up to <paramref name="bytesMax"/> for peers that it is sending to. A peer that
-    /// needs the others gets them through <see cref="Ready.AppendsFromDisk"/>.
+    /// Frees the data of applied entries. A leader keeps up to <paramref name="bytesMax"/> for peers that it is sending
+    /// to. A peer that needs the others gets them through <see cref="Ready.AppendsFromDisk"/>.
     /// </summary>
     public void UnloadLog(long bytesMax) =>
         Log.Unload(Role == RaftRole.Leader ? _leader.SentToAll : Log.Applied, bytesMax);
 
-    /// <summary>Reports the appends that were sent for one of <see cref="Ready.AppendsFromDisk"/>: the last entry and the cost of each.</summary>
+    /// <summary>
+    /// Reports the appends that were sent for one of <see cref="Ready.AppendsFromDisk"/>: the last entry and the cost
+    /// of each.
+    /// </summary>
     public void SentFromDisk(in RaftMessage append, ReadOnlySpan<(LogIndex Last, long Bytes)> sent)
     {
         if (Role == RaftRole.Leader && append.Term == Term)
@@ -320,14 +373,19 @@ public sealed class RaftCore
     /// <summary>The term of an entry, or null if the log does not contain the index.</summary>
     public Term? TermAt(LogIndex index) => Log.TermAt(index);
 
-    /// <summary>Asks every member for an immediate answer. Pass the result to <see cref="HasAnswered"/> in the same term. Null if this member does not lead.</summary>
+    /// <summary>
+    /// Asks every member for an immediate answer. Pass the result to <see cref="HasAnswered"/> in the same term. Null
+    /// if this member does not lead.
+    /// </summary>
     public ulong? CallRoll() => Quarantine is null && Role == RaftRole.Leader ? _leader.CallRoll() : null;
 
     /// <summary>True if a member has answered since <see cref="CallRoll"/> returned the number.</summary>
     public bool HasAnswered(MemberId member, ulong roll) =>
         Role == RaftRole.Leader && _leader.HasAnswered(member, roll);
 
-    /// <summary>Adds the status of all members, this one included. Adds nothing if this member is not the leader.</summary>
+    /// <summary>
+    /// Adds the status of all members, this one included. Adds nothing if this member is not the leader.
+    /// </summary>
     public void CopyPeersTo(List<PeerStatus> destination)
     {
         if (Role != RaftRole.Leader)
@@ -336,7 +394,9 @@ public sealed class RaftCore
             destination.Add(peer.Status);
     }
 
-    /// <summary>Returns all pending work, or false if there is none. <see cref="Ready"/> describes the order in which to do it.</summary>
+    /// <summary>
+    /// Returns all pending work, or false if there is none. <see cref="Ready"/> describes the order in which to do it.
+    /// </summary>
     public bool TryTakeReady(out Ready ready)
     {
         if (Quarantine is null)
@@ -369,7 +429,9 @@ public sealed class RaftCore
 
     internal void Refuse(MemberId from, string fault) => Trace(TraceKind.PeerFrameRefused, from.Value, detail: fault);
 
-    /// <summary>Handles a leader's message of this term. False if another leader is already known in this term.</summary>
+    /// <summary>
+    /// Handles a leader's message of this term. False if another leader is already known in this term.
+    /// </summary>
     internal bool FollowLeader(MemberId from)
     {
         if (!Leader.IsNone && Leader != from)
@@ -384,8 +446,9 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Advances the election timer, and returns true if it has run out. A slow member waits <paramref name="ticksIfSlow"/> longer. The
-    /// time in which it was sick does not count for these, so it does not disturb an election that began meanwhile (RAFT-19).
+    /// Advances the election timer, and returns true if it has run out. A slow member waits
+    /// <paramref name="ticksIfSlow"/> longer. The time in which it was sick does not count for these, so it does not
+    /// disturb an election that began meanwhile (RAFT-19).
     /// </summary>
     internal bool TickElectionTimer(int ticksIfSlow)
     {
@@ -395,8 +458,8 @@ public sealed class RaftCore
     }
 
     /// <summary>
-    /// Call this when the leader has been silent for too long. True if this member gives way: it grants the request of a member
-    /// that lost the leader earlier, and does not stand for election.
+    /// Call this when the leader has been silent for too long. True if this member gives way: it grants the request of
+    /// a member that lost the leader earlier, and does not stand for election.
     /// </summary>
     internal bool TryAnswerLate()
     {
@@ -480,10 +543,10 @@ public sealed class RaftCore
         ResetElectionTimer();
     }
 
-    // A proposal forwarded to a leader without a connection is lost, and its client waits in vain. So after losing the connection,
-    // proposals wait here for the next leader. The election timeout is also shortened, because a process that ended closes its
-    // connections, while a silent one may still be running. Members that still have contact with the leader grant no votes (R6),
-    // and its next heartbeat restores the normal state.
+    // A proposal forwarded to a leader without a connection is lost, and its client waits in vain. So after losing the
+    // connection, proposals wait here for the next leader. The election timeout is also shortened, because a process
+    // that ended closes its connections, while a silent one may still be running. Members that still have contact with
+    // the leader grant no votes (R6), and its next heartbeat restores the normal state.
     private void LoseSightOfLeader()
     {
         var left = Math.Min(
@@ -494,9 +557,9 @@ public sealed class RaftCore
         ElectionElapsed = ElectionTimeout - left;
     }
 
-    // With pre-votes, followers need no random timeout: they may ask at the same time, and Precedence decides which of them stands.
-    // A random delay would only make clients wait longer. Without pre-votes, or after a failed election, the random timeout keeps
-    // two members from standing at the same time.
+    // With pre-votes, followers need no random timeout: they may ask at the same time, and Precedence decides which of
+    // them stands. A random delay would only make clients wait longer. Without pre-votes, or after a failed election,
+    // the random timeout keeps two members from standing at the same time.
     private void ResetElectionTimer()
     {
         ElectionElapsed = 0;
@@ -508,7 +571,9 @@ public sealed class RaftCore
             _precedence.Reset();
     }
 
-    /// <summary>Enters a higher term, or answers a message of a lower one. False if the message needs no further handling.</summary>
+    /// <summary>
+    /// Enters a higher term, or answers a message of a lower one. False if the message needs no further handling.
+    /// </summary>
     private bool IsOfThisTerm(in RaftMessage message)
     {
         if (message.Term == Term)
@@ -536,12 +601,14 @@ public sealed class RaftCore
         return true;
     }
 
-    // A member that heard from its leader within the shortest election timeout does not help to replace it (R6; thesis §4.2.3).
+    // A member that heard from its leader within the shortest election timeout does not help to replace it (R6; thesis
+    // §4.2.3).
     private bool LeaderIsAlive() => Options.CheckQuorum && !Leader.IsNone && ElectionElapsed < Options.ElectionTicksMin;
 
-    // A member with a higher term that cannot win an election would otherwise ignore the leader for ever. The answer carries the
-    // higher term, so the leader steps down and the next leader can include the member (R7). A candidate learns the term, too: the
-    // only member that can win might otherwise stay behind a voter that does not know it and never asks it.
+    // A member with a higher term that cannot win an election would otherwise ignore the leader for ever. The answer
+    // carries the higher term, so the leader steps down and the next leader can include the member (R7). A candidate
+    // learns the term, too: the only member that can win might otherwise stay behind a voter that does not know it and
+    // never asks it.
     private void AnswerEarlierTerm(in RaftMessage message)
     {
         if (message.Kind is RaftMessageKind.PreVote or RaftMessageKind.Vote)
@@ -585,9 +652,10 @@ public sealed class RaftCore
         );
     }
 
-    // A committed entry stays committed, so this is safe from any member and in any term. It solves two problems. A candidate with
-    // an old membership could otherwise wait for ever for the vote of a removed member, because it does not know that the removal
-    // in its log is committed. And a learner that does not know of its promotion would not stand for election, nor vote for members with a shorter log.
+    // A committed entry stays committed, so this is safe from any member and in any term. It solves two problems. A
+    // candidate with an old membership could otherwise wait for ever for the vote of a removed member, because it does
+    // not know that the removal in its log is committed. And a learner that does not know of its promotion would not
+    // stand for election, nor vote for members with a shorter log.
     private void LearnCommit(in RaftMessage message)
     {
         var (index, term) = MessageRules.CommittedIn(message);
@@ -636,13 +704,15 @@ public sealed class RaftCore
         Log.TakeEntriesToAppend(ready.AppendList);
         if (Installing is null)
             Log.TakeEntriesToApply(ready.ApplyList, Options.ApplyBatchBytesMax);
-        // The commit index on disk is never above the last entry on disk. Otherwise a torn end of the log would look like lost entries.
+        // The commit index on disk is never above the last entry on disk. Otherwise a torn end of the log would look
+        // like lost entries.
         var state = new HardState(
             Term,
             _vote,
             LogIndex.Max(_handedOut.Commit, LogIndex.Min(Log.Committed, Log.Tail.Persisted))
         );
-        // A member that forgets a committed membership change would count the old majority, and might need the vote of a removed member (RAFT-16).
+        // A member that forgets a committed membership change would count the old majority, and might need the vote of
+        // a removed member (RAFT-16).
         var mustSync =
             ready.AppendList.Count > 0
             || state.Term != _handedOut.Term

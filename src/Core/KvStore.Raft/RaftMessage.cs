@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// A message between members. <see cref="RaftMessageKind"/> documents its fields; unused ones are zero. Immutable, including the
-/// entries: it may be kept, sent late or sent twice.
+/// A message between members. <see cref="RaftMessageKind"/> documents its fields; unused ones are zero. Immutable,
+/// including the entries: it may be kept, sent late or sent twice.
 /// </summary>
 public readonly record struct RaftMessage
 {
@@ -41,12 +41,18 @@ public readonly record struct RaftMessage
     public bool IsFull { get; init; }
 
     /// <summary>True if the message may be sent only after the state that it reports is on disk.</summary>
-    /// <remarks>A rejected pre-vote spreads the sender's term. From a candidate whose disk hangs, it would only end the others' election.</remarks>
+    /// <remarks>
+    /// A rejected pre-vote spreads the sender's term. From a candidate whose disk hangs, it would only end the others'
+    /// election.
+    /// </remarks>
     public bool PromisesDurability =>
         Kind is RaftMessageKind.Vote or RaftMessageKind.VoteResponse or RaftMessageKind.AppendResponse
         || (Kind == RaftMessageKind.PreVoteResponse && Reject);
 
-    /// <summary>True if the message is small and urgent enough for the control channel. Commit is not, because it must not overtake its entries.</summary>
+    /// <summary>
+    /// True if the message is small and urgent enough for the control channel. Commit is not, because it must not
+    /// overtake its entries.
+    /// </summary>
     public bool IsControl =>
         Kind
             is not (
@@ -63,52 +69,60 @@ public enum RaftMessageKind : byte
     None = 0,
 
     /// <summary>
-    /// Asks for a vote in Term without entering that term. The sender's log ends at (Index, LogTerm); the last entry that it knows
-    /// to be committed is (Commit, CommitTerm).
+    /// Asks for a vote in Term without entering that term. The sender's log ends at (Index, LogTerm); the last entry
+    /// that it knows to be committed is (Commit, CommitTerm).
     /// </summary>
     PreVote = 1,
 
     /// <summary>
-    /// If granted, Term is the requested term; if rejected, the term of the sender. A rejection also reports the last entry that
-    /// the sender knows to be committed: (Index, LogTerm).
+    /// If granted, Term is the requested term; if rejected, the term of the sender. A rejection also reports the last
+    /// entry that the sender knows to be committed: (Index, LogTerm).
     /// </summary>
     PreVoteResponse = 2,
 
     /// <summary>
-    /// Asks for a vote in Term. The sender's log ends at (Index, LogTerm); the last entry that it knows to be committed is (Commit,
-    /// CommitTerm). Force: the leader itself requested this election.
+    /// Asks for a vote in Term. The sender's log ends at (Index, LogTerm); the last entry that it knows to be committed
+    /// is (Commit, CommitTerm). Force: the leader itself requested this election.
     /// </summary>
     Vote = 3,
 
     /// <summary>A rejection reports the last entry that the sender knows to be committed: (Index, LogTerm).</summary>
     VoteResponse = 4,
 
-    /// <summary>Entries to append after (Index, LogTerm); Commit is the leader's commit index. Without entries it only asks for an answer.</summary>
+    /// <summary>
+    /// Entries to append after (Index, LogTerm); Commit is the leader's commit index. Without entries it only asks for
+    /// an answer.
+    /// </summary>
     Append = 5,
 
     /// <summary>
-    /// Accepted: the log matches the leader's up to Index, on disk. Rejected: the entry at Index does not match; (HintIndex,
-    /// LogTerm) is the last entry that may match.
+    /// Accepted: the log matches the leader's up to Index, on disk. Rejected: the entry at Index does not match;
+    /// (HintIndex, LogTerm) is the last entry that may match.
     /// </summary>
     AppendResponse = 6,
 
     /// <summary>
     /// Commit is never above the index that the peer has acknowledged. Token identifies the round. HintIndex is
-    /// <see cref="RaftCore.NeededFrom"/>, and Fitness the receiver's <see cref="RaftCore.FitnessOfOthers"/>. Older releases send zero in both, and ignore them.
+    /// <see cref="RaftCore.NeededFrom"/>, and Fitness the receiver's <see cref="RaftCore.FitnessOfOthers"/>. Older
+    /// releases send zero in both, and ignore them.
     /// </summary>
     Heartbeat = 7,
 
     /// <summary>
-    /// Token is copied from the heartbeat; Commit is the sender's commit index, and Fitness its own. IsFull: it accepts no appends now.
+    /// Token is copied from the heartbeat; Commit is the sender's commit index, and Fitness its own. IsFull: it accepts
+    /// no appends now.
     /// </summary>
     HeartbeatResponse = 8,
 
-    /// <summary>The leader transfers its leadership: the receiver stands for election at once if its log reaches Index.</summary>
+    /// <summary>
+    /// The leader transfers its leadership: the receiver stands for election at once if its log reaches Index.
+    /// </summary>
     TimeoutNow = 9,
 
     /// <summary>
-    /// Entries (kind and data) that a follower forwards to the leader. It has no term, because the follower does not insist on a certain leader (R15).
-    /// If LogTerm is set, it does insist: only the leader of that term may append the commands (RAFT-21).
+    /// Entries (kind and data) that a follower forwards to the leader. It has no term, because the follower does not
+    /// insist on a certain leader (R15). If LogTerm is set, it does insist: only the leader of that term may append the
+    /// commands (RAFT-21).
     /// </summary>
     Propose = 10,
 
@@ -121,6 +135,9 @@ public enum RaftMessageKind : byte
     /// <summary>A follower was asked to transfer leadership to Target. It has no term.</summary>
     TransferLeadership = 13,
 
-    /// <summary>The entry (Index, LogTerm) and all earlier ones are committed. There is no answer: the next append or heartbeat replaces a lost message.</summary>
+    /// <summary>
+    /// The entry (Index, LogTerm) and all earlier ones are committed. There is no answer: the next append or heartbeat
+    /// replaces a lost message.
+    /// </summary>
     Commit = 14,
 }

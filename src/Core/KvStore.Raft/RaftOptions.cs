@@ -2,81 +2,116 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft;
 
-/// <summary>Every limit of the raft core, with its unit and reason. Time is counted in ticks; the caller chooses their length.</summary>
+/// <summary>
+/// Every limit of the raft core, with its unit and reason. Time is counted in ticks; the caller chooses their length.
+/// </summary>
 public sealed record RaftOptions
 {
     /// <summary>This member.</summary>
     public required MemberId Self { get; init; }
 
     /// <summary>
-    /// The minimum number of ticks without a leader before a member may stand for election. With pre-votes, a follower asks after
-    /// this time; otherwise it waits for a random time in [Min, Max]. Three more limits have this value: how long a leader
-    /// continues without a quorum, how long followers refuse votes to protect their leader, and how long a transfer may take. Ten
-    /// heartbeats, so that a few lost ones do not start an election.
+    /// The minimum number of ticks without a leader before a member may stand for election. With pre-votes, a follower
+    /// asks after this time; otherwise it waits for a random time in [Min, Max]. Three more limits have this value: how
+    /// long a leader continues without a quorum, how long followers refuse votes to protect their leader, and how long
+    /// a transfer may take. Ten heartbeats, so that a few lost ones do not start an election.
     /// </summary>
     public int ElectionTicksMin { get; init; } = 10;
 
-    /// <summary>Inclusive. Nearly twice the minimum, so that two members rarely stand for election in the same tick.</summary>
+    /// <summary>
+    /// Inclusive. Nearly twice the minimum, so that two members rarely stand for election in the same tick.
+    /// </summary>
     public int ElectionTicksMax { get; init; } = 19;
 
     /// <summary>Ticks between two heartbeats of a leader.</summary>
     public int HeartbeatTicks { get; init; } = 1;
 
-    /// <summary>Ask for votes before raising the term, so that a member that was disconnected does not replace a healthy leader (thesis §9.6).</summary>
+    /// <summary>
+    /// Ask for votes before raising the term, so that a member that was disconnected does not replace a healthy leader
+    /// (thesis §9.6).
+    /// </summary>
     public bool PreVote { get; init; } = true;
 
-    /// <summary>Ask for votes soon after the start, as after losing the connection to a leader. For a member whose last leader is known to be gone.</summary>
+    /// <summary>
+    /// Ask for votes soon after the start, as after losing the connection to a leader. For a member whose last leader
+    /// is known to be gone.
+    /// </summary>
     public bool ElectsEarly { get; init; }
 
-    /// <summary>The <see cref="LeaderPriority"/> of any member, also of this one. It may change when a member restarts.</summary>
+    /// <summary>
+    /// The <see cref="LeaderPriority"/> of any member, also of this one. It may change when a member restarts.
+    /// </summary>
     public Func<MemberId, int> PriorityOf { get; init; } = static _ => LeaderPriority.Default;
 
-    /// <summary>A leader steps down if it has no quorum, and followers with a live leader grant no votes (thesis §6.2, §6.4).</summary>
+    /// <summary>
+    /// A leader steps down if it has no quorum, and followers with a live leader grant no votes (thesis §6.2, §6.4).
+    /// </summary>
     public bool CheckQuorum { get; init; } = true;
 
-    /// <summary>Append messages in flight to one peer. Enough to hide the round trip; more would only fill the peer's inbox.</summary>
+    /// <summary>
+    /// Append messages in flight to one peer. Enough to hide the round trip; more would only fill the peer's inbox.
+    /// </summary>
     public int InflightMessagesMax { get; init; } = 512;
 
-    /// <summary>Bytes of entries in flight to one peer. Keeps one slow peer from filling this member's memory.</summary>
+    /// <summary>
+    /// Bytes of entries in flight to one peer. Keeps one slow peer from filling this member's memory.
+    /// </summary>
     public long InflightBytesMax { get; init; } = 64L << 20;
 
-    /// <summary>Bytes of entries in one append message; a larger entry is sent alone. Large messages delay the heartbeats after them.</summary>
+    /// <summary>
+    /// Bytes of entries in one append message; a larger entry is sent alone. Large messages delay the heartbeats after
+    /// them.
+    /// </summary>
     public long AppendBytesMax { get; init; } = 1L << 20;
 
-    /// <summary>Appends in flight to a peer whose entries come from disk. More would delay the syncs of new entries.</summary>
+    /// <summary>
+    /// Appends in flight to a peer whose entries come from disk. More would delay the syncs of new entries.
+    /// </summary>
     public int AppendsFromDiskMax { get; init; } = 4;
 
-    /// <summary>Entries that leave memory together. Tests use few, so that short logs are read from disk, too.</summary>
+    /// <summary>
+    /// Entries that leave memory together. Tests use few, so that short logs are read from disk, too.
+    /// </summary>
     public int ChunkEntriesMax { get; init; } = LogChunk.EntriesMax;
 
     /// <summary>
-    /// Bytes of uncommitted entries on a leader; further proposals are refused. Limits memory use while there is no quorum. Above it, a
-    /// follower accepts only one append for each heartbeat, because its leader may have more memory.
+    /// Bytes of uncommitted entries on a leader; further proposals are refused. Limits memory use while there is no
+    /// quorum. Above it, a follower accepts only one append for each heartbeat, because its leader may have more
+    /// memory.
     /// </summary>
     public long UncommittedBytesMax { get; init; } = 256L << 20;
 
-    /// <summary>Bytes of entries that are handed out but not yet reported as applied. Limits one batch of the state machine.</summary>
+    /// <summary>
+    /// Bytes of entries that are handed out but not yet reported as applied. Limits one batch of the state machine.
+    /// </summary>
     public long ApplyBatchBytesMax { get; init; } = 8L << 20;
 
     /// <summary>
-    /// Bytes of committed entries that are not applied. Above it, a follower accepts no entries (RAFT-20), and a sick leader no proposals.
-    /// Eight batches of the state machine, so that a member that keeps up never reaches it.
+    /// Bytes of committed entries that are not applied. Above it, a follower accepts no entries (RAFT-20), and a sick
+    /// leader no proposals. Eight batches of the state machine, so that a member that keeps up never reaches it.
     /// </summary>
     public long BacklogBytesMax { get; init; } = 64L << 20;
 
     /// <summary>
-    /// Readies that wait for the disk. Above it, a follower accepts no appends: even an empty one needs an answer, which waits in memory.
-    /// Eight times <see cref="InflightMessagesMax"/>, so only a disk that hangs reaches it.
+    /// Readies that wait for the disk. Above it, a follower accepts no appends: even an empty one needs an answer,
+    /// which waits in memory. Eight times <see cref="InflightMessagesMax"/>, so only a disk that hangs reaches it.
     /// </summary>
     public int UnpersistedReadiesMax { get; init; } = 4_096;
 
-    /// <summary>Reads on this member that wait for the leader's confirmation; further reads are refused. A guess: ten times the calls of a busy member.</summary>
+    /// <summary>
+    /// Reads on this member that wait for the leader's confirmation; further reads are refused. A guess: ten times the
+    /// calls of a busy member.
+    /// </summary>
     public int PendingReadsMax { get; init; } = 1 << 17;
 
-    /// <summary>Confirmation rounds in flight. Further reads join the next round, which costs them only a part of a round trip.</summary>
+    /// <summary>
+    /// Confirmation rounds in flight. Further reads join the next round, which costs them only a part of a round trip.
+    /// </summary>
     public int ReadRoundsMax { get; init; } = 64;
 
-    /// <summary>Ticks after which a follower repeats an unanswered request for a read index (a message may be lost).</summary>
+    /// <summary>
+    /// Ticks after which a follower repeats an unanswered request for a read index (a message may be lost).
+    /// </summary>
     public int ReadRetryTicks { get; init; } = 5;
 
     internal void Validate()

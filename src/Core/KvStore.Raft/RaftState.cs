@@ -4,9 +4,10 @@ namespace KvStore.Raft;
 
 /// <summary>The state in which a member starts: made for a new one (by BootstrapPlan), or read from its disk.</summary>
 /// <remarks>
-/// <see cref="Applied"/> may be ahead of <see cref="HardState"/>'s commit index, because the store may be flushed first (R11). It
-/// is never ahead of the log and never before its start. A crash after installing a snapshot but before marking it in the log
-/// leaves the store ahead of the log. The caller then starts from the store: Start is the last entry that the store has applied, and there are no entries.
+/// <see cref="Applied"/> may be ahead of <see cref="HardState"/>'s commit index, because the store may be flushed first
+/// (R11). It is never ahead of the log and never before its start. A crash after installing a snapshot but before
+/// marking it in the log leaves the store ahead of the log. The caller then starts from the store: Start is the last
+/// entry that the store has applied, and there are no entries.
 /// </remarks>
 public sealed record RaftState
 {
@@ -15,7 +16,10 @@ public sealed record RaftState
     /// <summary>The last entry before <see cref="Entries"/>.</summary>
     public required SnapshotMetadata Start { get; init; }
 
-    /// <summary>If entries up to Start are kept on disk: their terms, each with its first index. The first pair is the entry before the log.</summary>
+    /// <summary>
+    /// If entries up to Start are kept on disk: their terms, each with its first index. The first pair is the entry
+    /// before the log.
+    /// </summary>
     public IReadOnlyList<(LogIndex First, Term Term)> EarlierTerms { get; init; } = [];
 
     /// <summary>The entries after Start.Index, without a gap, all of them on disk.</summary>
@@ -24,13 +28,19 @@ public sealed record RaftState
     /// <summary>The last entry that the state machine has applied.</summary>
     public required LogIndex Applied { get; init; }
 
-    /// <summary>The membership as of <see cref="Applied"/>. It may be newer than the one in <see cref="Start"/>.</summary>
+    /// <summary>
+    /// The membership as of <see cref="Applied"/>. It may be newer than the one in <see cref="Start"/>.
+    /// </summary>
     public required Membership Membership { get; init; }
 
-    /// <summary>Tells a log with these entries how far they are committed and applied. Returns the last entry that is known to be committed.</summary>
+    /// <summary>
+    /// Tells a log with these entries how far they are committed and applied. Returns the last entry that is known to
+    /// be committed.
+    /// </summary>
     internal LogIndex RestoreProgress(RaftLog log)
     {
-        // A founding member starts with log entries that make it a member, or after a first entry that all founding members have.
+        // A founding member starts with log entries that make it a member, or after a first entry that all founding
+        // members have.
         Check.That(
             LogIndex.Max(Start.Index, Applied) > LogIndex.Zero || Membership.Voters.Count == 0,
             "a membership comes from the start of the log or from entries that were applied"

@@ -3,12 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// The read requests on a leader (thesis §6.4). They first wait, then join a heartbeat round with the current commit index. They
-/// are answered when a quorum has answered that round or a later one.
+/// The read requests on a leader (thesis §6.4). They first wait, then join a heartbeat round with the current commit
+/// index. They are answered when a quorum has answered that round or a later one.
 /// </summary>
 /// <remarks>
-/// RAFT-9: each round number is used once per term, and an answer confirms only requests made before its round was sent. So a late
-/// answer to an earlier round confirms no newer request (R2). RAFT-10: no round starts before the leader has committed an entry of its own term (R1).
+/// RAFT-9: each round number is used once per term, and an answer confirms only requests made before its round was
+///   sent. So a late answer to an earlier round confirms no newer request (R2). RAFT-10: no round starts before the
+///   leader has committed an entry of its own term (R1).
 /// </remarks>
 internal sealed class ReadIndexQueue(RaftOptions options)
 {
@@ -46,7 +47,9 @@ internal sealed class ReadIndexQueue(RaftOptions options)
         return true;
     }
 
-    /// <summary>Takes the requests of one round that a quorum has confirmed. Return the list with <see cref="Recycle"/>.</summary>
+    /// <summary>
+    /// Takes the requests of one round that a quorum has confirmed. Return the list with <see cref="Recycle"/>.
+    /// </summary>
     public bool TryTakeConfirmed(ulong quorumRound, out LogIndex index, out List<ReadRequest> requests)
     {
         if (!_rounds.TryPeek(out var round) || round.Number > quorumRound)
@@ -69,7 +72,9 @@ internal sealed class ReadIndexQueue(RaftOptions options)
         _spare.Push(requests);
     }
 
-    /// <summary>Call this when the leadership ends. Adds every local request to <paramref name="refused"/> and clears the queue.</summary>
+    /// <summary>
+    /// Call this when the leadership ends. Adds every local request to <paramref name="refused"/> and clears the queue.
+    /// </summary>
     public void Abandon(List<ulong> refused)
     {
         foreach (var round in _rounds)
@@ -97,8 +102,8 @@ internal sealed class ReadIndexQueue(RaftOptions options)
 internal readonly record struct ReadRequest(ulong Context, MemberId From, ReadToken Token);
 
 /// <summary>
-/// Connects an answer to exactly one request. For heartbeats: the leader's term and the number of the round. For forwarded reads: a
-/// random number that the requesting member chose at its start, and the number of the request.
+/// Connects an answer to exactly one request. For heartbeats: the leader's term and the number of the round. For
+/// forwarded reads: a random number that the requesting member chose at its start, and the number of the request.
 /// </summary>
 public readonly record struct ReadToken(ulong Epoch, ulong Sequence)
 {

@@ -3,14 +3,15 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// The work that the raft core hands to its caller. One instance is reused: it and its lists are valid until the next call of
-/// <see cref="RaftCore.TryTakeReady"/>. The messages and entries in them may be kept.
+/// The work that the raft core hands to its caller. One instance is reused: it and its lists are valid until the next
+/// call of <see cref="RaftCore.TryTakeReady"/>. The messages and entries in them may be kept.
 /// </summary>
 /// <remarks>
-/// The order: (1) MessagesNow and SnapshotsToSend at any time; (2) HardState and EntriesToAppend to the log, in the order of the
-/// Readies; (3) if <see cref="NeedsPersist"/> is true, a sync and then <see cref="RaftCore.Persisted"/>; (4) only then
-/// MessagesAfterPersist. If NeedsPersist is false, these messages can be sent at once without calling Persisted, because all the
-/// state that they report is already on disk. EntriesToApply and the reads do not wait for (2)-(4).
+/// The order: (1) MessagesNow and SnapshotsToSend at any time; (2) HardState and EntriesToAppend to the log, in the
+/// order of the Readies; (3) if <see cref="NeedsPersist"/> is true, a sync and then <see cref="RaftCore.Persisted"/>;
+/// (4) only then MessagesAfterPersist. If NeedsPersist is false, these messages can be sent at once without calling
+/// Persisted, because all the state that they report is already on disk. EntriesToApply and the reads do not wait for
+/// (2)-(4).
 /// </remarks>
 public sealed class Ready
 {
@@ -32,10 +33,14 @@ public sealed class Ready
 
     internal List<TraceEvent> TraceList { get; } = [];
 
-    /// <summary>The new hard state, or null if it has not changed. A change of the commit index alone needs no sync.</summary>
+    /// <summary>
+    /// The new hard state, or null if it has not changed. A change of the commit index alone needs no sync.
+    /// </summary>
     public HardState? HardState { get; internal set; }
 
-    /// <summary>Entries to append to the log. If the first one has an existing index, it replaces everything from there on.</summary>
+    /// <summary>
+    /// Entries to append to the log. If the first one has an existing index, it replaces everything from there on.
+    /// </summary>
     public IReadOnlyList<LogEntry> EntriesToAppend => AppendList;
 
     /// <summary>Messages that do not depend on this member's disk.</summary>
@@ -52,7 +57,10 @@ public sealed class Ready
 
     public PersistMark PersistMark { get; internal set; }
 
-    /// <summary>True if the contents must be made durable, in order, and reported to <see cref="RaftCore.Persisted"/> with the mark.</summary>
+    /// <summary>
+    /// True if the contents must be made durable, in order, and reported to <see cref="RaftCore.Persisted"/> with the
+    /// mark.
+    /// </summary>
     public bool NeedsPersist { get; internal set; }
 
     /// <summary>
@@ -66,7 +74,9 @@ public sealed class Ready
     /// <summary>Reads that get no answer because the leader changed. The caller may retry them.</summary>
     public IReadOnlyList<ulong> ReadsRefused => RefusedList;
 
-    /// <summary>An accepted snapshot that must replace the state machine and the log. Report it to SnapshotInstalled.</summary>
+    /// <summary>
+    /// An accepted snapshot that must replace the state machine and the log. Report it to SnapshotInstalled.
+    /// </summary>
     public SnapshotMetadata? SnapshotToInstall { get; internal set; }
 
     /// <summary>Peers that need a snapshot. Report each one once to SnapshotSendFinished.</summary>
@@ -125,6 +135,7 @@ public readonly record struct DiskAppends(
 );
 
 /// <summary>
-/// Identifies one Ready whose contents must be on disk. Marks increase. Reporting one also reports all earlier ones, because the log is written in order.
+/// Identifies one Ready whose contents must be on disk. Marks increase. Reporting one also reports all earlier ones,
+/// because the log is written in order.
 /// </summary>
 public readonly record struct PersistMark(ulong Sequence);

@@ -7,8 +7,8 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The active alarms, and the commands that they forbid. Immutable: a change creates a new table, so any thread may read it. Stored
-/// as <c>x</c> + kind (4 bytes) + member (8 bytes), both big-endian, with an empty value.
+/// The active alarms, and the commands that they forbid. Immutable: a change creates a new table, so any thread may
+/// read it. Stored as <c>x</c> + kind (4 bytes) + member (8 bytes), both big-endian, with an empty value.
 /// </summary>
 public sealed class AlarmTable
 {
@@ -46,16 +46,17 @@ public sealed class AlarmTable
     }
 
     /// <summary>
-    /// True if the member's data may be wrong. Either a CORRUPT alarm names it, or the only such alarm names no member, because members
-    /// differed and no majority agreed.
+    /// True if the member's data may be wrong. Either a CORRUPT alarm names it, or the only such alarm names no member,
+    /// because members differed and no majority agreed.
     /// </summary>
     public static bool Suspects(IReadOnlyList<Alarm> alarms, MemberId member) =>
         Names(alarms, member)
         || (Names(alarms, MemberId.None) && alarms.Count(static alarm => alarm.Kind == AlarmKind.Corrupt) == 1);
 
     /// <summary>
-    /// The reason why an alarm forbids a command, or null if it may run. NOSPACE forbids commands that need space. CORRUPT forbids
-    /// all commands that read or write keys and leases. Commands that free space or repair data are always allowed (M18, C15).
+    /// The reason why an alarm forbids a command, or null if it may run. NOSPACE forbids commands that need space.
+    /// CORRUPT forbids all commands that read or write keys and leases. Commands that free space or repair data are
+    /// always allowed (M18, C15).
     /// </summary>
     internal EtcdError? Refusal(in CommandFields command)
     {

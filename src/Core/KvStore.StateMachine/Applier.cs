@@ -8,16 +8,19 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The replicated state. Every member applies the same committed entries in the order of the log and gets the same result. The
-/// result depends only on the state and the entry (M3). Time affects only the primary's lease clock, which is not part of the state. Apply lane only.
+/// The replicated state. Every member applies the same committed entries in the order of the log and gets the same
+/// result. The result depends only on the state and the entry (M3). Time affects only the primary's lease clock, which
+/// is not part of the state. Apply lane only.
 /// </summary>
 /// <remarks>
-/// Invariants. A-1: entries are applied once, without a gap; entries at or below the consistent index are skipped. A-2: index and
-/// term of the last entry are in the same store write as its changes (M1, M2). A-3: a refused command changes only the consistent
-/// index, because everything that can refuse it is checked before its first write (M4, M5). A-4: a command of an unknown kind stops
-/// the member, because skipping it would make the states differ (C14). A-5: an entry with any other content is applied or refused,
-/// with the same result on every member. An exception here would stop all members, and again after each restart.
-/// a command's changes do not depend on its response, which this member may have no memory for (<see cref="CommandResponse"/>).
+/// Invariants. A-1: entries are applied once, without a gap; entries at or below the consistent index are skipped. A-2:
+/// index and term of the last entry are in the same store write as its changes (M1, M2). A-3: a refused command changes
+/// only the consistent index, because everything that can refuse it is checked before its first write (M4, M5). A-4: a
+/// command of an unknown kind stops the member, because skipping it would make the states differ (C14). A-5: an entry
+/// with any other content is applied or refused, with the same result on every member. An exception here would stop all
+/// members, and again after each restart.
+/// a command's changes do not depend on its response, which this member may have no memory for
+///   (<see cref="CommandResponse"/>).
 /// </remarks>
 public sealed class Applier
 {
@@ -84,15 +87,17 @@ public sealed class Applier
     /// <summary>The kind of the last applied entry; none if it was skipped or was not a command.</summary>
     public CommandKind LastCommand { get; private set; }
 
-    /// <summary>Whether the last transaction that ran, and each nested one, succeeded; depth first. Valid until the next entry.</summary>
+    /// <summary>
+    /// Whether the last transaction that ran, and each nested one, succeeded; depth first. Valid until the next entry.
+    /// </summary>
     public ReadOnlySpan<bool> LastBranches => _txns.LastBranches;
 
     /// <summary>The changes of keys in the current batch. Valid until the next entry.</summary>
     public ReadOnlySpan<KeyEvent> BatchEvents => _writer.BatchEvents;
 
     /// <summary>
-    /// Applies one committed entry. If the reply to a membership entry has an error, raft must not make the change either. Nothing
-    /// is durable or visible before <see cref="Commit"/>, so replies must be sent after it.
+    /// Applies one committed entry. If the reply to a membership entry has an error, raft must not make the change
+    /// either. Nothing is durable or visible before <see cref="Commit"/>, so replies must be sent after it.
     /// </summary>
     public Reply Apply(in LogEntry entry, Instant now)
     {
@@ -244,7 +249,8 @@ public sealed class Applier
             return new Reply { Error = EtcdErrors.MalformedRequest };
         _response.Body.Clear();
         var error = _cluster.ApplyMembership(change, _response.Body);
-        // With --force-new-cluster, the operator has chosen whose data is right. The alarm would keep new members from getting it (C15).
+        // With --force-new-cluster, the operator has chosen whose data is right. The alarm would keep new members from
+        // getting it (C15).
         if (error is null && change.Forced)
             _alarms.Clear(new Alarm(AlarmKind.Corrupt, MemberId.None));
         // The Cluster service has revision 0 in its response headers.
@@ -261,12 +267,15 @@ public sealed class Applier
 /// <summary>The last log entry that is included in a state.</summary>
 public readonly record struct AppliedState(LogIndex Index, Term Term);
 
-/// <summary>The limits and choices of the state machine. They affect only whether and when a reply is sent, never the state.</summary>
+/// <summary>
+/// The limits and choices of the state machine. They affect only whether and when a reply is sent, never the state.
+/// </summary>
 public sealed record ApplierOptions
 {
     /// <summary>
-    /// True if this member proposed the request and its caller still waits. Otherwise the results of reads within transactions and
-    /// <c>prev_kv</c> are not collected. Collecting them is two thirds of the work for a transaction that reads.
+    /// True if this member proposed the request and its caller still waits. Otherwise the results of reads within
+    /// transactions and <c>prev_kv</c> are not collected. Collecting them is two thirds of the work for a transaction
+    /// that reads.
     /// </summary>
     public Func<RequestId, bool> IsAwaitedHere { get; init; } = request => !request.IsNone;
 
@@ -274,9 +283,9 @@ public sealed record ApplierOptions
     public const int ResponseBytesDefault = RequestSizes.AnswerBytesMax;
 
     /// <summary>
-    /// The maximum size of one response body in bytes. Otherwise a transaction with 128 ranges could need more memory than the
-    /// member has, on a lane that must not fail. The largest value that can be stored can also be read. By default, a gRPC client
-    /// accepts much less (4 MiB; etcd's own client 2 GiB).
+    /// The maximum size of one response body in bytes. Otherwise a transaction with 128 ranges could need more memory
+    /// than the member has, on a lane that must not fail. The largest value that can be stored can also be read. By
+    /// default, a gRPC client accepts much less (4 MiB; etcd's own client 2 GiB).
     /// </summary>
     public int ResponseBytesMax { get; init; } = ResponseBytesDefault;
 
@@ -285,7 +294,9 @@ public sealed record ApplierOptions
 
     public LessorOptions Leases { get; init; } = new();
 
-    /// <summary>Receives the tokens that the log assigns. All state machines of a member share it, one after the other.</summary>
+    /// <summary>
+    /// Receives the tokens that the log assigns. All state machines of a member share it, one after the other.
+    /// </summary>
     public ITokenAssignments Tokens { get; init; } = NoTokens.Instance;
 }
 

@@ -15,7 +15,10 @@ public readonly ref struct CommandFields
     /// <summary>The encoded <c>Caller</c>; empty if the request needs none.</summary>
     public ReadOnlySpan<byte> Caller { get; init; }
 
-    /// <summary>When the leader put it into its log, in microseconds since 1970; zero if it did not say. Applying never depends on it.</summary>
+    /// <summary>
+    /// When the leader put it into its log, in microseconds since 1970; zero if it did not say. Applying never depends
+    /// on it.
+    /// </summary>
     public long Micros { get; init; }
 
     /// <summary>The field number of the operation. A number that this version does not know is kept.</summary>
@@ -103,7 +106,9 @@ public enum CommandKind
     LimitSetWithByteRate = 52,
 }
 
-/// <summary>Creates the data of a log entry of kind Command. The request's bytes stay as the client sent them.</summary>
+/// <summary>
+/// Creates the data of a log entry of kind Command. The request's bytes stay as the client sent them.
+/// </summary>
 public static class CommandWriter
 {
     /// <param name="destination">The buffer to which the command is appended.</param>

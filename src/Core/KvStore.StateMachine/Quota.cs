@@ -1,9 +1,9 @@
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The space quota of a member's store, and the space that a request needs, by etcd's rules. The member that receives a request
-/// checks this before the proposal. The size of the store differs between members, so the state machine must not use it. It uses
-/// the NOSPACE alarm instead, which the refusing member raises through the log (M18).
+/// The space quota of a member's store, and the space that a request needs, by etcd's rules. The member that receives a
+/// request checks this before the proposal. The size of the store differs between members, so the state machine must
+/// not use it. It uses the NOSPACE alarm instead, which the refusing member raises through the log (M18).
 /// </summary>
 public readonly record struct Quota
 {
@@ -19,7 +19,10 @@ public readonly record struct Quota
 
     private Quota(long limitBytes) => _limitBytes = limitBytes;
 
-    /// <summary>Reads --quota-backend-bytes. Zero means the default. A negative number disables the quota and is published unchanged.</summary>
+    /// <summary>
+    /// Reads --quota-backend-bytes. Zero means the default. A negative number disables the quota and is published
+    /// unchanged.
+    /// </summary>
     public static Quota Of(long configuredBytes) => new(configuredBytes == 0 ? DefaultBytes : configuredBytes);
 
     public bool IsOff => _limitBytes < 0;
@@ -27,8 +30,8 @@ public readonly record struct Quota
     public long LimitBytes => _limitBytes;
 
     /// <summary>
-    /// True if a request with this cost still fits; a request without cost always does. <paramref name="usedBytes"/> is the
-    /// published size of the database.
+    /// True if a request with this cost still fits; a request without cost always does. <paramref name="usedBytes"/> is
+    /// the published size of the database.
     /// </summary>
     public bool Allows(long usedBytes, long costBytes) =>
         IsOff || costBytes == 0 || usedBytes + costBytes < _limitBytes;

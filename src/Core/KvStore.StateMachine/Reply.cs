@@ -9,12 +9,15 @@ public readonly record struct Reply
     /// <summary>The id of the waiting call, or none.</summary>
     public RequestId Request { get; init; }
 
-    /// <summary>Null if the command succeeded. Otherwise it changed nothing, unless the code is Unavailable, DeadlineExceeded or Canceled.</summary>
+    /// <summary>
+    /// Null if the command succeeded. Otherwise it changed nothing, unless the code is Unavailable, DeadlineExceeded or
+    /// Canceled.
+    /// </summary>
     public EtcdError? Error { get; init; }
 
     /// <summary>
-    /// The encoded response message without its header (field 1 of every response), which the sender of the response adds. Empty if
-    /// there is an <see cref="Error"/>.
+    /// The encoded response message without its header (field 1 of every response), which the sender of the response
+    /// adds. Empty if there is an <see cref="Error"/>.
     /// </summary>
     public ReadOnlyMemory<byte> Body { get; init; }
 

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The state beside the keys at an entry that asked for it. All members mark the same entry, so they can be compared under load. Marks are
-/// only in memory. Immutable.
+/// The state beside the keys at an entry that asked for it. All members mark the same entry, so they can be compared
+/// under load. Marks are only in memory. Immutable.
 /// </summary>
 public sealed record StateMark(
     ulong Id,

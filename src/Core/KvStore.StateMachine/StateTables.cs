@@ -4,7 +4,10 @@ using KvStore.Protocol.Auth;
 
 namespace KvStore.StateMachine;
 
-/// <summary>Records that have the same bytes in the store and in etcd's file, so snapshots copy them. In the store, their keys have an additional prefix.</summary>
+/// <summary>
+/// Records that have the same bytes in the store and in etcd's file, so snapshots copy them. In the store, their keys
+/// have an additional prefix.
+/// </summary>
 public static class StateTables
 {
     /// <summary>Followed by the lease (8 bytes big-endian). The value is a <c>leasepb.Lease</c>.</summary>
@@ -20,21 +23,30 @@ public static class StateTables
     public static ReadOnlySpan<byte> AuthState => "as"u8;
 
     /// <summary>
-    /// Followed by the prefix. The value is a <c>kvstore.limits.Limit</c>. These records are in the auth table on purpose: releases
-    /// without limits refuse a store with unknown records there. They would ignore a new table, and accept writes that others refuse.
+    /// Followed by the prefix. The value is a <c>kvstore.limits.Limit</c>. These records are in the auth table on
+    /// purpose: releases without limits refuse a store with unknown records there. They would ignore a new table, and
+    /// accept writes that others refuse.
     /// </summary>
     public static ReadOnlySpan<byte> Limits => "aq"u8;
 
-    /// <summary>Followed by the lease, without a value: see <see cref="PutOrphan"/>. etcd's file has no such records.</summary>
+    /// <summary>
+    /// Followed by the lease, without a value: see <see cref="PutOrphan"/>. etcd's file has no such records.
+    /// </summary>
     public static ReadOnlySpan<byte> Orphans => "o"u8;
 
-    /// <summary>Records a lease that is set in imported keys but was not imported itself. If it is granted later, it gets these keys.</summary>
+    /// <summary>
+    /// Records a lease that is set in imported keys but was not imported itself. If it is granted later, it gets these
+    /// keys.
+    /// </summary>
     public static void PutOrphan(StoreBatch batch, LeaseId lease) => LeaseRecords.PutOrphan(batch, lease);
 
     /// <summary>The target version of a downgrade; empty if there is none.</summary>
     public static string DowngradeTarget(IOrderedStore store) => ClusterRecords.LoadDowngrade(store);
 
-    /// <summary>Reads leases, users, roles, alarms and the cluster's records like a start. Returns false or throws if a start would fail.</summary>
+    /// <summary>
+    /// Reads leases, users, roles, alarms and the cluster's records like a start. Returns false or throws if a start
+    /// would fail.
+    /// </summary>
     public static bool AreReadable(IOrderedStore store)
     {
         AlarmTable.Load(store);
@@ -71,7 +83,10 @@ public static class StateTables
             && (long)numbers[3] >= 0;
     }
 
-    /// <summary>True if the record is a valid user. Names must be UTF-8: otherwise two different names could become the same string.</summary>
+    /// <summary>
+    /// True if the record is a valid user. Names must be UTF-8: otherwise two different names could become the same
+    /// string.
+    /// </summary>
     public static bool IsUser(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
         Protocol.Auth.User.Parser.TryParse(value, out var user)
         && key.SequenceEqual(user.Name.Span)

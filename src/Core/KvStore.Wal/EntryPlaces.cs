@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Where to begin the search for an entry on disk. A place says that its entry, and all later ones, were written there or after it. This stays
-/// true when entries are overwritten. The name of a segment says the same, so places only save time, and only the latest are remembered.
+/// Where to begin the search for an entry on disk. A place says that its entry, and all later ones, were written there
+/// or after it. This stays true when entries are overwritten. The name of a segment says the same, so places only save
+/// time, and only the latest are remembered.
 /// </summary>
 internal sealed class EntryPlaces
 {

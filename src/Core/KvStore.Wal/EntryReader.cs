@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Reads entries of a log from its files, and checks each record as the start does. It needs no index of the files: an entry is the first
-/// record with its index and its term, because an entry that was overwritten has another term.
+/// Reads entries of a log from its files, and checks each record as the start does. It needs no index of the files: an
+/// entry is the first record with its index and its term, because an entry that was overwritten has another term.
 /// </summary>
 internal sealed class EntryReader(
     LogDirectory directory,
@@ -17,7 +17,9 @@ internal sealed class EntryReader(
     /// <summary>Below the garbage collector's threshold for large objects.</summary>
     private const int WindowBytes = 64 << 10;
 
-    /// <summary>One call skips at most this much, because syncs wait meanwhile. The next call continues there.</summary>
+    /// <summary>
+    /// One call skips at most this much, because syncs wait meanwhile. The next call continues there.
+    /// </summary>
     private const long SkippedBytesMax = 4 << 20;
 
     /// <summary>See <see cref="WriteAheadLog.ReadSome"/>.</summary>

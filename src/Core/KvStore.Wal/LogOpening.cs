@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Reads an existing log, repairs its end and returns the position where writing continues. It changes nothing on disk until the
-/// log is checked, so a log that is refused can still be examined. Segments before the mark are only for other members, and are not read.
+/// Reads an existing log, repairs its end and returns the position where writing continues. It changes nothing on disk
+/// until the log is checked, so a log that is refused can still be examined. Segments before the mark are only for
+/// other members, and are not read.
 /// </summary>
 internal sealed class LogOpening
 {
@@ -67,8 +68,8 @@ internal sealed class LogOpening
         return recovery;
     }
 
-    // A crash during the removal of old segments may leave any of them. So the log is the newest run without a gap, and older files
-    // are deleted. Whether the run reaches back to the snapshot mark is checked after reading it.
+    // A crash during the removal of old segments may leave any of them. So the log is the newest run without a gap, and
+    // older files are deleted. Whether the run reaches back to the snapshot mark is checked after reading it.
     private List<SegmentName> NewestRun(List<SegmentName> names)
     {
         var start = names.Count - 1;
@@ -80,7 +81,9 @@ internal sealed class LogOpening
         return names[start..];
     }
 
-    /// <summary>The number of segments that end before the mark in the head of the last one. Zero if that head is damaged.</summary>
+    /// <summary>
+    /// The number of segments that end before the mark in the head of the last one. Zero if that head is damaged.
+    /// </summary>
     private int CountKept(List<SegmentName> names)
     {
         if (names.Count == 1)
@@ -151,8 +154,9 @@ internal sealed class LogOpening
         _provenEnd = reader.DurableBefore;
     }
 
-    // Records after the last proven sync may exist only in the page cache, left by a process that was killed or whose sync failed.
-    // They are written again, so that the next sync writes them to the disk (D3). The incomplete rest is removed and reads as zeros again.
+    // Records after the last proven sync may exist only in the page cache, left by a process that was killed or whose
+    // sync failed. They are written again, so that the next sync writes them to the disk (D3). The incomplete rest is
+    // removed and reads as zeros again.
     private void MakeEndDurable(IFile file)
     {
         var window = new FileWindow(file);

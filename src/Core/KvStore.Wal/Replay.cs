@@ -5,12 +5,13 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Rebuilds the log from its records, in the order they were written. Every record that arrives here has a valid checksum. So a
-/// record that contradicts earlier ones means damage or a defect, never a torn write. The log is then refused with the file and the offset.
+/// Rebuilds the log from its records, in the order they were written. Every record that arrives here has a valid
+/// checksum. So a record that contradicts earlier ones means damage or a defect, never a torn write. The log is then
+/// refused with the file and the offset.
 /// </summary>
 /// <remarks>
-/// It keeps no data of entries. Only the end of the log shows which of them are needed, and the collector would move all others
-/// several times before they are dropped.
+/// It keeps no data of entries. Only the end of the log shows which of them are needed, and the collector would move
+/// all others several times before they are dropped.
 /// </remarks>
 internal sealed class Replay(long loadedBytesMax)
 {
@@ -61,7 +62,9 @@ internal sealed class Replay(long loadedBytesMax)
         _inFirstSegment = false;
     }
 
-    /// <summary>The contents of the log, after the last segment. Reads the entries that it returns from the directory.</summary>
+    /// <summary>
+    /// The contents of the log, after the last segment. Reads the entries that it returns from the directory.
+    /// </summary>
     public WalRecovery Finish(LogDirectory directory, List<SegmentExtent> segments, long repairedBytes)
     {
         Check.That(Identity is not null, "a log has a head");
@@ -92,7 +95,8 @@ internal sealed class Replay(long loadedBytesMax)
         };
     }
 
-    // The mark has the terms up to its index, and the records the later ones. Segments may be gone that the mark counts on.
+    // The mark has the terms up to its index, and the records the later ones. Segments may be gone that the mark counts
+    // on.
     private void JoinTerms(LogIndex oldestOnDisk)
     {
         foreach (var (first, term) in Snapshot.Kept)
@@ -128,8 +132,8 @@ internal sealed class Replay(long loadedBytesMax)
         return loaded;
     }
 
-    // Entries are written before the hard state of the same batch. If a crash kept only the entries, no other member has been sent
-    // the new term or a vote in it yet. So the term can be taken from the entries.
+    // Entries are written before the hard state of the same batch. If a crash kept only the entries, no other member
+    // has been sent the new term or a vote in it yet. So the term can be taken from the entries.
     private HardState Completed()
     {
         var lastTerm =
@@ -207,7 +211,8 @@ internal sealed class Replay(long loadedBytesMax)
             Unload();
     }
 
-    // Only committed entries, because no later record replaces them. Half of the memory is freed, so that the list seldom moves.
+    // Only committed entries, because no later record replaces them. Half of the memory is freed, so that the list
+    // seldom moves.
     private void Unload()
     {
         var (count, bytes) = (0, _loadedBytes);

@@ -5,25 +5,38 @@ namespace KvStore.Wal;
 /// <summary>The limits of a log.</summary>
 public sealed record WalOptions
 {
-    /// <summary>Space for the head of a segment and some records. Tests use small segments to reach their ends often.</summary>
+    /// <summary>
+    /// Space for the head of a segment and some records. Tests use small segments to reach their ends often.
+    /// </summary>
     public const long SegmentBytesMin = 4 << 10;
 
-    /// <summary>Half of the range of a record's "durable" field. The other half is for a last record that is too large for a segment.</summary>
+    /// <summary>
+    /// Half of the range of a record's "durable" field. The other half is for a last record that is too large for a
+    /// segment.
+    /// </summary>
     public const long SegmentBytesMax = 16L << 30;
 
     /// <summary>
-    /// The member and cluster that the log must belong to; a new log is created for them. Null accepts any existing log but not an
-    /// empty directory. Offline tools use null, and so does a member that restarts before it knows its ids.
+    /// The member and cluster that the log must belong to; a new log is created for them. Null accepts any existing log
+    /// but not an empty directory. Offline tools use null, and so does a member that restarts before it knows its ids.
     /// </summary>
     public WalIdentity? Identity { get; init; }
 
-    /// <summary>The size to which a segment is preallocated; the next segment starts after it. etcd's value. The cost of a sync does not depend on it.</summary>
+    /// <summary>
+    /// The size to which a segment is preallocated; the next segment starts after it. etcd's value. The cost of a sync
+    /// does not depend on it.
+    /// </summary>
     public long SegmentBytes { get; init; } = 64L << 20;
 
-    /// <summary>The maximum number of bytes kept in memory before they are written to the file ahead of the sync. Limits the buffer, not the batch.</summary>
+    /// <summary>
+    /// The maximum number of bytes kept in memory before they are written to the file ahead of the sync. Limits the
+    /// buffer, not the batch.
+    /// </summary>
     public int BufferBytesMax { get; init; } = 4 << 20;
 
-    /// <summary>Opening keeps about this much of the log in memory, and leaves older committed entries on disk.</summary>
+    /// <summary>
+    /// Opening keeps about this much of the log in memory, and leaves older committed entries on disk.
+    /// </summary>
     public long LoadedBytesMax { get; init; } = long.MaxValue;
 
     internal void Validate()

@@ -10,16 +10,19 @@ public sealed record WalRecovery
     public required HardState HardState { get; init; }
 
     /// <summary>
-    /// The first of <see cref="Entries"/> follows it directly. It is the last snapshot mark, unless the log has more than
-    /// <see cref="WalOptions.LoadedBytesMax"/>.
+    /// The first of <see cref="Entries"/> follows it directly. It is the last snapshot mark, unless the log has more
+    /// than <see cref="WalOptions.LoadedBytesMax"/>.
     /// </summary>
     public required WalSnapshot Start { get; init; }
 
-    /// <summary>The index of the last snapshot mark. Entries between it and <see cref="Start"/> are committed, and only on disk.</summary>
+    /// <summary>
+    /// The index of the last snapshot mark. Entries between it and <see cref="Start"/> are committed, and only on disk.
+    /// </summary>
     public LogIndex Mark { get; init; }
 
     /// <summary>
-    /// The terms of the entries up to <see cref="Start"/> that are only on disk, each with its first index. The first pair is the entry before the log.
+    /// The terms of the entries up to <see cref="Start"/> that are only on disk, each with its first index. The first
+    /// pair is the entry before the log.
     /// </summary>
     public IReadOnlyList<(LogIndex First, Term Term)> EarlierTerms { get; init; } = [];
 
@@ -29,21 +32,30 @@ public sealed record WalRecovery
     /// <summary>True if the directory had no log and a new one was created.</summary>
     public required bool WasEmpty { get; init; }
 
-    /// <summary>The number of bytes of unacknowledged records removed from the end. Zero if the end was clean.</summary>
+    /// <summary>
+    /// The number of bytes of unacknowledged records removed from the end. Zero if the end was clean.
+    /// </summary>
     public required long RepairedBytes { get; init; }
 }
 
-/// <summary>The member and cluster of a log. It is in the head of every segment, so that a directory moved to another member is refused.</summary>
+/// <summary>
+/// The member and cluster of a log. It is in the head of every segment, so that a directory moved to another member is
+/// refused.
+/// </summary>
 public sealed record WalIdentity(ClusterId Cluster, MemberId Member)
 {
     public override string ToString() => $"member {Member} of cluster {Cluster}";
 }
 
-/// <summary>The entry after which a start reads the log. A zero index means that it reads from the first entry.</summary>
+/// <summary>
+/// The entry after which a start reads the log. A zero index means that it reads from the first entry.
+/// </summary>
 public sealed record WalSnapshot(LogIndex Index, Term Term)
 {
     public static readonly WalSnapshot None = new(LogIndex.Zero, Term.Zero);
 }
 
-/// <summary>The effect of removing the oldest segment: the log then starts after <paramref name="Index"/>, and its size changes.</summary>
+/// <summary>
+/// The effect of removing the oldest segment: the log then starts after <paramref name="Index"/>, and its size changes.
+/// </summary>
 public readonly record struct WalCut(LogIndex Index, long BytesBefore, long BytesAfter);

@@ -4,22 +4,25 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// The raft log of one member on disk: entries, hard state and snapshot marks, in segments. The entries after the mark are read at the
-/// start. Earlier ones may be kept for members that are behind; they cost neither memory nor time at the start (ADR 0060).
+/// The raft log of one member on disk: entries, hard state and snapshot marks, in segments. The entries after the mark
+/// are read at the start. Earlier ones may be kept for members that are behind; they cost neither memory nor time at
+/// the start (ADR 0060).
 /// </summary>
 /// <remarks>
-/// <para>Invariants. WAL-1: the next <see cref="Open"/> finds everything appended before a successful <see cref="Sync"/>, after any
-/// crash. WAL-2: after a failed call, nothing more is written; the process stops and reads the log again at its next start. WAL-3:
-/// a segment is sealed and synced before the next one starts, so only the last segment can have a torn end. WAL-4: every segment
-/// starts with the hard state and the mark, so that older segments can be removed. WAL-5: a damaged record that was synced
-/// is refused: by the start, or by the read that meets it.</para>
-/// <para>One thread (the Log lane). <see cref="RecordFrame"/> shows the format; <see cref="SegmentTail"/> explains how a torn end is handled.</para>
+/// <para>Invariants. WAL-1: the next <see cref="Open"/> finds everything appended before a successful
+/// <see cref="Sync"/>, after any crash. WAL-2: after a failed call, nothing more is written; the process stops and
+/// reads the log again at its next start. WAL-3: a segment is sealed and synced before the next one starts, so only the
+/// last segment can have a torn end. WAL-4: every segment starts with the hard state and the mark, so that older
+/// segments can be removed. WAL-5: a damaged record that was synced is refused: by the start, or by the read that meets
+/// it.</para>
+/// <para>One thread (the Log lane). <see cref="RecordFrame"/> shows the format; <see cref="SegmentTail"/> explains how
+/// a torn end is handled.</para>
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {
     /// <summary>
-    /// Zeros written after the end of the log. With 256 KiB, one sync in ten reaches new space in a busy log, and one in a thousand
-    /// in a quiet log. Found by measuring sizes between 64 KiB and 4 MiB.
+    /// Zeros written after the end of the log. With 256 KiB, one sync in ten reaches new space in a busy log, and one
+    /// in a thousand in a quiet log. Found by measuring sizes between 64 KiB and 4 MiB.
     /// </summary>
     private static readonly byte[] Zeros = new byte[256 << 10];
 
@@ -42,8 +45,8 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>The segment's space is written up to this offset, at least with zeros.</summary>
     private long _zeroedEnd;
 
-    // True from the start of a disk operation until it succeeds. After a failure no further call is allowed, because a second
-    // attempt could succeed although the bytes are not on disk.
+    // True from the start of a disk operation until it succeeds. After a failure no further call is allowed, because a
+    // second attempt could succeed although the bytes are not on disk.
     private bool _failed;
 
     private bool _closed;
@@ -73,7 +76,9 @@ public sealed class WriteAheadLog : IDisposable
             _terms.StartAfter(LogIndex.Zero, Term.Zero);
     }
 
-    /// <summary>The first entry that can be read. Entries below it may still be on disk, but they are no longer part of the log.</summary>
+    /// <summary>
+    /// The first entry that can be read. Entries below it may still be on disk, but they are no longer part of the log.
+    /// </summary>
     public LogIndex FirstIndex => _terms.Start.Next;
 
     /// <summary>The store has the entries up to this one on disk. They are only kept for other members.</summary>
@@ -95,13 +100,18 @@ public sealed class WriteAheadLog : IDisposable
     public static IDisposable Hold(IFileSystem fileSystem, string directory) =>
         new LogDirectory(fileSystem, directory).Lock();
 
-    /// <summary>Opens the log of a directory, or creates one if there is none. Repairs a torn end; refuses a damaged log.</summary>
+    /// <summary>
+    /// Opens the log of a directory, or creates one if there is none. Repairs a torn end; refuses a damaged log.
+    /// </summary>
     /// <param name="fileSystem">The disk.</param>
     /// <param name="directory">The directory of the log.</param>
     /// <param name="options">The limits, and the member and cluster that the log must belong to.</param>
     /// <param name="trace">Receives events about repairs and new segments.</param>
     /// <param name="recovered">The contents of the log.</param>
-    /// <param name="held">The lock from <see cref="Hold"/>, if the caller has it. The log owns it from now on, and releases it if opening fails.</param>
+    /// <param name="held">
+    /// The lock from <see cref="Hold"/>, if the caller has it. The log owns it from now on, and releases it if opening
+    /// fails.
+    /// </param>
     public static WriteAheadLog Open(
         IFileSystem fileSystem,
         string directory,
@@ -189,8 +199,9 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Appends entries and then the hard state; both are durable after the next <see cref="Sync"/>. Entries must be contiguous. If
-    /// the first one is at or below the last index, it replaces everything from there on. It must be above the snapshot mark.
+    /// Appends entries and then the hard state; both are durable after the next <see cref="Sync"/>. Entries must be
+    /// contiguous. If the first one is at or below the last index, it replaces everything from there on. It must be
+    /// above the snapshot mark.
     /// </summary>
     public void Append(in HardState? hardState, IReadOnlyList<LogEntry> entries)
     {
@@ -229,8 +240,9 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Moves the start of the log after this index; durable after the next <see cref="Sync"/>. If the log has an entry with this
-    /// index and term, the later entries stay. Otherwise the index comes from the leader's snapshot, and the log becomes empty.
+    /// Moves the start of the log after this index; durable after the next <see cref="Sync"/>. If the log has an entry
+    /// with this index and term, the later entries stay. Otherwise the index comes from the leader's snapshot, and the
+    /// log becomes empty.
     /// </summary>
     public void MarkSnapshot(LogIndex index, Term term)
     {
@@ -250,8 +262,9 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Moves the mark to the last entry that the store has on disk, and the start of the log to <paramref name="start"/>, but not beyond the
-    /// mark (N-1). Neither moves back. Durable after the next <see cref="Sync"/>.
+    /// Moves the mark to the last entry that the store has on disk, and the start of the log to
+    /// <paramref name="start"/>, but not beyond the mark (N-1). Neither moves back. Durable after the next
+    /// <see cref="Sync"/>.
     /// </summary>
     public void MarkFlushed(LogIndex flushed, LogIndex start)
     {
@@ -276,8 +289,9 @@ public sealed class WriteAheadLog : IDisposable
     public Term TermAt(LogIndex index) => _terms.At(index);
 
     /// <summary>
-    /// Reads entries that were synced, from <paramref name="from"/> on, but none after <paramref name="last"/>. They cost at most
-    /// <paramref name="bytesMax"/>, unless the first one alone is larger. A call that has searched for long adds none; call it again.
+    /// Reads entries that were synced, from <paramref name="from"/> on, but none after <paramref name="last"/>. They
+    /// cost at most <paramref name="bytesMax"/>, unless the first one alone is larger. A call that has searched for
+    /// long adds none; call it again.
     /// </summary>
     public void ReadSome(LogIndex from, LogIndex last, long bytesMax, List<LogEntry> destination)
     {
@@ -286,7 +300,9 @@ public sealed class WriteAheadLog : IDisposable
         _reader.Read(from, last, bytesMax, destination);
     }
 
-    /// <summary>What the removal of each segment but the last would do, the oldest first. Preallocated space does not count.</summary>
+    /// <summary>
+    /// What the removal of each segment but the last would do, the oldest first. Preallocated space does not count.
+    /// </summary>
     public IEnumerable<WalCut> Cuts()
     {
         var bytes = BytesOnDisk - _segments[^1].Bytes + _buffer.EndOffset;
@@ -294,7 +310,9 @@ public sealed class WriteAheadLog : IDisposable
             yield return new WalCut(_segments[i].Name.FirstIndex.Previous, bytes, bytes -= _segments[i - 1].Bytes);
     }
 
-    /// <summary>Makes everything appended durable with one sync. After an error, the caller must stop the process (D3).</summary>
+    /// <summary>
+    /// Makes everything appended durable with one sync. After an error, the caller must stop the process (D3).
+    /// </summary>
     public void Sync()
     {
         MustBeUsable();
@@ -311,8 +329,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Removes the segments that contain only entries up to an index, which must be before the first entry. Syncs first, because the
-    /// mark that replaces these segments must be durable before they are removed.
+    /// Removes the segments that contain only entries up to an index, which must be before the first entry. Syncs
+    /// first, because the mark that replaces these segments must be durable before they are removed.
     /// </summary>
     /// <returns>The number of removed segments.</returns>
     public int RemovePrefix(LogIndex upTo, int segmentsMax = int.MaxValue)
@@ -336,8 +354,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Closes the files. Data that was not synced may be lost. After clean work, one more record is written and synced. It proves
-    /// that everything before it was synced, so damage to the last batch is not mistaken for a torn write.
+    /// Closes the files. Data that was not synced may be lost. After clean work, one more record is written and synced.
+    /// It proves that everything before it was synced, so damage to the last batch is not mistaken for a torn write.
     /// </summary>
     public void Dispose()
     {
@@ -362,8 +380,8 @@ public sealed class WriteAheadLog : IDisposable
         _lock.Dispose();
     }
 
-    // Starts a new segment if the next record and the seal no longer fit into the current one. A record that fits into no segment
-    // gets a larger one of its own.
+    // Starts a new segment if the next record and the seal no longer fit into the current one. A record that fits into
+    // no segment gets a larger one of its own.
     private void MakeRoom(long recordBytes)
     {
         var limit = _options.SegmentBytes - RecordBuffer.SealSize;
@@ -421,9 +439,9 @@ public sealed class WriteAheadLog : IDisposable
         _buffer.Written();
     }
 
-    // The first write into preallocated space changes the file's metadata, so its sync also commits the file system's journal and
-    // waits for the data of other files in it. Writing zeros ahead pays this cost once for many syncs, which then take a third less
-    // time. Unwritten space reads as zeros anyway. A large batch does not need this.
+    // The first write into preallocated space changes the file's metadata, so its sync also commits the file system's
+    // journal and waits for the data of other files in it. Writing zeros ahead pays this cost once for many syncs,
+    // which then take a third less time. Unwritten space reads as zeros anyway. A large batch does not need this.
     private void ZeroAhead(long batchBytes)
     {
         if (_buffer.EndOffset <= _zeroedEnd || batchBytes > Zeros.Length / 4)

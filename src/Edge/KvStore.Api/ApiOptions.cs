@@ -7,8 +7,8 @@ namespace KvStore.Api;
 public sealed record ApiOptions
 {
     /// <summary>
-    /// The etcd API level in StatusResponse and /version. Clients parse it, so it is purely numeric. Kubernetes requests progress only from
-    /// 3.5.13 on.
+    /// The etcd API level in StatusResponse and /version. Clients parse it, so it is purely numeric. Kubernetes
+    /// requests progress only from 3.5.13 on.
     /// </summary>
     public string EtcdVersion { get; init; } = "3.7.1";
 
@@ -22,8 +22,8 @@ public sealed record ApiOptions
     public int RequestBytesMax { get; init; } = 1_572_864;
 
     /// <summary>
-    /// Maximum size of an answer that is built in one array, the same as the state machine's. A range in key order is sent while it is read,
-    /// and may have 2 GiB, as in etcd.
+    /// Maximum size of an answer that is built in one array, the same as the state machine's. A range in key order is
+    /// sent while it is read, and may have 2 GiB, as in etcd.
     /// </summary>
     public int ResponseBytesMax { get; init; } = ApplierOptions.ResponseBytesDefault;
 
@@ -43,14 +43,14 @@ public sealed record ApiOptions
     public long QuotaBytes { get; init; }
 
     /// <summary>
-    /// Memory of all calls that a limit has refused and whose answers wait: about 8,000 small calls, or 40 of the largest size. Further
-    /// refusals are answered at once.
+    /// Memory of all calls that a limit has refused and whose answers wait: about 8,000 small calls, or 40 of the
+    /// largest size. Further refusals are answered at once.
     /// </summary>
     public long PausedRefusalBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>
-    /// Reads of clients that may wait for the disk at once. The pool has a thread for each core, and gets 64 more while all of them wait
-    /// (ThreadPoolGuard). So 16 remain for other work.
+    /// Reads of clients that may wait for the disk at once. The pool has a thread for each core, and gets 64 more while
+    /// all of them wait (ThreadPoolGuard). So 16 remain for other work.
     /// </summary>
     public int DiskReadsMax { get; init; } = Environment.ProcessorCount + 48;
 
@@ -62,28 +62,32 @@ public sealed record ApiOptions
 
     public TimeSpan ElectionTimeout => TickInterval * ElectionTicks;
 
-    /// <summary>Time limit for a request: 5 s for the work plus two elections, as in etcd (config.go, ReqTimeout).</summary>
+    /// <summary>
+    /// Time limit for a request: 5 s for the work plus two elections, as in etcd (config.go, ReqTimeout).
+    /// </summary>
     public TimeSpan RequestTimeout => TimeSpan.FromSeconds(5) + (2 * ElectionTimeout);
 
     /// <summary>
-    /// Extra time after <see cref="RequestTimeout"/> before the table of waiting calls ends a call. The node knows why a request waits, so
-    /// it should end the call first, with a better error.
+    /// Extra time after <see cref="RequestTimeout"/> before the table of waiting calls ends a call. The node knows why
+    /// a request waits, so it should end the call first, with a better error.
     /// </summary>
     public TimeSpan TimeoutSlack { get; init; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// How often waiting calls are checked for expired ones, which is also the precision of the time limit. Infinite: the server calls
-    /// <see cref="PendingCalls.Expire"/> itself.
+    /// How often waiting calls are checked for expired ones, which is also the precision of the time limit. Infinite:
+    /// the server calls <see cref="PendingCalls.Expire"/> itself.
     /// </summary>
     public TimeSpan SweepInterval { get; init; } = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// Responses that may wait for a watch client. Above it, no further requests of that client are read. The client's writer may hold as
-    /// many again.
+    /// Responses that may wait for a watch client. Above it, no further requests of that client are read. The client's
+    /// writer may hold as many again.
     /// </summary>
     public int WatchResponsesMax { get; init; } = 512;
 
-    /// <summary>A watch stream is flushed after this many bytes, even if more are waiting. It is the size of one HTTP/2 turn.</summary>
+    /// <summary>
+    /// A watch stream is flushed after this many bytes, even if more are waiting. It is the size of one HTTP/2 turn.
+    /// </summary>
     public int WatchFlushBytes { get; init; } = 64 * 1024;
 
     /// <summary>Pause before a message is offered again to a lane that is full.</summary>

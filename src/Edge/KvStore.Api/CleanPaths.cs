@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Api;
 
 /// <summary>
-/// Redirects a request whose path has empty or dotted parts to the clean path, as Go's router does. Kestrel cleans the path itself, so the original one
-/// is read from the request line.
+/// Redirects a request whose path has empty or dotted parts to the clean path, as Go's router does. Kestrel cleans the
+/// path itself, so the original one is read from the request line.
 /// </summary>
 internal static class CleanPaths
 {

@@ -6,8 +6,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api;
 
 /// <summary>
-/// All etcd v3 services of this member. The server passes in the node and the connections to other members. It gets back the method table,
-/// the check before every call, and the content of /health, /version and /metrics. The server owns and disposes it.
+/// All etcd v3 services of this member. The server passes in the node and the connections to other members. It gets
+/// back the method table, the check before every call, and the content of /health, /version and /metrics. The server
+/// owns and disposes it.
 /// </summary>
 public sealed class EtcdServices : IDisposable
 {

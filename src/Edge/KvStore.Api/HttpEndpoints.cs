@@ -5,7 +5,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Api;
 
-/// <summary>Answers HTTP requests as etcd does: the JSON gateway, /health, /livez, /readyz, /version, /metrics and /debug/vars.</summary>
+/// <summary>
+/// Answers HTTP requests as etcd does: the JSON gateway, /health, /livez, /readyz, /version, /metrics and /debug/vars.
+/// </summary>
 /// <param name="services">Answers the checks and /version.</param>
 /// <param name="metrics">Writes the page of /metrics.</param>
 /// <param name="variables">Writes the page of /debug/vars. Null: there is no such page.</param>

@@ -6,7 +6,9 @@ using KvStore.Protocol;
 
 namespace KvStore.Api;
 
-/// <summary>Checks for every call before its handler runs, in the order of etcd's interceptor (v3rpc/interceptor.go).</summary>
+/// <summary>
+/// Checks for every call before its handler runs, in the order of etcd's interceptor (v3rpc/interceptor.go).
+/// </summary>
 public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
 {
     private const string LeaderHeader = "hasleader";
@@ -30,8 +32,9 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     internal static bool WantsLeader(GrpcCall call) => call.Header(LeaderHeader) == "true";
 
     /// <summary>
-    /// C15: a member whose data may be wrong does not show it. The KV service checks this itself, after it has waited for the leader. While
-    /// no member is named, each gives its snapshot, because the operator needs them to find the right data.
+    /// C15: a member whose data may be wrong does not show it. The KV service checks this itself, after it has waited
+    /// for the leader. While no member is named, each gives its snapshot, because the operator needs them to find the
+    /// right data.
     /// </summary>
     private bool IsRefusedAsCorrupt(RpcMethod method, MemberId self) =>
         node.Applied is { Alarms.Count: > 0 } applied
@@ -43,7 +46,9 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
             _ => false,
         };
 
-    /// <summary>As in etcd, a learner answers serializable ranges (the handler checks that) and the snapshot stream.</summary>
+    /// <summary>
+    /// As in etcd, a learner answers serializable ranges (the handler checks that) and the snapshot stream.
+    /// </summary>
     private static bool IsAllowedOnLearner(RpcMethod method) =>
         IsAboutTheMember(method) || method.Path is "/etcdserverpb.Maintenance/Snapshot" or "/etcdserverpb.KV/Range";
 

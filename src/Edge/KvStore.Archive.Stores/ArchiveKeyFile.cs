@@ -35,7 +35,8 @@ public static class ArchiveKeyFile
             throw new FormatException($"it {packing}");
         if (bytes.Length == RawKeyBytes && !Utf8.IsValid(bytes))
             throw new FormatException("it has a key's 32 bytes, but not as text; convert it with `base64`");
-        // A new key is put before the old file with `cat`. That file's byte-order mark, and the zeros of its UTF-16, are then in the middle.
+        // A new key is put before the old file with `cat`. That file's byte-order mark, and the zeros of its UTF-16,
+        // are then in the middle.
         return string.Concat(
                 SavedFiles.Decode(bytes).Where(static letter => letter is not ('\0' or '\uFEFF' or '\uFFFD'))
             )

@@ -3,8 +3,9 @@ using KvStore.Platform;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// Where an archive is: <c>file:///PATH</c>, or <c>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME&amp;path-style=false&amp;conditional-writes=false</c>.
-/// A valid URL has no secret. An invalid one may, so no error repeats any part of it.
+/// Where an archive is: <c>file:///PATH</c>, or
+/// <c>s3://BUCKET/PREFIX?endpoint=URL&amp;region=NAME&amp;path-style=false&amp;conditional-writes=false</c>. A valid
+/// URL has no secret. An invalid one may, so no error repeats any part of it.
 /// </summary>
 public abstract record ArchiveUrl(string Text)
 {
@@ -121,7 +122,9 @@ public abstract record ArchiveUrl(string Text)
 
         public string? Region { get; init; }
 
-        /// <summary>Whether the bucket's name is in a request's path, not in its host. Null: only with an endpoint.</summary>
+        /// <summary>
+        /// Whether the bucket's name is in a request's path, not in its host. Null: only with an endpoint.
+        /// </summary>
         public bool? HasPathStyle { get; init; }
 
         public bool WritesConditionally { get; init; } = true;

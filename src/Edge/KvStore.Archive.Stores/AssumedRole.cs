@@ -4,7 +4,9 @@ using Amazon.SecurityToken.Model;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>The temporary credentials of a role. They are renewed in the background before they expire. Any thread.</summary>
+/// <summary>
+/// The temporary credentials of a role. They are renewed in the background before they expire. Any thread.
+/// </summary>
 internal sealed class AssumedRole : RefreshingAWSCredentials
 {
     /// <summary>Less than a request to the store may take, so that the error names the role.</summary>

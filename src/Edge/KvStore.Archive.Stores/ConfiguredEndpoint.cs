@@ -2,12 +2,18 @@ using Amazon.Runtime;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Finds the endpoint that the operator has set for a service: in its own variable, in AWS_ENDPOINT_URL, or in the profile.</summary>
+/// <summary>
+/// Finds the endpoint that the operator has set for a service: in its own variable, in AWS_ENDPOINT_URL, or in the
+/// profile.
+/// </summary>
 internal static class ConfiguredEndpoint
 {
     private static readonly string[] Variables = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL"];
 
-    /// <summary>Null if there is none. The SDK searches only once for each config, and forgets the result when it gets or seeks a region.</summary>
+    /// <summary>
+    /// Null if there is none. The SDK searches only once for each config, and forgets the result when it gets or seeks
+    /// a region.
+    /// </summary>
     public static string? Of(ClientConfig config)
     {
         // The SDK ends its search at a variable that is set but empty, and would then go to Amazon.

@@ -2,7 +2,9 @@ using Amazon.Runtime;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Finds the region that the operator has set, as Amazon's command line does: in a variable, or in the profile.</summary>
+/// <summary>
+/// Finds the region that the operator has set, as Amazon's command line does: in a variable, or in the profile.
+/// </summary>
 internal static class ConfiguredRegion
 {
     /// <summary>For signatures at stores that have no regions.</summary>

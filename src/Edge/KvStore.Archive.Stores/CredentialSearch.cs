@@ -4,7 +4,10 @@ using Amazon.Runtime.Credentials;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>The SDK's search for credentials. That passes over a source which it cannot use, and would end at the machine's role.</summary>
+/// <summary>
+/// The SDK's search for credentials. That passes over a source which it cannot use, and would end at the machine's
+/// role.
+/// </summary>
 internal static class CredentialSearch
 {
     public static Task<AWSCredentials> RunAsync()

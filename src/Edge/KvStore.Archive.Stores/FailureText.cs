@@ -5,10 +5,14 @@ using Amazon.S3;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Says in one line why a request to S3 or STS has failed, in the words of the server that refused it.</summary>
+/// <summary>
+/// Says in one line why a request to S3 or STS has failed, in the words of the server that refused it.
+/// </summary>
 internal static partial class FailureText
 {
-    /// <summary>Amazon's refusals name a user, an action, an object and a policy. A proxy may send a whole page.</summary>
+    /// <summary>
+    /// Amazon's refusals name a user, an action, an object and a policy. A proxy may send a whole page.
+    /// </summary>
     private const int LettersMax = 700;
 
     /// <summary>How the SDK's own text begins, for an answer in which it has found no message.</summary>

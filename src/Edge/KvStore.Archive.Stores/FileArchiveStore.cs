@@ -3,7 +3,9 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>An archive in a directory, which members on several machines share, for example by NFS. Only its owner can read it.</summary>
+/// <summary>
+/// An archive in a directory, which members on several machines share, for example by NFS. Only its owner can read it.
+/// </summary>
 internal sealed class FileArchiveStore(string root) : IArchiveStore
 {
     /// <summary>Beside the first folder of an object's name. A crash leaves one or two files there.</summary>
@@ -18,7 +20,9 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
     /// <summary>The folder at the top that was last written to.</summary>
     private volatile string? _top;
 
-    /// <summary>A folder at the top that has gone, as by an unmount, is made again only for an object directly in it.</summary>
+    /// <summary>
+    /// A folder at the top that has gone, as by an unmount, is made again only for an object directly in it.
+    /// </summary>
     public bool TryCreate(string name, ReadOnlyMemory<byte> content)
     {
         var parts = name.Split('/');
@@ -77,7 +81,8 @@ internal sealed class FileArchiveStore(string root) : IArchiveStore
                 }
 
                 var isNew = FileNames.TryLink(unfinished, path);
-                // Also if the name is taken: its creator may have failed before this step, and the caller goes on from it.
+                // Also if the name is taken: its creator may have failed before this step, and the caller goes on from
+                // it.
                 FileNames.Sync(path);
                 return isNew;
             }

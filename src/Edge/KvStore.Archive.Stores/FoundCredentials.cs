@@ -2,10 +2,13 @@ using Amazon.Runtime;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>The credentials that the SDK's search finds, with each role in them replaced by an <see cref="AssumedRole"/>. Any thread.</summary>
+/// <summary>
+/// The credentials that the SDK's search finds, with each role in them replaced by an <see cref="AssumedRole"/>. Any
+/// thread.
+/// </summary>
 /// <remarks>
-/// The SDK's own roles load their STS client by reflection, which a native program cannot do. A client from its registry of runtime
-/// dependencies is no substitute: it is not told the credentials that must sign the request.
+/// The SDK's own roles load their STS client by reflection, which a native program cannot do. A client from its
+/// registry of runtime dependencies is no substitute: it is not told the credentials that must sign the request.
 /// </remarks>
 /// <param name="search">Returns the same object until the environment or a profile changes.</param>
 /// <param name="tokens">Where roles are assumed.</param>

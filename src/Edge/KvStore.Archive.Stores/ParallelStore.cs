@@ -2,7 +2,10 @@ using KvStore.Platform;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Makes the calls of a group at once. One after another, a member's upkeep would fall behind for good with a store that is far away.</summary>
+/// <summary>
+/// Makes the calls of a group at once. One after another, a member's upkeep would fall behind for good with a store
+/// that is far away.
+/// </summary>
 public sealed class ParallelStore(IArchiveStore store) : IArchiveStore, IDisposable
 {
     public bool TryCreate(string name, ReadOnlyMemory<byte> content) => store.TryCreate(name, content);

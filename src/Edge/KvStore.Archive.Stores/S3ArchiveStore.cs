@@ -11,7 +11,10 @@ using KvStore.Platform;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>An archive in a bucket of S3, or of a store with its interface. Objects are small, so there are no multipart uploads.</summary>
+/// <summary>
+/// An archive in a bucket of S3, or of a store with its interface. Objects are small, so there are no multipart
+/// uploads.
+/// </summary>
 internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
 {
     /// <summary>A transfer that is slower than this counts as one that hangs.</summary>
@@ -119,7 +122,10 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
                 .Select(prefix => prefix[_url.Prefix.Length..].TrimEnd('/')),
         ];
 
-    /// <summary>In a bucket with versions or Object Lock, this only hides the object. The bucket's lifecycle rule frees its space.</summary>
+    /// <summary>
+    /// In a bucket with versions or Object Lock, this only hides the object. The bucket's lifecycle rule frees its
+    /// space.
+    /// </summary>
     public void Delete(string name) => Call("delete", name, async limit =>
         {
             try
@@ -173,7 +179,9 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
         );
     }
 
-    /// <summary>With Object Lock, S3 takes no upload without a checksum. This is the one that all stores know.</summary>
+    /// <summary>
+    /// With Object Lock, S3 takes no upload without a checksum. This is the one that all stores know.
+    /// </summary>
     [SuppressMessage(
         "Security",
         "CA5351",

@@ -4,10 +4,14 @@ using Amazon.Runtime;
 
 namespace KvStore.Archive.Stores;
 
-/// <summary>Keeps credentials out of errors. A server may quote the request, and .NET quotes an invalid header. Any thread.</summary>
+/// <summary>
+/// Keeps credentials out of errors. A server may quote the request, and .NET quotes an invalid header. Any thread.
+/// </summary>
 internal sealed partial class Secrets
 {
-    /// <summary>A renewal brings four. Those of a request that is still under way must not have been forgotten.</summary>
+    /// <summary>
+    /// A renewal brings four. Those of a request that is still under way must not have been forgotten.
+    /// </summary>
     private const int KnownMax = 32;
 
     private static readonly string[] Variables = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];

@@ -26,7 +26,8 @@ internal sealed record TokenService(string? Region, string? StoreEndpoint, HttpC
     {
         var config = new AmazonSecurityTokenServiceConfig { MaxErrorRetry = 2, HttpClientFactory = Http };
         var region = Region ?? ConfiguredRegion.Find() ?? ConfiguredRegion.Default;
-        // Only the setter turns off the SDK's search for a region, which would erase the endpoint; the request would then go to Amazon.
+        // Only the setter turns off the SDK's search for a region, which would erase the endpoint; the request would
+        // then go to Amazon.
         if (ConfiguredEndpoint.Of(config) is { } endpoint)
             (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region);
         else if (StoreEndpoint is null || IsAmazons(new Uri(StoreEndpoint).Host))

@@ -3,8 +3,9 @@ using System.Collections.Concurrent;
 namespace KvStore.Archive.Stores;
 
 /// <summary>
-/// How long an upload waits for its answer. One that gets none must be repeated soon, because all later changes wait for it. But a slow link
-/// must still carry it. So only a first attempt has a short limit, which follows the last upload to the same folder. Any thread.
+/// How long an upload waits for its answer. One that gets none must be repeated soon, because all later changes wait
+/// for it. But a slow link must still carry it. So only a first attempt has a short limit, which follows the last
+/// upload to the same folder. Any thread.
 /// </summary>
 internal sealed class UploadPatience
 {

@@ -19,8 +19,8 @@ public sealed record CallOptions
 }
 
 /// <summary>
-/// When a failed unary call may be repeated. Only the caller knows whether executing it twice does harm. If an endpoint cannot be reached,
-/// the next one is always tried, because nothing was sent.
+/// When a failed unary call may be repeated. Only the caller knows whether executing it twice does harm. If an endpoint
+/// cannot be reached, the next one is always tried, because nothing was sent.
 /// </summary>
 public enum RepeatRule
 {

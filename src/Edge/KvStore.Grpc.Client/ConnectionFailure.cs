@@ -8,10 +8,14 @@ public sealed record ConnectionFailure(string Endpoint, ConnectionCause Cause, s
 {
     public bool IsTls => Cause != ConnectionCause.Network;
 
-    /// <summary>True if every attempt will fail until somebody changes the settings or the files of the client or the server.</summary>
+    /// <summary>
+    /// True if every attempt will fail until somebody changes the settings or the files of the client or the server.
+    /// </summary>
     public bool IsPermanent => Cause is not (ConnectionCause.Network or ConnectionCause.Handshake);
 
-    /// <summary>The failed connection that caused an exception of a call. Null if the call failed for another reason.</summary>
+    /// <summary>
+    /// The failed connection that caused an exception of a call. Null if the call failed for another reason.
+    /// </summary>
     public static ConnectionFailure? Of(Exception? failure)
     {
         for (; failure is not null; failure = failure.InnerException)
@@ -46,7 +50,9 @@ public enum ConnectionCause
     /// <summary>The name is unknown, no server listens, or the server did not answer.</summary>
     Network,
 
-    /// <summary>The TLS handshake failed, and the server did not say why. A server that stops at that moment causes this, too.</summary>
+    /// <summary>
+    /// The TLS handshake failed, and the server did not say why. A server that stops at that moment causes this, too.
+    /// </summary>
     Handshake,
 
     /// <summary>A certificate file or key file of the client is missing or invalid.</summary>

@@ -5,12 +5,13 @@ using Grpc.Core;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Connects to a set of equivalent endpoints (`http://`, `https://`, `unix://`, `unixs://` or just `host:port`). Connections are made when
-/// needed, kept, and made again when lost. Endpoints that cannot be reached are skipped. Thread-safe.
+/// Connects to a set of equivalent endpoints (`http://`, `https://`, `unix://`, `unixs://` or just `host:port`).
+/// Connections are made when needed, kept, and made again when lost. Endpoints that cannot be reached are skipped.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// Grpc.Net.Client sends the calls. The differences to etcd's client are handled around it: repeats and error texts above it, the choice
-/// and health of endpoints below it (ADR 0001).
+/// Grpc.Net.Client sends the calls. The differences to etcd's client are handled around it: repeats and error texts
+/// above it, the choice and health of endpoints below it (ADR 0001).
 /// </remarks>
 public sealed class GrpcChannel : IDisposable
 {
@@ -47,7 +48,10 @@ public sealed class GrpcChannel : IDisposable
 
     internal EndpointPool Pool => _pool;
 
-    /// <summary>Sends one encoded message and returns the encoded answer. Throws <see cref="GrpcException"/> unless the status is OK.</summary>
+    /// <summary>
+    /// Sends one encoded message and returns the encoded answer. Throws <see cref="GrpcException"/> unless the status
+    /// is OK.
+    /// </summary>
     public Task<ReadOnlyMemory<byte>> UnaryAsync(
         string path,
         ReadOnlyMemory<byte> request,
@@ -56,8 +60,8 @@ public sealed class GrpcChannel : IDisposable
     ) => UnaryAsync<ReadOnlyMemory<byte>>(path, request, static answer => answer.ToArray(), options, cancellationToken);
 
     /// <summary>
-    /// Sends one encoded message and reads its answer. The answer is in shared memory, which is valid only while <paramref name="read"/>
-    /// runs.
+    /// Sends one encoded message and reads its answer. The answer is in shared memory, which is valid only while
+    /// <paramref name="read"/> runs.
     /// </summary>
     public Task<T> UnaryAsync<T>(
         string path,
@@ -97,7 +101,8 @@ public sealed class GrpcChannel : IDisposable
         );
 
     /// <summary>
-    /// Opens a call with a stream of encoded messages in both directions. It does not wait: the first read or write reports a failure.
+    /// Opens a call with a stream of encoded messages in both directions. It does not wait: the first read or write
+    /// reports a failure.
     /// </summary>
     public StreamCall OpenStream(
         string path,
@@ -141,8 +146,9 @@ public sealed class GrpcChannel : IDisposable
         where TResponse : IMessage<TResponse> => new(OpenStream(path, options, cancellationToken), parser);
 
     /// <summary>
-    /// Opens a separate connection and turns it into a plain byte stream in both directions (HTTP/1.1 Upgrade, RFC 9110 section 7.8). The
-    /// caller disposes it. If the server refuses, throws <see cref="GrpcException"/> with the status in the answer's headers.
+    /// Opens a separate connection and turns it into a plain byte stream in both directions (HTTP/1.1 Upgrade, RFC 9110
+    /// section 7.8). The caller disposes it. If the server refuses, throws <see cref="GrpcException"/> with the status
+    /// in the answer's headers.
     /// </summary>
     public Task<Stream> UpgradeAsync(
         string path,
@@ -151,7 +157,10 @@ public sealed class GrpcChannel : IDisposable
         CancellationToken cancellationToken = default
     ) => Upgrade.OpenAsync(_pool, Options, path, protocol, options, cancellationToken);
 
-    /// <summary>Reads an HTTP path of the next endpoint, such as `/metrics`, as text. Throws <see cref="GrpcException"/> if that fails.</summary>
+    /// <summary>
+    /// Reads an HTTP path of the next endpoint, such as `/metrics`, as text. Throws <see cref="GrpcException"/> if that
+    /// fails.
+    /// </summary>
     public Task<string> GetTextAsync(
         string path,
         CallOptions? options = null,

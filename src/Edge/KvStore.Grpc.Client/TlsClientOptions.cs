@@ -20,14 +20,19 @@ public sealed record TlsClientOptions
     /// <summary>The server's certificate must have one of these common names; empty for any.</summary>
     public IReadOnlyList<string> AllowedCommonNames { get; init; } = [];
 
-    /// <summary>The server's certificate must be valid for one of these host names, besides the endpoint's host; empty for any.</summary>
+    /// <summary>
+    /// The server's certificate must be valid for one of these host names, besides the endpoint's host; empty for any.
+    /// </summary>
     public IReadOnlyList<string> AllowedHostNames { get; init; } = [];
 
     /// <summary>
-    /// Accepts any certificate, so there is no protection against a man in the middle. Only if the operator explicitly asks for it.
+    /// Accepts any certificate, so there is no protection against a man in the middle. Only if the operator explicitly
+    /// asks for it.
     /// </summary>
     public bool InsecureSkipVerify { get; init; }
 
-    /// <summary>Called when changed files cannot be used and the old certificates stay in use. Any thread; must not throw.</summary>
+    /// <summary>
+    /// Called when changed files cannot be used and the old certificates stay in use. Any thread; must not throw.
+    /// </summary>
     public Action<Exception>? OnUnreadable { get; init; }
 }

@@ -3,23 +3,31 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits the memory of large answers that wait for their clients to read them. Otherwise, many clients that request much data and do not
-/// read it could use up all memory. Small answers are not counted, because they fit into the connection's own buffer. Any thread.
+/// Limits the memory of large answers that wait for their clients to read them. Otherwise, many clients that request
+/// much data and do not read it could use up all memory. Small answers are not counted, because they fit into the
+/// connection's own buffer. Any thread.
 /// </summary>
 /// <remarks>
 /// An answer that does not fit waits. Three rules keep a slow client from making others fail (ADR 0063):
-/// 1. A connection gets no more while it holds as much as is free, so it waits for its own answers and leaves room for others.
+/// 1. A connection gets no more while it holds as much as is free, so it waits for its own answers and leaves room for
+///    others.
 /// 2. A connection that holds nothing passes the queue if its answer fits.
 /// 3. If a call of another connection still has to wait for about a second, slow answers are ended until it fits.
 /// </remarks>
 public sealed class AnswerBudget
 {
-    /// <summary>The budget is a quarter of the heap. Building the answers needs as much again, and the garbage collector needs free memory.</summary>
+    /// <summary>
+    /// The budget is a quarter of the heap. Building the answers needs as much again, and the garbage collector needs
+    /// free memory.
+    /// </summary>
     private const int HeapShare = 4;
 
     private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(1);
 
-    /// <summary>With the next look and the two seconds of <see cref="UnreadAnswer"/>, a call still has time within the five seconds that etcdctl waits.</summary>
+    /// <summary>
+    /// With the next look and the two seconds of <see cref="UnreadAnswer"/>, a call still has time within the five
+    /// seconds that etcdctl waits.
+    /// </summary>
     private static readonly TimeSpan _waitForSlow = _lookAfter / 2;
 
     private readonly Lock _lock = new();
@@ -40,8 +48,8 @@ public sealed class AnswerBudget
     }
 
     /// <summary>
-    /// While other answers wait for memory, a call ends if its client reads nothing for this long. Even slow networks transfer some bytes
-    /// within a second.
+    /// While other answers wait for memory, a call ends if its client reads nothing for this long. Even slow networks
+    /// transfer some bytes within a second.
     /// </summary>
     public static TimeSpan StallMax { get; } = TimeSpan.FromSeconds(5);
 
@@ -61,7 +69,8 @@ public sealed class AnswerBudget
     public bool IsUsedUp => Volatile.Read(ref _heldBytes) >= _bytesMax;
 
     /// <summary>
-    /// The memory that is left for answers of commands. They cannot wait for their turn, so they may exceed the budget, up to twice its size.
+    /// The memory that is left for answers of commands. They cannot wait for their turn, so they may exceed the budget,
+    /// up to twice its size.
     /// </summary>
     internal long CommandBytesFree => Math.Max((2 * Math.Min(_bytesMax, long.MaxValue / 2)) - HeldBytes, 0);
 
@@ -79,7 +88,9 @@ public sealed class AnswerBudget
     public static AnswerBudget OfProcess(TimeProvider time) =>
         new(Math.Max(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / HeapShare, 1), time);
 
-    /// <summary>Writes the answer to a plain HTTP request. A large answer is counted until the client has read it.</summary>
+    /// <summary>
+    /// Writes the answer to a plain HTTP request. A large answer is counted until the client has read it.
+    /// </summary>
     public async Task WriteAsync(HttpContext http, ReadOnlyMemory<byte> body)
     {
         var held = body.Length > AnswerTurns.Bytes ? Take(body.Length, Holder.Of(http)) : null;
@@ -188,7 +199,8 @@ public sealed class AnswerBudget
 
     private bool Fits(long bytes) => _heldBytes + Counted(bytes) <= _bytesMax;
 
-    // A huge answer counts as at most three quarters of the budget, so that others can continue. Its client may need a minute to read it.
+    // A huge answer counts as at most three quarters of the budget, so that others can continue. Its client may need a
+    // minute to read it.
     private long Counted(long bytes) => Math.Min(bytes, _bytesMax - (_bytesMax / 4));
 
     private bool HasItsShare(Holder holder) =>
@@ -210,7 +222,8 @@ public sealed class AnswerBudget
 
     private void Count(HeldAnswer answer, long bytes)
     {
-        // One huge answer must not take its connection's whole share, because other clients may use that connection, through a proxy.
+        // One huge answer must not take its connection's whole share, because other clients may use that connection,
+        // through a proxy.
         var shareMax = Math.Max(_bytesMax / 8, 1);
         var more = Math.Min(bytes, shareMax) - Math.Min(answer.Bytes, shareMax);
         _heldBytes += bytes - answer.Bytes;
@@ -268,7 +281,8 @@ public sealed class AnswerBudget
             _willLook = false;
             if (_waiting.Count == 0 && _heldBytes <= _bytesMax)
                 return;
-            // Under the lock, which every call takes before it ends, because the web server reuses a request's objects for the next one.
+            // Under the lock, which every call takes before it ends, because the web server reuses a request's objects
+            // for the next one.
             foreach (var answer in ToEnd())
             {
                 ended += answer.IsGivenUp ? 0 : 1;
@@ -284,8 +298,8 @@ public sealed class AnswerBudget
     }
 
     /// <summary>
-    /// The stalled answers, and as many slow ones as the waiting calls need. Of equal ones, the youngest goes first, so that under
-    /// constant overload the older ones still get to their end.
+    /// The stalled answers, and as many slow ones as the waiting calls need. Of equal ones, the youngest goes first, so
+    /// that under constant overload the older ones still get to their end.
     /// </summary>
     private List<HeldAnswer> ToEnd()
     {

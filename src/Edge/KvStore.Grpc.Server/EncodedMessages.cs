@@ -5,7 +5,9 @@ using Grpc.Core;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Methods for <see cref="ServerServiceDefinition"/> whose answers stay encoded, or messages in both directions.</summary>
+/// <summary>
+/// Methods for <see cref="ServerServiceDefinition"/> whose answers stay encoded, or messages in both directions.
+/// </summary>
 public static class EncodedMethod
 {
     public static Method<EncodedRequest, EncodedAnswer> Of(RpcMethod method) => Of(method, EncodedRequest.Marshaller);
@@ -46,8 +48,8 @@ public static class EncodedMethod
 }
 
 /// <summary>
-/// A message as the client encoded it. It is read in place, so it is valid only until the next message of a stream is read, or until the
-/// call ends.
+/// A message as the client encoded it. It is read in place, so it is valid only until the next message of a stream is
+/// read, or until the call ends.
 /// </summary>
 public sealed class EncodedRequest
 {
@@ -68,18 +70,27 @@ public sealed class EncodedRequest
 /// <param name="pieceBytes">The usual size of a piece.</param>
 public abstract class PiecewiseAnswer(int pieceBytes) : EncodedAnswer
 {
-    /// <summary>A quick client gets a whole piece at once. Each turn waits for a thread, which takes milliseconds on a busy member.</summary>
+    /// <summary>
+    /// A quick client gets a whole piece at once. Each turn waits for a thread, which takes milliseconds on a busy
+    /// member.
+    /// </summary>
     internal int TurnBytesMax => pieceBytes;
 
-    /// <summary>The next bytes, valid until the next call; empty at the end. An exception ends the call in the middle of its message.</summary>
+    /// <summary>
+    /// The next bytes, valid until the next call; empty at the end. An exception ends the call in the middle of its
+    /// message.
+    /// </summary>
     protected internal abstract ValueTask<ReadOnlyMemory<byte>> NextAsync();
 }
 
-/// <summary>An encoded message in several pieces, which are written one after another. The pieces may change after sending.</summary>
+/// <summary>
+/// An encoded message in several pieces, which are written one after another. The pieces may change after sending.
+/// </summary>
 public class EncodedAnswer
 {
     /// <summary>
-    /// Returned by a call that sets an error status in its context. Nothing is written. An exception would cost more than the whole call.
+    /// Returned by a call that sets an error status in its context. Nothing is written. An exception would cost more
+    /// than the whole call.
     /// </summary>
     public static EncodedAnswer None { get; } = new();
 

@@ -7,9 +7,10 @@ using Microsoft.Extensions.Primitives;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Runs in front of Grpc.AspNetCore to give the answers that etcd's clients expect. It finds the method by its path, refuses malformed
-/// calls with the errors of Go's server, passes valid calls to the package, and writes their status. Other requests go on to the
-/// rest of the pipeline: HTTP/1.1, and HTTP/2 with another content type and an unknown path.
+/// Runs in front of Grpc.AspNetCore to give the answers that etcd's clients expect. It finds the method by its path,
+/// refuses malformed calls with the errors of Go's server, passes valid calls to the package, and writes their status.
+/// Other requests go on to the rest of the pipeline: HTTP/1.1, and HTTP/2 with another content type and an unknown
+/// path.
 /// </summary>
 public sealed class GrpcMiddleware
 {
@@ -43,7 +44,9 @@ public sealed class GrpcMiddleware
     /// <summary>Bytes of all response messages, with their prefixes.</summary>
     public long BytesSent => Interlocked.Read(ref _bytesSent);
 
-    /// <summary>Whether there are open streams that a stopping server completes (<see cref="GrpcServiceTable"/>).</summary>
+    /// <summary>
+    /// Whether there are open streams that a stopping server completes (<see cref="GrpcServiceTable"/>).
+    /// </summary>
     public bool HasFiniteStreams => Interlocked.Read(ref _finiteStreams) != 0;
 
     public long CallsInFlight => Interlocked.Read(ref _callsInFlight);
@@ -191,7 +194,8 @@ public sealed class GrpcMiddleware
     private static void WriteStatus(IHeaderDictionary target, in GrpcStatus status)
     {
         target.GrpcStatus = CodeText(status.Code);
-        // Like Go's server, send the text even if it is empty. Some clients treat an answer without it as incomplete (Erlang's eetcd).
+        // Like Go's server, send the text even if it is empty. Some clients treat an answer without it as incomplete
+        // (Erlang's eetcd).
         target.GrpcMessage = PercentEncoding.Encode(status.Message);
     }
 
@@ -222,7 +226,8 @@ public sealed class GrpcMiddleware
         return true;
     }
 
-    // Like Go's server, check the binary headers of all calls here. Otherwise each handler that reads one would have to check it.
+    // Like Go's server, check the binary headers of all calls here. Otherwise each handler that reads one would have to
+    // check it.
     private static bool TryReadMetadata(IHeaderDictionary headers, out int bytes, out GrpcStatus refusal)
     {
         (bytes, refusal) = (0, default);
@@ -249,7 +254,9 @@ public sealed class GrpcMiddleware
 /// <summary>Adds the middleware to a pipeline.</summary>
 public static class GrpcMiddlewareExtensions
 {
-    /// <summary>Answers the methods in the table. Other requests go to the middleware that is added after this one.</summary>
+    /// <summary>
+    /// Answers the methods in the table. Other requests go to the middleware that is added after this one.
+    /// </summary>
     public static IApplicationBuilder UseGrpc(this IApplicationBuilder app, GrpcMiddleware middleware) =>
         app.Use(next => context => middleware.InvokeAsync(context, next));
 
@@ -265,18 +272,23 @@ public static class GrpcMiddlewareExtensions
 public sealed record GrpcMiddlewareOptions
 {
     /// <summary>
-    /// Maximum size of a request message. As in etcd: max-request-bytes (1.5 MiB) plus 512 KiB. So a slightly too large request gets the
-    /// server's own error, not that of the transport.
+    /// Maximum size of a request message. As in etcd: max-request-bytes (1.5 MiB) plus 512 KiB. So a slightly too large
+    /// request gets the server's own error, not that of the transport.
     /// </summary>
     public int ReceiveBytesMax { get; init; } = 1_572_864 + 524_288;
 
     /// <summary>The memory budget for large answers. Middlewares that share memory must share the budget.</summary>
     public AnswerBudget Answers { get; init; } = AnswerBudget.OfProcess(TimeProvider.System);
 
-    /// <summary>The memory budget for large requests, on connections that <see cref="ClientMemory"/> counts. Null: no limit.</summary>
+    /// <summary>
+    /// The memory budget for large requests, on connections that <see cref="ClientMemory"/> counts. Null: no limit.
+    /// </summary>
     public RequestBudget? Requests { get; init; }
 
-    /// <summary>Called for each call that is refused because its connection holds too much of <see cref="ClientMemory"/>. Must be quick.</summary>
+    /// <summary>
+    /// Called for each call that is refused because its connection holds too much of <see cref="ClientMemory"/>. Must
+    /// be quick.
+    /// </summary>
     public Action? OnConnectionFull { get; init; }
 
     /// <summary>Clock and timers for deadlines.</summary>
@@ -289,17 +301,24 @@ public sealed record GrpcMiddlewareOptions
     public GrpcStatus StoppingStatus { get; init; } = new(StatusCode.Unavailable, "etcdserver: server stopped");
 
     /// <summary>
-    /// Called before every handler, after the headers were parsed. A status other than OK ends the call. For checks that apply to all
-    /// methods, such as learner or no leader. Must be quick and must not block.
+    /// Called before every handler, after the headers were parsed. A status other than OK ends the call. For checks
+    /// that apply to all methods, such as learner or no leader. Must be quick and must not block.
     /// </summary>
     public Func<GrpcCall, GrpcStatus>? Admit { get; init; }
 
-    /// <summary>As <see cref="Admit"/>, but called when <see cref="GrpcCall.Request"/> is read. Only for methods with a single request.</summary>
+    /// <summary>
+    /// As <see cref="Admit"/>, but called when <see cref="GrpcCall.Request"/> is read. Only for methods with a single
+    /// request.
+    /// </summary>
     public Func<GrpcCall, GrpcStatus>? AdmitRequest { get; init; }
 
-    /// <summary>Called when a call has ended, with its status, for logs and metrics. Must be quick and must not throw.</summary>
+    /// <summary>
+    /// Called when a call has ended, with its status, for logs and metrics. Must be quick and must not throw.
+    /// </summary>
     public Action<GrpcCall, GrpcStatus>? OnFinished { get; init; }
 
-    /// <summary>Called with an unexpected exception of a handler. The caller gets only "internal error". Must not throw.</summary>
+    /// <summary>
+    /// Called with an unexpected exception of a handler. The caller gets only "internal error". Must not throw.
+    /// </summary>
     public Action<GrpcCall, Exception>? OnUnhandledException { get; init; }
 }

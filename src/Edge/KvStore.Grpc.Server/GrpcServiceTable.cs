@@ -10,14 +10,19 @@ using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>All methods of this server by path. One thread fills it at the start; then the middleware freezes it, and any thread reads it.</summary>
+/// <summary>
+/// All methods of this server by path. One thread fills it at the start; then the middleware freezes it, and any thread
+/// reads it.
+/// </summary>
 public sealed class GrpcServiceTable
 {
     private readonly Dictionary<string, MethodEntry> _byPath = new(StringComparer.Ordinal);
     private readonly HashSet<string> _services = new(StringComparer.Ordinal);
     private readonly Lazy<MappedMethods> _mapped = new(LazyThreadSafetyMode.PublicationOnly);
 
-    /// <summary>Creates the object of each call. With a derived class, the services' own data needs no second object.</summary>
+    /// <summary>
+    /// Creates the object of each call. With a derived class, the services' own data needs no second object.
+    /// </summary>
     public Func<CallStart, GrpcCall> NewCall { get; init; } = static start => new GrpcCall(start);
 
     public IEnumerable<MethodCounters> Counters => _byPath.Values.Select(entry => entry.Counters);
@@ -32,12 +37,16 @@ public sealed class GrpcServiceTable
     ) => MapGrpcService(service.Methods.Select(RpcMethod.From), bind, hasFiniteStreams);
 
     /// <summary>
-    /// Adds methods that Grpc.AspNetCore runs. Binding costs about a millisecond per method, which would be half of a member's start, and
-    /// most members never get calls to most methods. So they are bound at the first call.
+    /// Adds methods that Grpc.AspNetCore runs. Binding costs about a millisecond per method, which would be half of a
+    /// member's start, and most members never get calls to most methods. So they are bound at the first call.
     /// </summary>
     /// <param name="methods">The methods that <paramref name="bind"/> will bind.</param>
-    /// <param name="bind">Returns the service definitions of the generated BindService. If a method occurs twice, the first one counts.</param>
-    /// <param name="hasFiniteStreams">True if their streams end by themselves. A stopping server then gives them time to do so.</param>
+    /// <param name="bind">
+    /// Returns the service definitions of the generated BindService. If a method occurs twice, the first one counts.
+    /// </param>
+    /// <param name="hasFiniteStreams">
+    /// True if their streams end by themselves. A stopping server then gives them time to do so.
+    /// </param>
     public void MapGrpcService(
         IEnumerable<RpcMethod> methods,
         Func<IEnumerable<ServerServiceDefinition>> bind,
@@ -123,9 +132,9 @@ public sealed class MethodCounters(RpcMethod method)
 }
 
 /// <summary>
-/// Receives the services that Grpc.AspNetCore maps. <see cref="GrpcMiddleware"/> calls the endpoints directly, not through the framework's
-/// routing. Routing would ignore the case of paths, and calls in memory do not pass through it. The middleware also does the limits and
-/// logs, so the package has none here.
+/// Receives the services that Grpc.AspNetCore maps. <see cref="GrpcMiddleware"/> calls the endpoints directly, not
+/// through the framework's routing. Routing would ignore the case of paths, and calls in memory do not pass through it.
+/// The middleware also does the limits and logs, so the package has none here.
 /// </summary>
 internal sealed class MappedMethods : IEndpointRouteBuilder
 {

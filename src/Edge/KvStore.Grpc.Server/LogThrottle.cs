@@ -1,8 +1,8 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits how often an event is logged that any client can cause. The first one is logged, then at most one per <see cref="TellAfter"/>, so
-/// that many events do not fill the log. All events are counted. Any thread.
+/// Limits how often an event is logged that any client can cause. The first one is logged, then at most one per
+/// <see cref="TellAfter"/>, so that many events do not fill the log. All events are counted. Any thread.
 /// </summary>
 public sealed class LogThrottle(TimeProvider time)
 {

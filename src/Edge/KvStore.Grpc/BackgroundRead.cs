@@ -3,12 +3,14 @@ using System.Diagnostics;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Reads something that may hang, such as a file on a dead mount, on a thread of its own. Callers wait without a thread, and only for a
-/// limited time. Those that come during one read share the next. While a read hangs, callers do not wait at all. Thread-safe.
+/// Reads something that may hang, such as a file on a dead mount, on a thread of its own. Callers wait without a
+/// thread, and only for a limited time. Those that come during one read share the next. While a read hangs, callers do
+/// not wait at all. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A system call cannot be cancelled, and may go on hanging after the file was replaced. So a hanging thread is abandoned and another one
-/// tries, each time after twice as long. A day of hanging costs fewer than twenty threads. Abandoned reads may run beside the current one.
+/// A system call cannot be cancelled, and may go on hanging after the file was replaced. So a hanging thread is
+/// abandoned and another one tries, each time after twice as long. A day of hanging costs fewer than twenty threads.
+/// Abandoned reads may run beside the current one.
 /// </remarks>
 /// <param name="read">Gets the last result, and returns the next.</param>
 /// <param name="patience">How long a caller waits before the read counts as hanging.</param>
@@ -26,7 +28,9 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     private int _abandoned;
     private bool _hangs;
 
-    /// <summary>The result of the last read that has ended. While there is none, callers wait until they are cancelled.</summary>
+    /// <summary>
+    /// The result of the last read that has ended. While there is none, callers wait until they are cancelled.
+    /// </summary>
     public T? Last
     {
         get => _last;
@@ -36,10 +40,14 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
     /// <summary>Called once each time that reading begins to hang.</summary>
     public Action? OnHanging { get; init; }
 
-    /// <summary>Reads on the caller's thread. For the start of a program, which cannot go on without the result.</summary>
+    /// <summary>
+    /// Reads on the caller's thread. For the start of a program, which cannot go on without the result.
+    /// </summary>
     public void ReadHere() => _last = read(_last);
 
-    /// <summary>True if <see cref="Last"/> was read after this call began; false if reading hangs. Throws what the read throws.</summary>
+    /// <summary>
+    /// True if <see cref="Last"/> was read after this call began; false if reading hangs. Throws what the read throws.
+    /// </summary>
     public async ValueTask<bool> RefreshAsync(CancellationToken cancellationToken)
     {
         if (Ask(out var limit) is not { } done)

@@ -2,7 +2,9 @@ using Google.Protobuf.Reflection;
 
 namespace KvStore.Grpc;
 
-/// <summary>A gRPC method: the full name of its service, its own name and its shape. The path is the value of `:path`.</summary>
+/// <summary>
+/// A gRPC method: the full name of its service, its own name and its shape. The path is the value of `:path`.
+/// </summary>
 public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
 {
     public string Path { get; } = $"/{Service}/{Name}";
@@ -21,7 +23,9 @@ public sealed record RpcMethod(string Service, string Name, RpcShape Shape)
             }
         );
 
-    /// <summary>Splits a request path at its last slash. False if there is no slash after the first character.</summary>
+    /// <summary>
+    /// Splits a request path at its last slash. False if there is no slash after the first character.
+    /// </summary>
     public static bool TrySplit(string path, out string service, out string method)
     {
         var name = path.StartsWith('/') ? path.AsSpan(1) : path;

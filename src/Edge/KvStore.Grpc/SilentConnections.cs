@@ -2,7 +2,10 @@ using System.Net.Sockets;
 
 namespace KvStore.Grpc;
 
-/// <summary>Makes the kernel detect TCP connections whose other end disappeared without closing them, for example because of a cut cable.</summary>
+/// <summary>
+/// Makes the kernel detect TCP connections whose other end disappeared without closing them, for example because of a
+/// cut cable.
+/// </summary>
 public static class SilentConnections
 {
     private const int ProtocolTcp = 6;
@@ -41,9 +44,9 @@ public static class SilentConnections
     }
 
     /// <summary>
-    /// Checks after each <paramref name="silence"/> whether the other end still exists. Gives up after some minutes without an answer. A
-    /// client that is alive but does not read keeps its connection. For a listening socket, this applies to the connections that it
-    /// accepts.
+    /// Checks after each <paramref name="silence"/> whether the other end still exists. Gives up after some minutes
+    /// without an answer. A client that is alive but does not read keeps its connection. For a listening socket, this
+    /// applies to the connections that it accepts.
     /// </summary>
     public static void Probe(Socket socket, TimeSpan silence)
     {
@@ -54,6 +57,9 @@ public static class SilentConnections
         socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, Seconds(silence));
     }
 
-    /// <summary>At least one second. A longer time than the system's maximum is cut to it, so that probes come earlier than requested.</summary>
+    /// <summary>
+    /// At least one second. A longer time than the system's maximum is cut to it, so that probes come earlier than
+    /// requested.
+    /// </summary>
     private static int Seconds(TimeSpan time) => (int)Math.Clamp(Math.Ceiling(time.TotalSeconds), 1, SecondsMax);
 }

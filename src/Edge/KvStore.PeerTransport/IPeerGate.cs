@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Decides which peers this member listens to, after the transport has checked their IDs. Members send each other an introduction, which
-/// the transport does not read. A peer of an older release sends none. Any thread.
+/// Decides which peers this member listens to, after the transport has checked their IDs. Members send each other an
+/// introduction, which the transport does not read. A peer of an older release sends none. Any thread.
 /// </summary>
 public interface IPeerGate
 {

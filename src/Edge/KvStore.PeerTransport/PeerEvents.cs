@@ -14,19 +14,24 @@ public sealed record PeerEvents
     /// <summary>A stream to a peer was lost, with the reason. Not repeated while further attempts fail.</summary>
     public Action<MemberId, PeerChannel, string>? OnDisconnected { get; init; }
 
-    /// <summary>No stream to a peer could be opened, with the reason. Repeated when the reason changes, or after a successful connection.</summary>
+    /// <summary>
+    /// No stream to a peer could be opened, with the reason. Repeated when the reason changes, or after a successful
+    /// connection.
+    /// </summary>
     public Action<MemberId, string>? OnUnreachable { get; init; }
 
     /// <summary>
-    /// A peer refused us: we are in another cluster, are another member, or were removed. After <see cref="PeerHandshake.RemovedText"/> a
-    /// member stops. Repeated when the reason changes.
+    /// A peer refused us: we are in another cluster, are another member, or were removed. After
+    /// <see cref="PeerHandshake.RemovedText"/> a member stops. Repeated when the reason changes.
     /// </summary>
     public Action<MemberId, GrpcStatus>? OnRefusedByPeer { get; init; }
 
     /// <summary>We refused a connection: its address, the member ID that it sent, and the reason.</summary>
     public Action<EndPoint?, MemberId, string>? OnRefused { get; init; }
 
-    /// <summary>A peer answers, but only over connections that it opens itself. With the reason why ours fail.</summary>
+    /// <summary>
+    /// A peer answers, but only over connections that it opens itself. With the reason why ours fail.
+    /// </summary>
     public Action<MemberId, string>? OnOneWay { get; init; }
 
     /// <summary>After <see cref="OnOneWay"/>: the peer can be reached at its URLs again.</summary>

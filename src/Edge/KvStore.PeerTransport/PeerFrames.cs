@@ -6,10 +6,13 @@ using KvStore.Primitives;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Reads the frames of an upgraded connection. Each has a prefix of a zero byte and its length, the same as a gRPC message. One reader at a
-/// time.
+/// Reads the frames of an upgraded connection. Each has a prefix of a zero byte and its length, the same as a gRPC
+/// message. One reader at a time.
 /// </summary>
-/// <remarks>Data is read directly into its final buffer, so a frame is in one piece, and large frames are not joined from small ones.</remarks>
+/// <remarks>
+/// Data is read directly into its final buffer, so a frame is in one piece, and large frames are not joined from small
+/// ones.
+/// </remarks>
 internal sealed class PeerFrames(Stream stream, int lengthMax)
 {
     /// <summary>Length of the prefix.</summary>
@@ -19,8 +22,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
     private const int ReadBytesMin = 16 * 1024;
 
     /// <summary>
-    /// The buffer can grow to this size as soon as a frame's length is known. Above it, the buffer is at most four times as large as the
-    /// data that has arrived, so that a large length alone costs no memory.
+    /// The buffer can grow to this size as soon as a frame's length is known. Above it, the buffer is at most four
+    /// times as large as the data that has arrived, so that a large length alone costs no memory.
     /// </summary>
     private const int BelievedBytes = 1024 * 1024;
 
@@ -97,7 +100,9 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         return true;
     }
 
-    /// <summary>Makes space for the rest of the current frame, as far as its length is trusted, and for at least one read.</summary>
+    /// <summary>
+    /// Makes space for the rest of the current frame, as far as its length is trusted, and for at least one read.
+    /// </summary>
     private void MakeRoom(long frameBytes)
     {
         var arrived = _end - _start;
@@ -134,8 +139,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
 }
 
 /// <summary>
-/// The reason why a receiver ends a stream, sent as one message against the stream's direction: the status code in one byte, then the text
-/// in UTF-8. The code OK ends nothing; <see cref="CallBacks"/> uses it.
+/// The reason why a receiver ends a stream, sent as one message against the stream's direction: the status code in one
+/// byte, then the text in UTF-8. The code OK ends nothing; <see cref="CallBacks"/> uses it.
 /// </summary>
 internal static class PeerGoAway
 {

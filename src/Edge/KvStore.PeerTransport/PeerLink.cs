@@ -7,8 +7,9 @@ using KvStore.Primitives;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// All connections to one peer: a stream per channel, and one connection for calls. Created when the peer becomes known, replaced when its
-/// URLs change, and stopped when it is removed. Its probes find out whether the peer can be dialled, or only calls back.
+/// All connections to one peer: a stream per channel, and one connection for calls. Created when the peer becomes
+/// known, replaced when its URLs change, and stopped when it is removed. Its probes find out whether the peer can be
+/// dialled, or only calls back.
 /// </summary>
 internal sealed class PeerLink : IAsyncDisposable
 {
@@ -21,7 +22,10 @@ internal sealed class PeerLink : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private Task _running = Task.CompletedTask;
 
-    /// <summary>True from a call-back until a probe reaches the peer's URL. The cause may have passed, so this alone is not reported.</summary>
+    /// <summary>
+    /// True from a call-back until a probe reaches the peer's URL. The cause may have passed, so this alone is not
+    /// reported.
+    /// </summary>
     private volatile bool _hasCalledBack;
 
     public PeerLink(
@@ -74,7 +78,10 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public void OnUnreachable() => _transport.OnUnreachable(Member);
 
-    /// <summary>Stops the link if the peer was removed and another member answers at its address. Nobody is left there to tell of the removal.</summary>
+    /// <summary>
+    /// Stops the link if the peer was removed and another member answers at its address. Nobody is left there to tell
+    /// of the removal.
+    /// </summary>
     public bool StopsAfter(GrpcStatus refusal)
     {
         var isReplaced = PeerHandshake.IsFromOtherMember(refusal) && _transport.IsLeaving(Member);
@@ -170,7 +177,10 @@ internal sealed class PeerLink : IAsyncDisposable
             || PeerHandshake.IsFromOtherCluster(failure.Status)
         );
 
-    /// <summary>The URL is tried second. Otherwise a peer that starts or wakes up between the two probes would seem to have a closed port.</summary>
+    /// <summary>
+    /// The URL is tried second. Otherwise a peer that starts or wakes up between the two probes would seem to have a
+    /// closed port.
+    /// </summary>
     private async Task CompareWaysAsync(CancellationToken stop)
     {
         var answers = await TryProbeAsync(isCarried: true, stop).ConfigureAwait(false) is null;

@@ -9,11 +9,11 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Connects this member to its peers. Each peer, channel and direction has its own connection, which is upgraded to a plain stream of
-/// frames. So a large frame never delays an election, and small frames avoid the cost of HTTP/2. Calls use gRPC on another connection. A
-/// peer that cannot be dialled is asked to open these connections itself (<see cref="PeerTransport.CallBacks"/>). The
-/// transport sends bytes and knows nothing about raft. Create it first, pass it to the node as its network, then start it with the node's
-/// inbox.
+/// Connects this member to its peers. Each peer, channel and direction has its own connection, which is upgraded to a
+/// plain stream of frames. So a large frame never delays an election, and small frames avoid the cost of HTTP/2. Calls
+/// use gRPC on another connection. A peer that cannot be dialled is asked to open these connections itself
+/// (<see cref="PeerTransport.CallBacks"/>). The transport sends bytes and knows nothing about raft. Create it first,
+/// pass it to the node as its network, then start it with the node's inbox.
 /// </summary>
 public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 {
@@ -21,8 +21,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     private const int MemberListBytesMax = 1024 * 1024;
 
     /// <summary>
-    /// Maximum number of addresses used per member. Normally there are one or two. Each needs HTTP handlers, and a peer could send
-    /// thousands.
+    /// Maximum number of addresses used per member. Normally there are one or two. Each needs HTTP handlers, and a peer
+    /// could send thousands.
     /// </summary>
     private const int AddressesMax = 16;
 
@@ -65,7 +65,10 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 
     internal IPeerInbox? Inbox => Volatile.Read(ref _inbox);
 
-    /// <summary>Starts to deliver frames and connects to the known peers. Before that, peers are refused because the member is starting.</summary>
+    /// <summary>
+    /// Starts to deliver frames and connects to the known peers. Before that, peers are refused because the member is
+    /// starting.
+    /// </summary>
     public void Start(IPeerInbox inbox)
     {
         lock (_lock)
@@ -77,18 +80,22 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     }
 
     /// <summary>
-    /// Refuses new streams of removed members that are still known here, so that one that restarts never reports a connection. Their open
-    /// streams and their calls go on until <see cref="RemovePeer"/>. Call this before <see cref="Start"/>.
+    /// Refuses new streams of removed members that are still known here, so that one that restarts never reports a
+    /// connection. Their open streams and their calls go on until <see cref="RemovePeer"/>. Call this before
+    /// <see cref="Start"/>.
     /// </summary>
     public void RefuseStreamsOf(Func<MemberId, bool> isRemoved) => IsLeaving = isRemoved;
 
-    /// <summary>Adds the methods between members to the peer listener's table. That listener must not share its middleware with clients.</summary>
+    /// <summary>
+    /// Adds the methods between members to the peer listener's table. That listener must not share its middleware with
+    /// clients.
+    /// </summary>
     public void Register(GrpcServiceTable table) =>
         table.MapGrpcService([PeerMethods.Call, PeerMethods.Probe], () => [_receiver.Bind()]);
 
     /// <summary>
-    /// Accepts the streams of other members, from the requests that the peer listener's middleware passes on. Other requests get "not
-    /// found". Streams end when <paramref name="stopping"/> is cancelled.
+    /// Accepts the streams of other members, from the requests that the peer listener's middleware passes on. Other
+    /// requests get "not found". Streams end when <paramref name="stopping"/> is cancelled.
     /// </summary>
     public Task ReceiveAsync(HttpContext http, CancellationToken stopping) => _receiver.ReceiveAsync(http, stopping);
 
@@ -101,15 +108,15 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
         };
 
     /// <summary>
-    /// Answers calls with that name. If open to strangers, it also accepts callers that are not members yet and do not know the cluster ID
-    /// (bootstrap).
+    /// Answers calls with that name. If open to strangers, it also accepts callers that are not members yet and do not
+    /// know the cluster ID (bootstrap).
     /// </summary>
     public void Handle(string method, PeerCallHandler handler, bool openToStrangers = false) =>
         _receiver.Handle(method, handler, openToStrangers);
 
     /// <summary>
-    /// Sends a call to another member. Throws <see cref="GrpcException"/>: Unavailable if it cannot be reached, otherwise the error of its
-    /// handler.
+    /// Sends a call to another member. Throws <see cref="GrpcException"/>: Unavailable if it cannot be reached,
+    /// otherwise the error of its handler.
     /// </summary>
     public Task<ReadOnlyMemory<byte>> CallAsync(
         MemberId member,
@@ -124,7 +131,9 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
                 new GrpcException(StatusCode.Unavailable, $"unknown member {member}") { NeverSent = true }
             );
 
-    /// <summary>Sends a call to any member at one of these peer URLs. For a new member that does not know the IDs of the others.</summary>
+    /// <summary>
+    /// Sends a call to any member at one of these peer URLs. For a new member that does not know the IDs of the others.
+    /// </summary>
     public static async Task<ReadOnlyMemory<byte>> AskAsync(
         IReadOnlyList<string> urls,
         string method,
@@ -240,8 +249,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
     internal void OnUnreachable(MemberId member) => Inbox?.OnUnreachable(member);
 
     /// <summary>
-    /// Called when another member connects. Stores which frames it accepts. If it is still unknown here, its URLs are used
-    /// to connect to it.
+    /// Called when another member connects. Stores which frames it accepts. If it is still unknown here, its URLs are
+    /// used to connect to it.
     /// </summary>
     internal void Meet(PeerHandshake handshake)
     {
@@ -251,7 +260,9 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
             _handshakes[handshake.From] = handshake;
     }
 
-    /// <summary>The valid URLs. If there are none, an invalid one, so that connecting to the member fails with its problem.</summary>
+    /// <summary>
+    /// The valid URLs. If there are none, an invalid one, so that connecting to the member fails with its problem.
+    /// </summary>
     private static EndpointName[] Addresses(IReadOnlyList<string> urls)
     {
         EndpointName[] names = [.. urls.Take(AddressesMax).Select(EndpointName.OfMember)];
@@ -276,8 +287,8 @@ public sealed class PeerNetwork : IPeerNetwork, IAsyncDisposable
 
 /// <summary>
 /// Answers a call of another member. The request is valid until the task completes. To refuse, throw
-/// <see cref="KvStore.Grpc.GrpcException"/>; the caller gets its code and text. <paramref name="from"/> is none for a caller that is not a
-/// member yet.
+/// <see cref="KvStore.Grpc.GrpcException"/>; the caller gets its code and text. <paramref name="from"/> is none for a
+/// caller that is not a member yet.
 /// </summary>
 public delegate ValueTask<ReadOnlyMemory<byte>> PeerCallHandler(
     MemberId from,

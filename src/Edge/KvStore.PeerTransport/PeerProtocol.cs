@@ -6,8 +6,9 @@ using KvStore.Primitives;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// The headers with which a member identifies itself when it opens a stream or sends a call, and their checks. As in etcd's peer protocol,
-/// the cluster ID is checked first: members of two clusters that share an address must never exchange votes.
+/// The headers with which a member identifies itself when it opens a stream or sends a call, and their checks. As in
+/// etcd's peer protocol, the cluster ID is checked first: members of two clusters that share an address must never
+/// exchange votes.
 /// </summary>
 public sealed record PeerHandshake(
     ClusterId Cluster,
@@ -17,12 +18,17 @@ public sealed record PeerHandshake(
     IReadOnlyList<string> FromUrls
 )
 {
-    /// <summary>Increase it when frames change so that an older member would misread them. A test of the codec contains their bytes.</summary>
+    /// <summary>
+    /// Increase it when frames change so that an older member would misread them. A test of the codec contains their
+    /// bytes.
+    /// </summary>
     public const int ProtocolVersion = 2;
 
     public const string RemovedText = "the member has been permanently removed from the cluster";
 
-    /// <summary>Part of the protocol: a refusal has only a code and a text, and all releases begin this one with these words.</summary>
+    /// <summary>
+    /// Part of the protocol: a refusal has only a code and a text, and all releases begin this one with these words.
+    /// </summary>
     private const string OtherClusterText = "cluster ID mismatch";
 
     /// <summary>Part of the protocol, as <see cref="OtherClusterText"/> is.</summary>
@@ -193,16 +199,17 @@ public sealed record PeerHandshake(
 }
 
 /// <summary>
-/// The gRPC methods between members. Their messages are plain bytes without a .proto: Node's PeerCodec defines the frames, and the callers
-/// define the bodies of calls.
+/// The gRPC methods between members. Their messages are plain bytes without a .proto: Node's PeerCodec defines the
+/// frames, and the callers define the bodies of calls.
 /// </summary>
 internal static class PeerMethods
 {
     private const string Service = "kvstore.peer.Peer";
 
     /// <summary>
-    /// The path for opening a stream. The connection is upgraded and then carries the <see cref="PeerFrames"/> of one channel in one
-    /// direction. The receiver sends nothing back except, possibly, a <see cref="PeerGoAway"/>. For <see cref="CallBacks"/>, the direction is the other one.
+    /// The path for opening a stream. The connection is upgraded and then carries the <see cref="PeerFrames"/> of one
+    /// channel in one direction. The receiver sends nothing back except, possibly, a <see cref="PeerGoAway"/>. For
+    /// <see cref="CallBacks"/>, the direction is the other one.
     /// </summary>
     public const string StreamPath = "/" + Service + "/Stream";
 

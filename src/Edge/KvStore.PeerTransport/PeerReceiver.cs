@@ -14,11 +14,13 @@ using ServerServiceDefinition = Grpc.Core.ServerServiceDefinition;
 
 namespace KvStore.PeerTransport;
 
-/// <summary>Checks what other members send, and passes it to the inbox or to the handler of a call. Any thread.</summary>
+/// <summary>
+/// Checks what other members send, and passes it to the inbox or to the handler of a call. Any thread.
+/// </summary>
 internal sealed class PeerReceiver(PeerNetwork transport)
 {
-    // The pause before a frame is offered again to a full inbox. Short, because an append waits behind it; the lane handles thousands of
-    // messages in that time.
+    // The pause before a frame is offered again to a full inbox. Short, because an append waits behind it; the lane
+    // handles thousands of messages in that time.
     private static readonly TimeSpan RoomPause = TimeSpan.FromMilliseconds(1);
 
     private readonly ConcurrentDictionary<string, (PeerCallHandler Handler, bool IsOpenToStrangers)> _handlers = new(
@@ -104,7 +106,9 @@ internal sealed class PeerReceiver(PeerNetwork transport)
                 .ConfigureAwait(false);
     }
 
-    /// <summary>Checks the peer on a connection that this member has opened at its request, and receives until one side ends it.</summary>
+    /// <summary>
+    /// Checks the peer on a connection that this member has opened at its request, and receives until one side ends it.
+    /// </summary>
     public async Task ReceiveCalledBackAsync(
         MemberId peer,
         string purpose,
@@ -132,7 +136,10 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         await UntilEndAsync(stream, peer, receive, ended).ConfigureAwait(false);
     }
 
-    /// <summary>All checks of a new stream, whichever member has opened its connection. The handshake is valid only if the verdict is OK.</summary>
+    /// <summary>
+    /// All checks of a new stream, whichever member has opened its connection. The handshake is valid only if the
+    /// verdict is OK.
+    /// </summary>
     private async ValueTask<(GrpcStatus Verdict, PeerHandshake Handshake)> AdmitAsync(
         Func<string, string?> header,
         EndPoint? remote,

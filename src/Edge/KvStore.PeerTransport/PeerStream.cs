@@ -14,7 +14,8 @@ namespace KvStore.PeerTransport;
 ///                    └──called back──► sending ──lost─────►┘
 ///                                         └──dialled at last──► sending
 /// </code>
-/// One connection sends at a time, and no frame is sent twice. Before it leaves a called-back one, it waits for the peer to take all frames.
+/// One connection sends at a time, and no frame is sent twice. Before it leaves a called-back one, it waits for the
+/// peer to take all frames.
 /// </summary>
 internal sealed class PeerStream
 {
@@ -110,7 +111,9 @@ internal sealed class PeerStream
         return accepted;
     }
 
-    /// <summary>One of the two kinds of connection. If the peer does not call back, the failure is that of dialling it.</summary>
+    /// <summary>
+    /// One of the two kinds of connection. If the peer does not call back, the failure is that of dialling it.
+    /// </summary>
     private async Task<(Stream? Dialled, CalledBackConnection? CalledBack)> ConnectAsync(CancellationToken stop)
     {
         try
@@ -141,7 +144,10 @@ internal sealed class PeerStream
         );
     }
 
-    /// <summary>Returns a connection of our own, to go on with. Throws <see cref="GrpcException"/> if the called-back one is lost before there is one.</summary>
+    /// <summary>
+    /// Returns a connection of our own, to go on with. Throws <see cref="GrpcException"/> if the called-back one is
+    /// lost before there is one.
+    /// </summary>
     private async Task<Stream> SendUntilDialledAsync(CalledBackConnection calledBack, CancellationToken stop)
     {
         using var connection = calledBack;
@@ -203,7 +209,8 @@ internal sealed class PeerStream
         {
             while (await _queue.WaitAsync(waiting.Token).ConfigureAwait(false))
             {
-                // This code runs on the lane that made the frame. The lane writes small frames itself; for large ones, another thread takes over.
+                // This code runs on the lane that made the frame. The lane writes small frames itself; for large ones,
+                // another thread takes over.
                 if (_queue.Bytes > _link.Options.LaneBytesMax)
                     await Task.Yield();
                 await SendWaitingAsync(stream, over.Token).ConfigureAwait(false);
@@ -222,7 +229,10 @@ internal sealed class PeerStream
         return await ended.ConfigureAwait(false);
     }
 
-    /// <summary>The peer closes the connection when it has delivered all frames before the empty one, so later frames cannot overtake them.</summary>
+    /// <summary>
+    /// The peer closes the connection when it has delivered all frames before the empty one, so later frames cannot
+    /// overtake them.
+    /// </summary>
     private async Task LeaveAsync(Stream stream, Task ended, CancellationToken over)
     {
         await stream.WriteAsync(PeerFrames.Allocate(0), over).ConfigureAwait(false);
@@ -247,7 +257,8 @@ internal sealed class PeerStream
             used += PeerFrames.HeadBytes;
             if (frame.Length > _batch.Length - used)
             {
-                // Too large for the batch: write the batch with the frame's prefix, then the frame itself without a copy.
+                // Too large for the batch: write the batch with the frame's prefix, then the frame itself without a
+                // copy.
                 await WriteAsync(stream, used, cancellationToken).ConfigureAwait(false);
                 used = 0;
                 await stream.WriteAsync(frame, cancellationToken).ConfigureAwait(false);
@@ -334,7 +345,9 @@ internal sealed class PeerStream
         ReportLoss();
     }
 
-    /// <summary>Not for snapshots: their sender notices lost parts itself, and the peer may still be reachable for raft.</summary>
+    /// <summary>
+    /// Not for snapshots: their sender notices lost parts itself, and the peer may still be reachable for raft.
+    /// </summary>
     private void ReportLoss()
     {
         if (_channel != PeerChannel.Snapshot)
@@ -345,15 +358,16 @@ internal sealed class PeerStream
     {
         var options = _link.Options;
         var pause = Math.Min(options.ReconnectFirst.Ticks << Math.Min(failures - 1, 16), options.ReconnectMax.Ticks);
-        // A random pause between half and full length, so that members that lost each other do not connect at the same moment.
+        // A random pause between half and full length, so that members that lost each other do not connect at the same
+        // moment.
         return Task.Delay(TimeSpan.FromTicks(_jitter.Between(pause / 2, pause)), options.Time, stop);
     }
 }
 
 /// <summary>
-/// The frames that wait for one stream, limited by their total size. Any thread adds frames, one takes them. A reader that waits in
-/// <see cref="WaitAsync"/> continues within <see cref="TryPut"/>, on the thread that adds the frame, because waking another thread costs
-/// more than a small write.
+/// The frames that wait for one stream, limited by their total size. Any thread adds frames, one takes them. A reader
+/// that waits in <see cref="WaitAsync"/> continues within <see cref="TryPut"/>, on the thread that adds the frame,
+/// because waking another thread costs more than a small write.
 /// </summary>
 internal sealed class FrameQueue(long bytesMax)
 {
@@ -364,7 +378,9 @@ internal sealed class FrameQueue(long bytesMax)
 
     public long Bytes => Interlocked.Read(ref _bytes);
 
-    /// <summary>False if the queue would exceed its limit. A frame above the limit is accepted if the queue is empty.</summary>
+    /// <summary>
+    /// False if the queue would exceed its limit. A frame above the limit is accepted if the queue is empty.
+    /// </summary>
     public bool TryPut(ReadOnlyMemory<byte> frame)
     {
         var after = Interlocked.Add(ref _bytes, frame.Length);

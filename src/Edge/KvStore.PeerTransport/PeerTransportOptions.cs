@@ -12,7 +12,10 @@ public sealed record PeerTransportOptions
 
     public required MemberId Self { get; init; }
 
-    /// <summary>Our own peer URLs. They are sent to members that do not know this one yet, because it was just added as a learner.</summary>
+    /// <summary>
+    /// Our own peer URLs. They are sent to members that do not know this one yet, because it was just added as a
+    /// learner.
+    /// </summary>
     public IReadOnlyList<string> SelfUrls { get; init; } = [];
 
     /// <summary>This member's memory budget, which it tells its peers.</summary>
@@ -31,34 +34,42 @@ public sealed record PeerTransportOptions
     public TlsClientOptions? Tls { get; init; }
 
     /// <summary>
-    /// Maximum number of peers that we connect to because they connected first. A cluster has up to seven members. Without a limit, unknown
-    /// clients could make us open any number of connections.
+    /// Maximum number of peers that we connect to because they connected first. A cluster has up to seven members.
+    /// Without a limit, unknown clients could make us open any number of connections.
     /// </summary>
     public int PeersMax { get; init; } = 64;
 
     /// <summary>
-    /// Maximum frame size that this member accepts, which it sends to its peers. A log frame contains up to 1 MiB of entries, or a single
-    /// larger entry. Memory is allocated for received data, not for the announced length.
+    /// Maximum frame size that this member accepts, which it sends to its peers. A log frame contains up to 1 MiB of
+    /// entries, or a single larger entry. Memory is allocated for received data, not for the announced length.
     /// </summary>
     public int FrameBytesMax { get; init; } = RequestSizes.FrameBytesMax;
 
-    /// <summary>Maximum size of waiting control frames. Heartbeats and votes have some hundred bytes, and old ones are useless.</summary>
+    /// <summary>
+    /// Maximum size of waiting control frames. Heartbeats and votes have some hundred bytes, and old ones are useless.
+    /// </summary>
     public long ControlQueueBytesMax { get; init; } = 256 * 1024;
 
-    /// <summary>Maximum size of waiting log frames: some appends of 1 MiB each. Raft's own limit for bytes in flight should be lower.</summary>
+    /// <summary>
+    /// Maximum size of waiting log frames: some appends of 1 MiB each. Raft's own limit for bytes in flight should be
+    /// lower.
+    /// </summary>
     public long LogQueueBytesMax { get; init; } = 64 * 1024 * 1024;
 
     /// <summary>
-    /// Maximum size of waiting snapshot frames. It is small, because the sender waits for free space, so more would only use memory.
+    /// Maximum size of waiting snapshot frames. It is small, because the sender waits for free space, so more would
+    /// only use memory.
     /// </summary>
     public long SnapshotQueueBytesMax { get; init; } = 4 * 1024 * 1024;
 
-    /// <summary>Small frames are joined into one write up to this size. It saves system calls without a noticeable delay.</summary>
+    /// <summary>
+    /// Small frames are joined into one write up to this size. It saves system calls without a noticeable delay.
+    /// </summary>
     public int BatchBytes { get; init; } = 64 * 1024;
 
     /// <summary>
-    /// The lane that sends a frame writes up to this many bytes itself instead of waking a thread. Copying or encrypting them takes about
-    /// as long as waking it.
+    /// The lane that sends a frame writes up to this many bytes itself instead of waking a thread. Copying or
+    /// encrypting them takes about as long as waking it.
     /// </summary>
     public int LaneBytesMax { get; init; } = 16 * 1024;
 
@@ -66,7 +77,8 @@ public sealed record PeerTransportOptions
     public int CallBytesMax { get; init; } = 1024 * 1024;
 
     /// <summary>
-    /// Maximum size of the answer to a call. A follower passes the leader's answer on to its client, and a lease can have many long keys.
+    /// Maximum size of the answer to a call. A follower passes the leader's answer on to its client, and a lease can
+    /// have many long keys.
     /// </summary>
     public int AnswerBytesMax { get; init; } = RequestSizes.AnswerBytesMax;
 
@@ -76,19 +88,26 @@ public sealed record PeerTransportOptions
     /// <summary>Pause after the first failure, as in etcd's dial rate.</summary>
     public TimeSpan ReconnectFirst { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Maximum pause, about an election timeout, so that a member that comes back is connected in time to vote.</summary>
+    /// <summary>
+    /// Maximum pause, about an election timeout, so that a member that comes back is connected in time to vote.
+    /// </summary>
     public TimeSpan ReconnectMax { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Send a ping when nothing arrived for this long, and close the connection if it stays unanswered for as long. So a cut cable is
-    /// noticed within ten seconds.
+    /// Send a ping when nothing arrived for this long, and close the connection if it stays unanswered for as long. So
+    /// a cut cable is noticed within ten seconds.
     /// </summary>
     public TimeSpan KeepAlive { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often the round trip to each peer is measured, and how often a peer that had to call back is dialled again.</summary>
+    /// <summary>
+    /// How often the round trip to each peer is measured, and how often a peer that had to call back is dialled again.
+    /// </summary>
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(4);
 
-    /// <summary>Cancelled when the member begins to stop. It then calls no peer back, which would report its closed port as a fault.</summary>
+    /// <summary>
+    /// Cancelled when the member begins to stop. It then calls no peer back, which would report its closed port as a
+    /// fault.
+    /// </summary>
     public CancellationToken Stopping { get; init; }
 
     /// <summary>Seed for random pauses; a random number in production.</summary>

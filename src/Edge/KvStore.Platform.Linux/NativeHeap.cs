@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>The memory that the C library holds for RocksDB and OpenSSL. Only glibc keeps freed memory; elsewhere these calls do nothing.</summary>
+/// <summary>
+/// The memory that the C library holds for RocksDB and OpenSSL. Only glibc keeps freed memory; elsewhere these calls do
+/// nothing.
+/// </summary>
 public static class NativeHeap
 {
     /// <summary>M_TRIM_THRESHOLD, M_MMAP_THRESHOLD and M_ARENA_MAX of mallopt(3).</summary>
@@ -16,16 +19,17 @@ public static class NativeHeap
     private const int MappedBytesMin = 256 << 10;
 
     /// <summary>
-    /// The free memory that an arena keeps at its end. With a fixed <see cref="MapThreshold"/>, glibc keeps only 128 KiB. The buffers of each
-    /// scan were then given back and taken again, which cost a page of 500 keys 43 page faults.
+    /// The free memory that an arena keeps at its end. With a fixed <see cref="MapThreshold"/>, glibc keeps only 128
+    /// KiB. The buffers of each scan were then given back and taken again, which cost a page of 500 keys 43 page
+    /// faults.
     /// </summary>
     private const int KeptBytesMax = 1 << 20;
 
     private static readonly bool _isGlibc = OperatingSystem.IsLinux() && NativeLibrary.TryLoad("libc.so.6", out _);
 
     /// <summary>
-    /// Large blocks go back to the system as soon as they are freed. By default, glibc keeps them in the arena of the thread that took
-    /// them, and has eight arenas for each core.
+    /// Large blocks go back to the system as soon as they are freed. By default, glibc keeps them in the arena of the
+    /// thread that took them, and has eight arenas for each core.
     /// </summary>
     public static void KeepSmall(int arenas)
     {

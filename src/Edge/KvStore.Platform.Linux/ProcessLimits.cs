@@ -9,8 +9,9 @@ public static class OpenFiles
     private const int Resource = 7;
 
     /// <summary>
-    /// Raises the soft limit to the hard limit. Go's runtime and .NET do that, too, but native .NET programs do not. The soft limit is low
-    /// only because of programs that use select(2). If the system refuses, or is not Linux, the limit does not change.
+    /// Raises the soft limit to the hard limit. Go's runtime and .NET do that, too, but native .NET programs do not.
+    /// The soft limit is low only because of programs that use select(2). If the system refuses, or is not Linux, the
+    /// limit does not change.
     /// </summary>
     public static void RaiseLimit()
     {

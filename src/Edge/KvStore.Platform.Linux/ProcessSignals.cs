@@ -9,15 +9,16 @@ public static class ProcessSignals
     private const nint Ignored = 1;
 
     /// <summary>
-    /// USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR, with their numbers on Linux for x86 and ARM. By default each would end the
-    /// process without a message. Scripts written for other servers send USR1 to reopen a log file. XFSZ comes when a file reaches its size
-    /// limit; without it, the write fails with a reason. The .NET runtime uses none of these signals. Empty on other systems.
+    /// USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR, with their numbers on Linux for x86 and ARM. By default
+    /// each would end the process without a message. Scripts written for other servers send USR1 to reopen a log file.
+    /// XFSZ comes when a file reaches its size limit; without it, the write fails with a reason. The .NET runtime uses
+    /// none of these signals. Empty on other systems.
     /// </summary>
     public static ReadOnlySpan<int> Harmless => OperatingSystem.IsLinux() ? [10, 14, 12, 24, 25, 26, 27, 29, 30] : [];
 
     /// <summary>
-    /// Call it before handlers are registered. A shell makes programs that it starts with "&amp;" ignore interrupts, and .NET would keep
-    /// that setting.
+    /// Call it before handlers are registered. A shell makes programs that it starts with "&amp;" ignore interrupts,
+    /// and .NET would keep that setting.
     /// </summary>
     public static void Prepare()
     {
@@ -28,7 +29,10 @@ public static class ProcessSignals
         _ = Libc.SetSignal(Terminate, ByDefault);
     }
 
-    /// <summary>Ignores the <see cref="Harmless"/> signals. Child processes inherit that, unless their start resets these signals.</summary>
+    /// <summary>
+    /// Ignores the <see cref="Harmless"/> signals. Child processes inherit that, unless their start resets these
+    /// signals.
+    /// </summary>
     public static void IgnoreHarmless()
     {
         foreach (var signal in Harmless)

@@ -3,55 +3,72 @@ using System.Diagnostics;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Adds threads to the thread pool while all of its threads are busy for long. A read from disk blocks a thread, and a range of hundreds of
-/// megabytes computes for a second. The pool has one thread per core. So on two cores, two such calls would delay all other calls, the
-/// peers and the ticks, until the runtime adds a thread, which takes half a second. More threads at all times would cost a busy member a
-/// tenth of its range throughput (docs/internals/PERFORMANCE.md).
+/// Adds threads to the thread pool while all of its threads are busy for long. A read from disk blocks a thread, and a
+/// range of hundreds of megabytes computes for a second. The pool has one thread per core. So on two cores, two such
+/// calls would delay all other calls, the peers and the ticks, until the runtime adds a thread, which takes half a
+/// second. More threads at all times would cost a busy member a tenth of its range throughput
+/// (docs/internals/PERFORMANCE.md).
 /// </summary>
 public sealed class ThreadPoolGuard : IDisposable
 {
     /// <summary>
-    /// The time between two checks: the longest normal sync of the log on a healthy disk. Shorter waits are common; callers notice longer
-    /// ones.
+    /// The time between two checks: the longest normal sync of the log on a healthy disk. Shorter waits are common;
+    /// callers notice longer ones.
     /// </summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(10);
 
     /// <summary>
-    /// After this many checks in a row without waiting work, the checks pause, because they would be most of an idle member's work.
+    /// After this many checks in a row without waiting work, the checks pause, because they would be most of an idle
+    /// member's work.
     /// </summary>
     private const int IdleLooks = 100;
 
-    /// <summary>The same number after a tick that found waiting work, which usually was about to start anyway.</summary>
+    /// <summary>
+    /// The same number after a tick that found waiting work, which usually was about to start anyway.
+    /// </summary>
     private const int IdleLooksAfterTick = 3;
 
     /// <summary>Threads added at once.</summary>
     private const int Step = 8;
 
-    /// <summary>Maximum number of added threads while all threads wait: as many reads as a disk handles at once.</summary>
+    /// <summary>
+    /// Maximum number of added threads while all threads wait: as many reads as a disk handles at once.
+    /// </summary>
     private const int LentToWaitMax = 64;
 
-    /// <summary>Maximum number of added threads while some compute. They share the processors, and each may hold a large answer.</summary>
+    /// <summary>
+    /// Maximum number of added threads while some compute. They share the processors, and each may hold a large answer.
+    /// </summary>
     private const int LentToComputeMax = Step;
 
-    /// <summary>After this many checks in a row without completed work, the cause is assumed to be long calls, not a busy machine.</summary>
+    /// <summary>
+    /// After this many checks in a row without completed work, the cause is assumed to be long calls, not a busy
+    /// machine.
+    /// </summary>
     private const int LongLooks = 10;
 
-    /// <summary>After this many such checks, a process that has used less than a tenth of a processor meanwhile only waits.</summary>
+    /// <summary>
+    /// After this many such checks, a process that has used less than a tenth of a processor meanwhile only waits.
+    /// </summary>
     private const int QuietLooks = 4;
 
     /// <summary>
-    /// After this many checks without a problem, the added threads are removed. Not earlier, because a disk that was slow is often slow
-    /// again soon.
+    /// After this many checks without a problem, the added threads are removed. Not earlier, because a disk that was
+    /// slow is often slow again soon.
     /// </summary>
     private const int CalmLooks = 100;
 
     /// <summary>
-    /// The state of each thread is in a file. On a busy machine, where work is slow for lack of processors, reading these files at each
-    /// check would cost as much as the member's own work. So reading may take at most one part in this many of the time.
+    /// The state of each thread is in a file. On a busy machine, where work is slow for lack of processors, reading
+    /// these files at each check would cost as much as the member's own work. So reading may take at most one part in
+    /// this many of the time.
     /// </summary>
     private const int ReadingShare = 50;
 
-    /// <summary>The start of a pool thread's name in the stat file of proc(5): a bracket, and the name that the runtime gives it.</summary>
+    /// <summary>
+    /// The start of a pool thread's name in the stat file of proc(5): a bracket, and the name that the runtime gives
+    /// it.
+    /// </summary>
     private const string PoolThreadName = "(.NET TP Worker";
 
     private readonly WakeSignal _wake = new();
@@ -76,7 +93,9 @@ public sealed class ThreadPoolGuard : IDisposable
 
     public static ThreadPoolGuard Start() => new();
 
-    /// <summary>Call it regularly, on a thread outside the pool. While the pool is idle, nothing else starts the checks.</summary>
+    /// <summary>
+    /// Call it regularly, on a thread outside the pool. While the pool is idle, nothing else starts the checks.
+    /// </summary>
     public void OnTick()
     {
         if (_rests && ThreadPool.PendingWorkItemCount > 0)
@@ -117,7 +136,8 @@ public sealed class ThreadPoolGuard : IDisposable
             var now = (Completed: ThreadPool.CompletedWorkItemCount, Paused: GC.GetTotalPauseDuration());
             if (now.Completed != before.Completed || ThreadPool.PendingWorkItemCount == 0)
                 stuck = 0;
-            else if (now.Paused == before.Paused) // nothing completes either while the garbage collector stops all threads
+            // nothing completes either while the garbage collector stops all threads
+            else if (now.Paused == before.Paused)
                 stuck++;
             before = now;
             if (stuck == 1)
@@ -158,7 +178,10 @@ public sealed class ThreadPoolGuard : IDisposable
             _ => 0,
         };
 
-    /// <summary>On a busy machine, the states of the threads are read rarely, and one that waits for a processor looks as if it computed.</summary>
+    /// <summary>
+    /// On a busy machine, the states of the threads are read rarely, and one that waits for a processor looks as if it
+    /// computed.
+    /// </summary>
     private bool UsesNoProcessor() =>
         Environment.CpuUsage.TotalTime - _stuckSince.Used < Stopwatch.GetElapsedTime(_stuckSince.Timestamp) / 10;
 
@@ -173,7 +196,10 @@ public sealed class ThreadPoolGuard : IDisposable
         return _areAllWaiting;
     }
 
-    /// <summary>True if threads hang in their work, for example on a dead disk. Without the added ones, the pool would stand still again.</summary>
+    /// <summary>
+    /// True if threads hang in their work, for example on a dead disk. Without the added ones, the pool would stand
+    /// still again.
+    /// </summary>
     private bool AreThreadsBlocked()
     {
         ThreadPool.GetAvailableThreads(out var available, out _);
@@ -181,7 +207,9 @@ public sealed class ThreadPoolGuard : IDisposable
         return working >= _ownWorkers && working - CountRunning(enough: working) >= _ownWorkers;
     }
 
-    /// <summary>Removes the added threads. The pool keeps its threads until its maximum is lowered for a moment.</summary>
+    /// <summary>
+    /// Removes the added threads. The pool keeps its threads until its maximum is lowered for a moment.
+    /// </summary>
     private void TakeBack()
     {
         ThreadPool.SetMinThreads(_ownWorkers, _ports);
@@ -190,8 +218,9 @@ public sealed class ThreadPoolGuard : IDisposable
     }
 
     /// <summary>
-    /// Counts the pool's threads that are running or ready to run (state R in proc(5)). If there is one, long calls or a busy machine are the
-    /// reason why nothing completes. On systems other than Linux the state is unknown, and all are assumed to wait.
+    /// Counts the pool's threads that are running or ready to run (state R in proc(5)). If there is one, long calls or
+    /// a busy machine are the reason why nothing completes. On systems other than Linux the state is unknown, and all
+    /// are assumed to wait.
     /// </summary>
     private static int CountRunning(int enough)
     {

@@ -3,13 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Sends the time to the lanes, once at the start and then at a fixed interval. The first tick comes at once, because a single member waits
-/// for it before it becomes leader. A tick that cannot be posted is dropped. After a pause of the process there is one late tick, not many:
-/// ticks contain the time, so they need not be counted.
+/// Sends the time to the lanes, once at the start and then at a fixed interval. The first tick comes at once, because a
+/// single member waits for it before it becomes leader. A tick that cannot be posted is dropped. After a pause of the
+/// process there is one late tick, not many: ticks contain the time, so they need not be counted.
 /// </summary>
 /// <remarks>
-/// Uses its own thread. A runtime timer would wake two threads per tick, one of them in the pool, which otherwise sleeps on an idle member.
-/// On a busy member, heartbeats might have to wait for a pool thread.
+/// Uses its own thread. A runtime timer would wake two threads per tick, one of them in the pool, which otherwise
+/// sleeps on an idle member. On a busy member, heartbeats might have to wait for a pool thread.
 /// </remarks>
 public sealed class TickPump : IDisposable
 {
@@ -53,7 +53,8 @@ public sealed class TickPump : IDisposable
 }
 
 /// <summary>
-/// The process's monotonic clock, in Core's unit of time. It never uses the wall clock, so changes of the system time have no effect (R18).
+/// The process's monotonic clock, in Core's unit of time. It never uses the wall clock, so changes of the system time
+/// have no effect (R18).
 /// </summary>
 public sealed class MonotonicClock
 {

@@ -5,7 +5,9 @@ namespace KvStore.Platform.Linux;
 /// <summary>A user of this machine, such as the one that runs the service.</summary>
 public sealed record UserAccount(string Name, FileOwner Ids, string Home)
 {
-    /// <summary>Null if there is no such user. One thread at a time, because the C library keeps the answer in one place.</summary>
+    /// <summary>
+    /// Null if there is no such user. One thread at a time, because the C library keeps the answer in one place.
+    /// </summary>
     public static UserAccount? Find(string name)
     {
         var found = FindUser(name);

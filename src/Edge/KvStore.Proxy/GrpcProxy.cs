@@ -14,8 +14,9 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// All services of a member, answered by a cluster of KvStore or etcd (docs/operate/proxies.md). The proxy knows no users: it passes each token on,
-/// and members decide. Call <see cref="Start"/> once it listens. To end it, call <see cref="Stop"/>, close the listeners, and dispose it.
+/// All services of a member, answered by a cluster of KvStore or etcd (docs/operate/proxies.md). The proxy knows no
+/// users: it passes each token on, and members decide. Call <see cref="Start"/> once it listens. To end it, call
+/// <see cref="Stop"/>, close the listeners, and dispose it.
 /// </summary>
 public sealed class GrpcProxy : IAsyncDisposable
 {
@@ -71,7 +72,9 @@ public sealed class GrpcProxy : IAsyncDisposable
             _background.Add(EndpointSync.RunAsync(_upstream, _options, Stopping));
     }
 
-    /// <summary>Ends the calls that could wait for ever, and gives the others <see cref="GrpcProxyOptions.StopTime"/>.</summary>
+    /// <summary>
+    /// Ends the calls that could wait for ever, and gives the others <see cref="GrpcProxyOptions.StopTime"/>.
+    /// </summary>
     public void Stop()
     {
         _stopping.Cancel();
@@ -111,10 +114,12 @@ public sealed class GrpcProxy : IAsyncDisposable
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, stop);
         try
         {
-            // Clients probe a quiet connection with this call. They must hear from the proxy even if its member is silent.
+            // Clients probe a quiet connection with this call. They must hear from the proxy even if its member is
+            // silent.
             if (call.Method.Path == Paths.HealthCheck)
                 await context.WriteResponseHeadersAsync(global::Grpc.Core.Metadata.Empty).ConfigureAwait(false);
-            // Requests are copied, because a cancelled call to a member may still read them when the web server reuses their memory.
+            // Requests are copied, because a cancelled call to a member may still read them when the web server reuses
+            // their memory.
             return new EncodedAnswer
             {
                 Body = call.Method.Path switch

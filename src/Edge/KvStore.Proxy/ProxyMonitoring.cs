@@ -57,7 +57,10 @@ public sealed class ProxyMonitoring
         }
     }
 
-    /// <summary>The metrics of the first member that answers, or null. The order is fixed, so that counters do not jump between members.</summary>
+    /// <summary>
+    /// The metrics of the first member that answers, or null. The order is fixed, so that counters do not jump between
+    /// members.
+    /// </summary>
     public async Task<string?> ReadMemberMetricsAsync(CancellationToken cancellationToken)
     {
         foreach (var endpoint in _upstream.Endpoints)

@@ -3,7 +3,9 @@ namespace KvStore.Proxy;
 /// <summary>Runs the tasks that serve one stream.</summary>
 internal static class StreamTasks
 {
-    /// <summary>The first failure cancels the other tasks, and is thrown when all have ended. So no task outlives its stream.</summary>
+    /// <summary>
+    /// The first failure cancels the other tasks, and is thrown when all have ended. So no task outlives its stream.
+    /// </summary>
     public static async Task RunAsync(Func<CancellationToken, Task>[] tasks, CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);

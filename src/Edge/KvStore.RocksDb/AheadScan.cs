@@ -5,13 +5,14 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// A scan that reads on its own thread, some chunks ahead of the reader. So pairs are found and decompressed while the reader handles
-/// earlier ones. An error is thrown when the reader reaches its position, or up to one chunk earlier.
+/// A scan that reads on its own thread, some chunks ahead of the reader. So pairs are found and decompressed while the
+/// reader handles earlier ones. An error is thrown when the reader reaches its position, or up to one chunk earlier.
 /// </summary>
 internal sealed class AheadScan : IStoreScan
 {
     /// <summary>
-    /// The number of chunks: one that is read, one that is filled, and two between them, so that neither side often waits for the other.
+    /// The number of chunks: one that is read, one that is filled, and two between them, so that neither side often
+    /// waits for the other.
     /// </summary>
     private const int ChunksMax = 4;
 

@@ -1,8 +1,8 @@
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// One cache of blocks for all stores of a process, so that a snapshot's store costs no second one. It grows with the largest of them.
-/// Any thread. The finalizer of its handle frees it.
+/// One cache of blocks for all stores of a process, so that a snapshot's store costs no second one. It grows with the
+/// largest of them. Any thread. The finalizer of its handle frees it.
 /// </summary>
 public sealed class BlockCache(long bytesMax)
 {

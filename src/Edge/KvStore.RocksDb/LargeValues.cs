@@ -3,7 +3,10 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
-/// <summary>Which of the last 64 memory tables had a large value. Fewer than that can wait for their merge. For the writing thread.</summary>
+/// <summary>
+/// Which of the last 64 memory tables had a large value. Fewer than that can wait for their merge. For the writing
+/// thread.
+/// </summary>
 internal struct LargeValues
 {
     /// <summary>Forty tables with smaller values cost a scan no more than six with etcd's largest.</summary>

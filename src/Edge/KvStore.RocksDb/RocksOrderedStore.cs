@@ -6,26 +6,28 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// An ordered store in a RocksDB database, with RocksDB's own log turned off. It uses a single column family. Only then does a crash lose
-/// the last batches and never some in the middle.
+/// An ordered store in a RocksDB database, with RocksDB's own log turned off. It uses a single column family. Only then
+/// does a crash lose the last batches and never some in the middle.
 /// </summary>
 /// <remarks>
-/// A flush is durable when it returns (tables, then the manifest, each synced). RocksDB also flushes full memory tables itself, and again
-/// when it is closed. After a failed background flush every write fails, so the caller must stop the process. RocksDB starts to merge files
-/// only after the first flush or full table. A starting member first reads all keys, and unfinished merges would take a core from that. Enabling merges
-/// costs two syncs, which would delay the first write and so the member's first answer.
+/// A flush is durable when it returns (tables, then the manifest, each synced). RocksDB also flushes full memory tables
+/// itself, and again when it is closed. After a failed background flush every write fails, so the caller must stop the
+/// process. RocksDB starts to merge files only after the first flush or full table. A starting member first reads all
+/// keys, and unfinished merges would take a core from that. Enabling merges costs two syncs, which would delay the
+/// first write and so the member's first answer.
 /// </remarks>
 public sealed class RocksOrderedStore : IOrderedStore
 {
     /// <summary>
-    /// A scan reads eight blocks with one system call. Reading each block alone would take a sixth of a stream's processor time. With 128
-    /// or 256 KiB, a stream gets 5 % faster, but a page of 500 small keys reads data that it does not need.
+    /// A scan reads eight blocks with one system call. Reading each block alone would take a sixth of a stream's
+    /// processor time. With 128 or 256 KiB, a stream gets 5 % faster, but a page of 500 small keys reads data that it
+    /// does not need.
     /// </summary>
     private const int ScanReadBytes = 64 << 10;
 
     /// <summary>
-    /// Lets RocksDB choose, which reads more at once the longer a scan lasts. A whole table on disk is then read up to a sixth faster than
-    /// in steps of <see cref="ScanReadBytes"/>. From the system's cache, both are equally fast.
+    /// Lets RocksDB choose, which reads more at once the longer a scan lasts. A whole table on disk is then read up to
+    /// a sixth faster than in steps of <see cref="ScanReadBytes"/>. From the system's cache, both are equally fast.
     /// </summary>
     private const int GrowingReadBytes = 0;
 
@@ -58,7 +60,10 @@ public sealed class RocksOrderedStore : IOrderedStore
         Compression = compression;
     }
 
-    /// <summary>The compression of new files: <see cref="RocksCompression.None"/> if the library does not support the requested one.</summary>
+    /// <summary>
+    /// The compression of new files: <see cref="RocksCompression.None"/> if the library does not support the requested
+    /// one.
+    /// </summary>
     public RocksCompression Compression { get; }
 
     public StoreSizes Sizes =>
@@ -181,8 +186,9 @@ public sealed class RocksOrderedStore : IOrderedStore
 
     private void MergeFiles(long bytes)
     {
-        // If the disk gets full during the merge, the process ends, because its log needs space. The old files stay until the new ones are
-        // written. RocksDB's estimate of live data leaves out recent files, so only the total size is a safe bound.
+        // If the disk gets full during the merge, the process ends, because its log needs space. The old files stay
+        // until the new ones are written. RocksDB's estimate of live data leaves out recent files, so only the total
+        // size is a safe bound.
         var (needed, free) = (bytes + _options.LogReserveBytes, _options.FreeBytes(_directory));
         if (free < needed)
             throw new StorageException(

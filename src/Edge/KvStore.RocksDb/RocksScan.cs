@@ -60,14 +60,16 @@ internal sealed class RocksScan : IStoreScan
 }
 
 /// <summary>
-/// A list of pairs, each stored as the lengths of its key and value, then their bytes. One thread writes it, then another reads it.
+/// A list of pairs, each stored as the lengths of its key and value, then their bytes. One thread writes it, then
+/// another reads it.
 /// </summary>
 internal sealed class ScanChunk
 {
     private const int LengthsBytes = 2 * sizeof(int);
 
     /// <summary>
-    /// Approximate size of a full chunk. Passing a chunk to another thread costs about 20 µs in total, as much as copying this many bytes.
+    /// Approximate size of a full chunk. Passing a chunk to another thread costs about 20 µs in total, as much as
+    /// copying this many bytes.
     /// </summary>
     private const int FullBytes = 128 << 10;
 

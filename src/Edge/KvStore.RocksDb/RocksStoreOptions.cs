@@ -6,87 +6,98 @@ namespace KvStore.RocksDb;
 public sealed record RocksStoreOptions
 {
     /// <summary>
-    /// Size of one memory table in bytes. After a crash its content is restored from the log. So this limits how much log must be kept and
-    /// how long the replay at the start takes. Smaller tables mean more files to merge.
+    /// Size of one memory table in bytes. After a crash its content is restored from the log. So this limits how much
+    /// log must be kept and how long the replay at the start takes. Smaller tables mean more files to merge.
     /// </summary>
     public long WriteBufferBytes { get; init; } = 64L << 20;
 
     /// <summary>
-    /// If set, memory tables and files begin with this size. They grow with the store, up to <see cref="WriteBufferBytes"/> and
-    /// <see cref="TableFileBytes"/>, and the first sorted level up to <see cref="LevelBaseBytes"/>.
+    /// If set, memory tables and files begin with this size. They grow with the store, up to
+    /// <see cref="WriteBufferBytes"/> and <see cref="TableFileBytes"/>, and the first sorted level up to
+    /// <see cref="LevelBaseBytes"/>.
     /// </summary>
     public long? FirstTableBytes { get; init; }
 
     /// <summary>
-    /// Maximum number of memory tables, including the current one. With three, writes wait only if a flush takes longer than filling two
-    /// tables.
+    /// Maximum number of memory tables, including the current one. With three, writes wait only if a flush takes longer
+    /// than filling two tables.
     /// </summary>
     public int WriteBuffersMax { get; init; } = 3;
 
     /// <summary>
-    /// With so many written tables that are not yet merged, writes wait while large values are common. A merge and each scan hold one
-    /// block of each table, and a block is at least as large as its value.
+    /// With so many written tables that are not yet merged, writes wait while large values are common. A merge and each
+    /// scan hold one block of each table, and a block is at least as large as its value.
     /// </summary>
     public int WaitingTablesMax { get; init; } = int.MaxValue;
 
-    /// <summary>Whether a scan reads ahead into a buffer of its own. That is faster, but holds each large value twice.</summary>
+    /// <summary>
+    /// Whether a scan reads ahead into a buffer of its own. That is faster, but holds each large value twice.
+    /// </summary>
     public bool BuffersScans { get; init; } = true;
 
-    /// <summary>Memory for uncompressed blocks, indexes and filters, in bytes. The operating system's page cache holds further data.</summary>
+    /// <summary>
+    /// Memory for uncompressed blocks, indexes and filters, in bytes. The operating system's page cache holds further
+    /// data.
+    /// </summary>
     public long BlockCacheBytes { get; init; } = 128L << 20;
 
-    /// <summary>If set, the store uses this cache instead of one of its own with <see cref="BlockCacheBytes"/>.</summary>
+    /// <summary>
+    /// If set, the store uses this cache instead of one of its own with <see cref="BlockCacheBytes"/>.
+    /// </summary>
     public BlockCache? SharedCache { get; init; }
 
     /// <summary>
-    /// Size of a table block in bytes before compression. A point read decompresses one block. 8 KiB contain about 25 records of 256 bytes.
-    /// With 4 KiB the index is twice as large; with 16 KiB a read from disk costs twice the work.
+    /// Size of a table block in bytes before compression. A point read decompresses one block. 8 KiB contain about 25
+    /// records of 256 bytes. With 4 KiB the index is twice as large; with 16 KiB a read from disk costs twice the work.
     /// </summary>
     public int BlockBytes { get; init; } = 8 << 10;
 
     /// <summary>
-    /// Bits of the Bloom filter per key. Ten give 1 % false positives. The files of level 0 overlap, so without a filter a read by revision
-    /// would search all of them.
+    /// Bits of the Bloom filter per key. Ten give 1 % false positives. The files of level 0 overlap, so without a
+    /// filter a read by revision would search all of them.
     /// </summary>
     public int BloomBitsPerKey { get; init; } = 10;
 
     /// <summary>
-    /// Threads for flushes and compactions together. With two, a flush does not wait for a compaction, and a machine with two cores still
-    /// has time for requests.
+    /// Threads for flushes and compactions together. With two, a flush does not wait for a compaction, and a machine
+    /// with two cores still has time for requests.
     /// </summary>
     public int BackgroundJobsMax { get; init; } = 2;
 
     /// <summary>
-    /// Maximum number of open table files. Each needs a descriptor. 1024 files of 64 MiB are 64 GiB of data; with more data, the files that
-    /// are used least are closed and reopened.
+    /// Maximum number of open table files. Each needs a descriptor. 1024 files of 64 MiB are 64 GiB of data; with more
+    /// data, the files that are used least are closed and reopened.
     /// </summary>
     public int OpenFilesMax { get; init; } = 1024;
 
     /// <summary>
-    /// Size of a table file in bytes, which is the unit of compaction. Small enough that one compaction is short, large enough that there
-    /// are few files.
+    /// Size of a table file in bytes, which is the unit of compaction. Small enough that one compaction is short, large
+    /// enough that there are few files.
     /// </summary>
     public long TableFileBytes { get; init; } = 64L << 20;
 
-    /// <summary>Size of the first sorted level in bytes: four memory tables, so that one compaction can take in all of level 0.</summary>
+    /// <summary>
+    /// Size of the first sorted level in bytes: four memory tables, so that one compaction can take in all of level 0.
+    /// </summary>
     public long LevelBaseBytes { get; init; } = 256L << 20;
 
     /// <summary>
-    /// The requested compression. If the library does not support it, the store uses none; see <see cref="RocksOrderedStore.Compression"/>.
+    /// The requested compression. If the library does not support it, the store uses none; see
+    /// <see cref="RocksOrderedStore.Compression"/>.
     /// </summary>
     public RocksCompression Compression { get; init; } = RocksCompression.Lz4;
 
     /// <summary>
-    /// Maximum size of each of RocksDB's own log files in bytes, and how many are kept. Enough to see the last flushes, without filling the
-    /// disk.
+    /// Maximum size of each of RocksDB's own log files in bytes, and how many are kept. Enough to see the last flushes,
+    /// without filling the disk.
     /// </summary>
     public long InfoLogBytesMax { get; init; } = 4L << 20;
 
     public int InfoLogFilesMax { get; init; } = 4;
 
     /// <summary>
-    /// Called when an open store cannot be read, before the reader gets the exception. A read error would otherwise fail only one call, but
-    /// a process that cannot read its store must stop. Any thread.
+    /// Called when an open store cannot be read, before the reader gets the exception. A read error would otherwise
+    /// fail only one call, but a process that cannot read its store must stop. Any thread.
     /// </summary>
     public Action<StorageException>? ReadFailed { get; init; }
 
@@ -100,9 +111,9 @@ public sealed record RocksStoreOptions
     public Action<StoreMerge>? Merged { get; init; }
 
     /// <summary>
-    /// Disk space in bytes that a merge leaves free for the member's log, which grows meanwhile. It is enough for three segments: two are
-    /// filled between two flushes of the store, and one is started. <c>KvStoreErrors.NoSpaceForMerge</c> and the manual contain this
-    /// number.
+    /// Disk space in bytes that a merge leaves free for the member's log, which grows meanwhile. It is enough for three
+    /// segments: two are filled between two flushes of the store, and one is started.
+    /// <c>KvStoreErrors.NoSpaceForMerge</c> and the manual contain this number.
     /// </summary>
     public long LogReserveBytes { get; init; } = 3 * (64L << 20);
 

@@ -4,15 +4,20 @@ using System.Numerics;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// The sizes of a store's memory tables, of its new files and of its first sorted level. They grow with the store: large tables pay off only
-/// where merging the files is expensive, and a small store should not hold more in memory than on disk (ADR 0044).
+/// The sizes of a store's memory tables, of its new files and of its first sorted level. They grow with the store:
+/// large tables pay off only where merging the files is expensive, and a small store should not hold more in memory
+/// than on disk (ADR 0044).
 /// </summary>
 internal readonly record struct TableSizes(long WriteBufferBytes, long TableFileBytes, long LevelBaseBytes)
 {
-    /// <summary>A table is between an eighth and a sixteenth of the store. Tables are merged into files of the same size.</summary>
+    /// <summary>
+    /// A table is between an eighth and a sixteenth of the store. Tables are merged into files of the same size.
+    /// </summary>
     private const int StoreShare = 8;
 
-    /// <summary>The first sorted level holds at least so many of the smallest tables, or each of them would start a merge.</summary>
+    /// <summary>
+    /// The first sorted level holds at least so many of the smallest tables, or each of them would start a merge.
+    /// </summary>
     private const int LevelTablesMin = 8;
 
     public static TableSizes For(long fileBytes, RocksStoreOptions options)
@@ -20,12 +25,16 @@ internal readonly record struct TableSizes(long WriteBufferBytes, long TableFile
         if (options.FirstTableBytes is not { } first)
             return new TableSizes(options.WriteBufferBytes, options.TableFileBytes, options.LevelBaseBytes);
         var step = Math.Max(first, 1L << BitOperations.Log2((ulong)(fileBytes / StoreShare)));
-        // Deletions wait in the first level until it is full, and what they delete stays below it. So that level must be a small part of the store.
+        // Deletions wait in the first level until it is full, and what they delete stays below it. So that level must
+        // be a small part of the store.
         var level = Math.Min(Math.Max(step, LevelTablesMin * first), options.LevelBaseBytes);
         return new TableSizes(Math.Min(step, options.WriteBufferBytes), Math.Min(step, options.TableFileBytes), level);
     }
 
-    /// <summary>A change delays a write by some syncs. So a store that is compacted regularly must not change with each compaction.</summary>
+    /// <summary>
+    /// A change delays a write by some syncs. So a store that is compacted regularly must not change with each
+    /// compaction.
+    /// </summary>
     public bool ShouldBecome(TableSizes wanted) =>
         IsFar(TableFileBytes, wanted.TableFileBytes) || IsFar(LevelBaseBytes, wanted.LevelBaseBytes);
 

@@ -7,8 +7,8 @@ namespace KvStore.RocksDb;
 internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopping)
 {
     /// <summary>
-    /// Four tables of the full size. Each merge rewrites the rows of all keys, and a small store as a whole. With four tables of 4 MiB, that
-    /// took a tenth of the processor time at full load.
+    /// Four tables of the full size. Each merge rewrites the rows of all keys, and a small store as a whole. With four
+    /// tables of 4 MiB, that took a tenth of the processor time at full load.
     /// </summary>
     private const long MergedBytes = 256L << 20;
 
@@ -18,7 +18,10 @@ internal readonly record struct WaitingTables(int Merged, int Slowing, int Stopp
     /// <summary>A read asks the filter of each waiting table.</summary>
     private const int MergedMax = 12;
 
-    /// <summary>As by default, 16 and 32 further tables may wait, which lets writes go on during a long merge. Large values forbid that.</summary>
+    /// <summary>
+    /// As by default, 16 and 32 further tables may wait, which lets writes go on during a long merge. Large values
+    /// forbid that.
+    /// </summary>
     /// <param name="tableBytes">The size of a memory table.</param>
     /// <param name="tablesMax">See <see cref="RocksStoreOptions.WaitingTablesMax"/>.</param>
     /// <param name="largeTables">How many of the recent tables have large values.</param>

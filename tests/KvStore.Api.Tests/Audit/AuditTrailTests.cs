@@ -131,7 +131,9 @@ public sealed class AuditTrailTests
             );
     }
 
-    /// <summary>The state machine refuses the first call. The second one is refused before it reaches the log.</summary>
+    /// <summary>
+    /// The state machine refuses the first call. The second one is refused before it reaches the log.
+    /// </summary>
     [Fact]
     public async Task Txn_RefusedByALimit_ListsBothBranches_AndClaimsNeither()
     {

@@ -10,9 +10,10 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// The callers that may use each RPC. A row has one letter for each caller, in the order of <see cref="Callers"/>: <c>+</c> allowed (the request may
-/// still fail for another reason), <c>E</c> user name is empty, <c>T</c> invalid auth token, <c>D</c> permission denied, <c>S</c> database space
-/// exceeded. The second word applies while the NOSPACE alarm is on.
+/// The callers that may use each RPC. A row has one letter for each caller, in the order of <see cref="Callers"/>:
+/// <c>+</c> allowed (the request may still fail for another reason), <c>E</c> user name is empty, <c>T</c> invalid auth
+/// token, <c>D</c> permission denied, <c>S</c> database space exceeded. The second word applies while the NOSPACE alarm
+/// is on.
 /// </summary>
 internal static class AccessTable
 {

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// CVE-2026-33413, #22386, C13: every rpc × every kind of caller × with and without the NOSPACE alarm. An rpc without a row fails the
-/// table, so that none is added without saying whose it is.
+/// CVE-2026-33413, #22386, C13: every rpc × every kind of caller × with and without the NOSPACE alarm. An rpc without a
+/// row fails the table, so that none is added without saying whose it is.
 /// </summary>
 public sealed class AccessTableTests
 {
@@ -58,7 +58,8 @@ public sealed class AccessTableTests
             .NotContain(path => !rows.Contains(path));
     }
 
-    // Locks and elections hand on the text of what they are made of with code Unknown, as etcd does; watches put it into words.
+    // Locks and elections hand on the text of what they are made of with code Unknown, as etcd does; watches put it
+    // into words.
     private static char Letter(string outcome) =>
         outcome[(outcome.IndexOf("etcdserver: ", StringComparison.Ordinal) is var text && text > 0 ? text : 0)..] switch
         {

@@ -7,8 +7,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A real node with authentication on, and callers of every kind: <c>root</c>, <c>writer</c> and <c>reader</c> of the keys from k/ to k0,
-/// <c>plain</c> without a role. Two tokens are invalid: <c>unknown</c>, and <c>gone</c>, which belongs to a deleted root user.
+/// A real node with authentication on, and callers of every kind: <c>root</c>, <c>writer</c> and <c>reader</c> of the
+/// keys from k/ to k0, <c>plain</c> without a role. Two tokens are invalid: <c>unknown</c>, and <c>gone</c>, which
+/// belongs to a deleted root user.
 /// </summary>
 internal sealed class AuthHost : IAsyncDisposable
 {
@@ -63,10 +64,14 @@ internal sealed class AuthHost : IAsyncDisposable
     public Task<string> RefusalAsync(string caller, string method, IMessage request) =>
         Api.RefusalAsync(method, request, As(caller));
 
-    /// <summary>The status of a call; of a stream, that of its first answer. "OK" when it was answered, or still waits for something to tell.</summary>
+    /// <summary>
+    /// The status of a call; of a stream, that of its first answer. "OK" when it was answered, or still waits for
+    /// something to tell.
+    /// </summary>
     public async Task<string> OutcomeAsync(string caller, string path, bool isStream, IMessage request)
     {
-        // An election without a leader tells its observer nothing. Every other call gets an answer or a refusal, however late.
+        // An election without a leader tells its observer nothing. Every other call gets an answer or a refusal,
+        // however late.
         var mayBeSilent = caller == "root" && path == "/v3electionpb.Election/Observe";
         var options = new CallOptions
         {

@@ -81,7 +81,9 @@ public sealed class JwtTokensTests
         tokens.TryIdentify(token, Current, out _).Should().BeFalse();
     }
 
-    /// <summary>Which method verifies is the server's choice: else the public key of RS could be the secret of HS.</summary>
+    /// <summary>
+    /// Which method verifies is the server's choice: else the public key of RS could be the secret of HS.
+    /// </summary>
     [Fact]
     public void MethodOfTheToken_IsNotObeyed()
     {

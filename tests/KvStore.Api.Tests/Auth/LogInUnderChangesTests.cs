@@ -3,7 +3,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Somebody changes other users as long as passwords are checked: who logs in meanwhile is not made to wait for the end of that.</summary>
+/// <summary>
+/// Somebody changes other users as long as passwords are checked: who logs in meanwhile is not made to wait for the end
+/// of that.
+/// </summary>
 public sealed class LogInUnderChangesTests : IPasswordHashes
 {
     private Action _beforeCheck = static () => { };

@@ -16,7 +16,9 @@ public sealed class PasswordTests
         BcryptPasswords.Instance.Matches(password + "x", hash).Should().BeFalse();
     }
 
-    /// <summary>Made by libcrypt. Only the first 72 bytes count; in the last password they end within a letter.</summary>
+    /// <summary>
+    /// Made by libcrypt. Only the first 72 bytes count; in the last password they end within a letter.
+    /// </summary>
     [Theory]
     [InlineData("", "$2a$04$abcdefghijklmnopqrstuubyCG3zY1GIXMyxfivm.ClDiInHzxjiq")]
     [InlineData("pässwörd ÿ", "$2a$04$abcdefghijklmnopqrstuuNi9xKXAqKIJH16w3lLUWwZa1tbiJ5eO")]

@@ -7,7 +7,9 @@ public sealed class AddedMemberTests
 {
     private const string Url = "http://127.0.0.1:1";
 
-    /// <summary>C2, R18: the clock stands still, as within one second or after it was set back. The node has no network.</summary>
+    /// <summary>
+    /// C2, R18: the clock stands still, as within one second or after it was set back. The node has no network.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

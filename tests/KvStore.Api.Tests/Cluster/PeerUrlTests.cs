@@ -8,7 +8,10 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>An address that cannot be dialled gets into no member list, whichever call brings it: members would end at it, or look for it for ever.</summary>
+/// <summary>
+/// An address that cannot be dialled gets into no member list, whichever call brings it: members would end at it, or
+/// look for it for ever.
+/// </summary>
 public sealed class PeerUrlTests : IAsyncLifetime
 {
     private const string Refusal = "etcdserver: given member URLs are invalid";

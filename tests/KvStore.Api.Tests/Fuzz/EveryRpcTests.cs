@@ -12,8 +12,9 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Ada Logics 2022: every rpc of etcd's services, over a real node, with random messages, damaged ones, and headers that are no text. Goal: each
-/// ends with an answer or a refusal that is the client's fault, never the server's, no lane ends, and the next honest call is answered.
+/// Ada Logics 2022: every rpc of etcd's services, over a real node, with random messages, damaged ones, and headers
+/// that are no text. Goal: each ends with an answer or a refusal that is the client's fault, never the server's, no
+/// lane ends, and the next honest call is answered.
 /// </summary>
 public sealed class EveryRpcTests : IAsyncLifetime
 {

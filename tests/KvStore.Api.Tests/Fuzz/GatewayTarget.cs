@@ -8,8 +8,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A path of the JSON gateway, and the body of a request. Each message that is read is written as JSON again. From that, we and Google.Protobuf
-/// must read the same message.
+/// A path of the JSON gateway, and the body of a request. Each message that is read is written as JSON again. From
+/// that, we and Google.Protobuf must read the same message.
 /// </summary>
 public sealed class GatewayTarget : FuzzTarget
 {

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// One part is a token as a client sends it, which may let in only the user that the key has signed for. Two parts are a header and claims, which
-/// the target signs.
+/// One part is a token as a client sends it, which may let in only the user that the key has signed for. Two parts are
+/// a header and claims, which the target signs.
 /// </summary>
 public sealed class JwtTarget : FuzzTarget
 {

@@ -6,8 +6,8 @@ using KvStore.Primitives;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// Messages of any type with random content: boundary numbers, invalid enum values, unknown names. No address is valid and no user is root, because
-/// adding a member or enabling authentication would affect every later request.
+/// Messages of any type with random content: boundary numbers, invalid enum values, unknown names. No address is valid
+/// and no user is root, because adding a member or enabling authentication would affect every later request.
 /// </summary>
 internal sealed class RandomMessages(Prng prng)
 {

@@ -7,7 +7,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>The gateway over a real listener. That it answers as etcd's does is compared in KvStore.Interop.Tests.</summary>
+/// <summary>
+/// The gateway over a real listener. That it answers as etcd's does is compared in KvStore.Interop.Tests.
+/// </summary>
 public sealed class JsonGatewayTests : IAsyncLifetime
 {
     private const int SmallRequestBytes = 1 << 16;
@@ -30,7 +32,9 @@ public sealed class JsonGatewayTests : IAsyncLifetime
             );
     }
 
-    /// <summary>A success that a comparison with etcd cannot have: a learner that is in sync needs a second process.</summary>
+    /// <summary>
+    /// A success that a comparison with etcd cannot have: a learner that is in sync needs a second process.
+    /// </summary>
     [Fact]
     public async Task MemberPromote_OfALearner_IsAnsweredWithTheMembers()
     {
@@ -40,7 +44,10 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         _host.Member.Changes.Should().ContainSingle().Which.Kind.Should().Be(MembershipRequestKind.Promote);
     }
 
-    /// <summary>Whether a body comes at once or byte by byte, with blanks anywhere and strings full of braces, it is the same request.</summary>
+    /// <summary>
+    /// Whether a body comes at once or byte by byte, with blanks anywhere and strings full of braces, it is the same
+    /// request.
+    /// </summary>
     [Fact]
     public async Task Body_InAnyPieces_IsTheSameRequest()
     {
@@ -127,7 +134,9 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         (await PostAsync("/v3/maintenance/status", "{}")).Status.Should().Be(HttpStatusCode.OK);
     }
 
-    /// <summary>As deep as the member takes it; the generated code by itself reads fifty transactions in each other and no more.</summary>
+    /// <summary>
+    /// As deep as the member takes it; the generated code by itself reads fifty transactions in each other and no more.
+    /// </summary>
     [Fact]
     public async Task Txn_NestedAsDeepAsTheMemberTakesIt_IsAnswered()
     {
@@ -140,7 +149,9 @@ public sealed class JsonGatewayTests : IAsyncLifetime
         (status, body.Split("\"succeeded\":true").Length - 1).Should().Be((HttpStatusCode.OK, Depth + 1));
     }
 
-    /// <summary>A number may be written as long as the body may be; the time for it must not grow with its square.</summary>
+    /// <summary>
+    /// A number may be written as long as the body may be; the time for it must not grow with its square.
+    /// </summary>
     [Theory]
     [InlineData("1.{0}", HttpStatusCode.OK)]
     [InlineData("\"1.{0}\"", HttpStatusCode.OK)]

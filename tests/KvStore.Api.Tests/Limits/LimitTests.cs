@@ -17,7 +17,9 @@ public sealed class LimitTests : IAsyncLifetime
     private readonly ManualTime _time = new();
     private ApiHost _host = null!;
 
-    /// <summary>Without memory for pauses, every refusal is answered at once. A pause would never end with this clock.</summary>
+    /// <summary>
+    /// Without memory for pauses, every refusal is answered at once. A pause would never end with this clock.
+    /// </summary>
     public async ValueTask InitializeAsync() =>
         _host = await ApiHost.StartAsync(new ApiOptions { Time = _time, PausedRefusalBytesMax = 0 });
 
@@ -182,7 +184,10 @@ public sealed class LimitTests : IAsyncLifetime
         (await AcceptedAsync("a/2")).Should().Be(10);
     }
 
-    /// <summary>The put fits before and after the change. Only the keys of one state with the limit of the other would refuse it.</summary>
+    /// <summary>
+    /// The put fits before and after the change. Only the keys of one state with the limit of the other would refuse
+    /// it.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -326,7 +331,10 @@ public sealed class LimitTests : IAsyncLifetime
         accounts.OnRefused(limit, LimitKind.Rate).Should().Be(TimeSpan.Zero);
     }
 
-    /// <summary>Tenants behind a proxy share a connection. Together, the waiting requests are larger than its flow-control window.</summary>
+    /// <summary>
+    /// Tenants behind a proxy share a connection. Together, the waiting requests are larger than its flow-control
+    /// window.
+    /// </summary>
     [Fact]
     public async Task PausedRefusals_DoNotBlockTheirConnection()
     {
@@ -348,7 +356,10 @@ public sealed class LimitTests : IAsyncLifetime
         (await Task.WhenAll(refusals)).Should().AllBe(error);
     }
 
-    /// <summary>Otherwise a loop would fill the log with warnings about slow calls. The call is a local one, as from the JSON gateway.</summary>
+    /// <summary>
+    /// Otherwise a loop would fill the log with warnings about slow calls. The call is a local one, as from the JSON
+    /// gateway.
+    /// </summary>
     [Fact]
     public async Task PausedRefusal_IsNoSlowCall_AndKeepsItsRequest()
     {

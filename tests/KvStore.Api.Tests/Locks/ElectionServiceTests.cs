@@ -114,7 +114,8 @@ public sealed class ElectionServiceTests : IAsyncLifetime
         using var events = await KeyEvents.OfAsync(_host, "post/");
         var second = CampaignAsync("post", 2, "two");
         (await events.NextAsync()).Should().Be("PUT post/2");
-        // The leader proclaims at a later revision than the second candidate's key. The observer must still see the second candidate take over.
+        // The leader proclaims at a later revision than the second candidate's key. The observer must still see the
+        // second candidate take over.
         await _host.CallAsync<ProclaimResponse>(
             Service + "Proclaim",
             new ProclaimRequest { Leader = first.Leader, Value = ByteString.CopyFromUtf8("last") }

@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>These calls have no time limit of the server. Without a deadline, only the caller's leaving can end them.</summary>
+/// <summary>
+/// These calls have no time limit of the server. Without a deadline, only the caller's leaving can end them.
+/// </summary>
 public sealed class AbandonedCallTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

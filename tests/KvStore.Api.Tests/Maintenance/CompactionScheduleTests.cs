@@ -7,7 +7,9 @@ public sealed class CompactionScheduleTests
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
 
-    /// <summary>A revision a minute, ten minutes kept: every ten minutes to what was ten or eleven minutes ago.</summary>
+    /// <summary>
+    /// A revision a minute, ten minutes kept: every ten minutes to what was ten or eleven minutes ago.
+    /// </summary>
     [Fact]
     public void ByTime_ShortPeriod_CompactsOncePerPeriod()
     {
@@ -25,7 +27,9 @@ public sealed class CompactionScheduleTests
         Run(schedule, turns: 75, leads: _ => true).Should().Equal((50, 100), (60, 109), (70, 119));
     }
 
-    /// <summary>A new leader uses the revisions it recorded as a follower. It compacts at once, and not to the latest revision.</summary>
+    /// <summary>
+    /// A new leader uses the revisions it recorded as a follower. It compacts at once, and not to the latest revision.
+    /// </summary>
     [Fact]
     public void ByTime_NewLeader_UsesItsNotes()
     {

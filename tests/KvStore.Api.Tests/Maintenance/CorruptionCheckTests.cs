@@ -6,7 +6,10 @@ using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>C15: a member whose data differs is named by an alarm, and nobody else. The others are of a release that compares only keys.</summary>
+/// <summary>
+/// C15: a member whose data differs is named by an alarm, and nobody else. The others are of a release that compares
+/// only keys.
+/// </summary>
 public sealed class CorruptionCheckTests : IAsyncLifetime
 {
     private static readonly MemberId Other = new(0xB);
@@ -113,7 +116,9 @@ public sealed class CorruptionCheckTests : IAsyncLifetime
         _told.Should().Equal(Other);
     }
 
-    /// <summary>Two learners have copied the leader's fault. With it they are three of five members, but one of three voters.</summary>
+    /// <summary>
+    /// Two learners have copied the leader's fault. With it they are three of five members, but one of three voters.
+    /// </summary>
     [Fact]
     public async Task Check_LearnersAgreeWithTheLeader_TheVotersDecide()
     {

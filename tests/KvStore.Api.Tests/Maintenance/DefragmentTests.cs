@@ -87,7 +87,9 @@ public sealed class DefragmentTests : IAsyncLifetime
         merged.Set();
     }
 
-    /// <summary>Scripts usually compact and then defragment at once. The compacted data is gone when the second call returns.</summary>
+    /// <summary>
+    /// Scripts usually compact and then defragment at once. The compacted data is gone when the second call returns.
+    /// </summary>
     [Fact]
     public async Task AfterACompaction_TheSizeIsThatOfWhatIsLeft()
     {

@@ -3,7 +3,9 @@ using Action = KvStore.Protocol.Etcd.DowngradeRequest.Types.DowngradeAction;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Over a real node: the leader lowers the cluster's version while a downgrade is under way, and raises it again.</summary>
+/// <summary>
+/// Over a real node: the leader lowers the cluster's version while a downgrade is under way, and raises it again.
+/// </summary>
 public sealed class DowngradeTests : IAsyncLifetime
 {
     private ApiHost _host = null!;

@@ -11,7 +11,10 @@ using StatusCode = KvStore.Grpc.StatusCode;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Three members with real state machines. Each gets its own past, and then all apply what the first one, the leader, proposes.</summary>
+/// <summary>
+/// Three members with real state machines. Each gets its own past, and then all apply what the first one, the leader,
+/// proposes.
+/// </summary>
 public sealed class MemberComparisonTests : IAsyncLifetime
 {
     private static readonly MemberId[] Ids = [new(0xA), new(0xB), new(0xC)];

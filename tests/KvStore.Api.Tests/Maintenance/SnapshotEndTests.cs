@@ -8,7 +8,10 @@ public sealed class SnapshotEndTests
     private const int Transactions = 100;
     private const int PutsOfEach = 128;
 
-    /// <summary>As by etcd. A member reads its copy through once before it sends the first piece; stopped meanwhile, it once ended the stream as if that was all.</summary>
+    /// <summary>
+    /// As by etcd. A member reads its copy through once before it sends the first piece; stopped meanwhile, it once
+    /// ended the stream as if that was all.
+    /// </summary>
     [Fact]
     public async Task Snapshot_ServerStopsWhileItsCopyIsRead_IsSentToItsEnd()
     {

@@ -14,7 +14,9 @@ public sealed class MemberMetricsTests : IAsyncLifetime
 
     public async ValueTask DisposeAsync() => await _host.DisposeAsync();
 
-    /// <summary>Scripts find the leader with grep 'etcd_server_is_leader 1', which must not match the help line.</summary>
+    /// <summary>
+    /// Scripts find the leader with grep 'etcd_server_is_leader 1', which must not match the help line.
+    /// </summary>
     [Fact]
     public void HelpTexts_DoNotLookLikeValues() =>
         MetricTable.All.Should().OnlyContain(static metric => char.IsAsciiLetter(metric.Help[0]));

@@ -10,8 +10,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api.Tests;
 
 /// <summary>
-/// A member without a cluster: what is proposed is applied at once, by the real state machine over the real key space, and told
-/// to a real Watch lane. A test can hold replies back, take the leader away, or refuse.
+/// A member without a cluster: what is proposed is applied at once, by the real state machine over the real key space,
+/// and told to a real Watch lane. A test can hold replies back, take the leader away, or refuse.
 /// </summary>
 internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, IDisposable
 {
@@ -105,7 +105,10 @@ internal sealed class InstantNode : IKvNode, ILane<WatchMessage>, ITraceSink, ID
 
     public bool IsCurrent(LimitTable table) => ReferenceEquals(_applier.Limits, table);
 
-    /// <summary>Runs once before the next view is opened, when the next linearizable read is asked for, or when the next command is proposed.</summary>
+    /// <summary>
+    /// Runs once before the next view is opened, when the next linearizable read is asked for, or when the next command
+    /// is proposed.
+    /// </summary>
     public Action? BeforeNextView { get; set; }
 
     public Action? AfterNextView { get; set; }

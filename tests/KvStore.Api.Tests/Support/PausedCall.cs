@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>A call on a connection of its own, whose client takes only the first 64 KiB of the answer until it is told to go on.</summary>
+/// <summary>
+/// A call on a connection of its own, whose client takes only the first 64 KiB of the answer until it is told to go on.
+/// </summary>
 internal sealed class PausedCall(Http2Wire wire) : IDisposable
 {
     private const int Stream = 1;

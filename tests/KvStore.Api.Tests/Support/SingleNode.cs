@@ -7,7 +7,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>A real node, alone in its cluster: real lanes on threads and real time, over a simulated disk and store.</summary>
+/// <summary>
+/// A real node, alone in its cluster: real lanes on threads and real time, over a simulated disk and store.
+/// </summary>
 internal sealed class SingleNode : IPeerNetwork, ITraceSink, IDisposable
 {
     private readonly ThreadLaneFactory _lanes;

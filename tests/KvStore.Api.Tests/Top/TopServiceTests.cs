@@ -19,7 +19,10 @@ public sealed class TopServiceTests
             WindowSeconds = 300,
         };
 
-    /// <summary>Method: the test notes each of its operations, and reads all keys at the end. Every row must equal that full count.</summary>
+    /// <summary>
+    /// Method: the test notes each of its operations, and reads all keys at the end. Every row must equal that full
+    /// count.
+    /// </summary>
     [Fact]
     public async Task PlantedPrefixUserAndClient_AmongTenThousandPrefixes_AreFoundWithExactFigures()
     {

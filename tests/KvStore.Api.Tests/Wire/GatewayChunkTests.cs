@@ -7,7 +7,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>A watch over the JSON gateway as it stands on the wire. Clients exist that take each chunk of HTTP/1.1 for a message (Python's etcd3gw).</summary>
+/// <summary>
+/// A watch over the JSON gateway as it stands on the wire. Clients exist that take each chunk of HTTP/1.1 for a message
+/// (Python's etcd3gw).
+/// </summary>
 public sealed class GatewayChunkTests
 {
     private const string Create = """{"create_request":{"key":"aw=="}}""";

@@ -2,7 +2,9 @@ using Google.Protobuf;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>A raw response: the messages with their prefixes, and the headers that end the call. A missing header is null.</summary>
+/// <summary>
+/// A raw response: the messages with their prefixes, and the headers that end the call. A missing header is null.
+/// </summary>
 internal sealed record PlainAnswer(int HttpStatus, byte[] Messages, string? Status, string? Message)
 {
     /// <summary>The only message.</summary>

@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Calls with many, large or malformed headers, beside a watch on the same connection that must live.</summary>
+/// <summary>
+/// Calls with many, large or malformed headers, beside a watch on the same connection that must live.
+/// </summary>
 public sealed class RequestHeaderTests : IAsyncLifetime
 {
     private static readonly byte[] Range = new RangeRequest { Key = ByteString.CopyFromUtf8("a") }.ToByteArray();

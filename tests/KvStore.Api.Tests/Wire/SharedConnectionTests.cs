@@ -6,7 +6,9 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>W9: a watch and a large answer on one connection. The test counts bytes, so its result does not depend on speed.</summary>
+/// <summary>
+/// W9: a watch and a large answer on one connection. The test counts bytes, so its result does not depend on speed.
+/// </summary>
 public sealed class SharedConnectionTests
 {
     private const int WatchStream = 1;
@@ -24,7 +26,8 @@ public sealed class SharedConnectionTests
         for (var i = 0; i < Values; i++)
             host.Member.Apply(CommandKind.Put, new PutRequest { Key = Bytes($"large/{i}"), Value = value });
         using var wire = await Http2Wire.ConnectAsync(host.Http.BaseAddress!.Port);
-        // The streams get windows without an end (SETTINGS_INITIAL_WINDOW_SIZE), so flow control does not make the server take turns.
+        // The streams get windows without an end (SETTINGS_INITIAL_WINDOW_SIZE), so flow control does not make the
+        // server take turns.
         await wire.SendAsync([
             .. Http2Wire.Hello,
             .. Http2Wire.Frame(Http2Frame.Settings, 0, 0, [0, 4, 0x7f, 0, 0, 0]),

@@ -7,7 +7,10 @@ using KvStore.Testing;
 
 namespace KvStore.Api.Tests;
 
-/// <summary>Messages of streams in frames of HTTP/2. A client exists that takes the frame of an answer for that answer alone (Erlang's eetcd).</summary>
+/// <summary>
+/// Messages of streams in frames of HTTP/2. A client exists that takes the frame of an answer for that answer alone
+/// (Erlang's eetcd).
+/// </summary>
 public sealed class StreamFrameTests
 {
     private const int Rounds = 100;

@@ -1,8 +1,8 @@
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// docs/reference/compatibility.md and docs/internals/testing/contract.md say what the code and the tests say. KVSTORE_REWRITE=1 writes them anew; otherwise they
-/// must be what they would be.
+/// docs/reference/compatibility.md and docs/internals/testing/contract.md say what the code and the tests say.
+/// KVSTORE_REWRITE=1 writes them anew; otherwise they must be what they would be.
 /// </summary>
 public sealed class CompatibilityTests
 {
@@ -27,7 +27,10 @@ public sealed class CompatibilityTests
         unknown.Should().BeEmpty();
     }
 
-    /// <summary>A test that shows a metric, a flag or an error has its name in its code; a slip of the hand in a table is found here.</summary>
+    /// <summary>
+    /// A test that shows a metric, a flag or an error has its name in its code; a slip of the hand in a table is found
+    /// here.
+    /// </summary>
     [Fact]
     public void EveryCitedTest_NamesItsRow()
     {

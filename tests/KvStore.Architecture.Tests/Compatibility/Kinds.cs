@@ -10,7 +10,9 @@ using KvStore.Server;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Everything that etcd's users may rely on, kind by kind: from the protos, the code, and the tables beside this file.</summary>
+/// <summary>
+/// Everything that etcd's users may rely on, kind by kind: from the protos, the code, and the tables beside this file.
+/// </summary>
 internal static class Kinds
 {
     private const string Seen = "compared with etcd's";

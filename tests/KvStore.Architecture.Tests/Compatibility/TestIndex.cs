@@ -2,7 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>Every test of the checkout by Class.Method, with the text of its file. Read from the sources: no other project need be built.</summary>
+/// <summary>
+/// Every test of the checkout by Class.Method, with the text of its file. Read from the sources: no other project need
+/// be built.
+/// </summary>
 internal sealed partial class TestIndex
 {
     private readonly Dictionary<string, string> _sources = new(StringComparer.Ordinal);

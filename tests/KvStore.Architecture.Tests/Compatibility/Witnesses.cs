@@ -1,8 +1,9 @@
 namespace KvStore.Architecture.Tests;
 
 /// <summary>
-/// Reads the files in which tests record their comparisons with etcd. A test writes its file with KVSTORE_REWRITE=1, and otherwise checks its run
-/// against the file. The first line names the test; each later line names one compared item.
+/// Reads the files in which tests record their comparisons with etcd. A test writes its file with KVSTORE_REWRITE=1,
+/// and otherwise checks its run against the file. The first line names the test; each later line names one compared
+/// item.
 /// </summary>
 internal sealed class Witnesses
 {

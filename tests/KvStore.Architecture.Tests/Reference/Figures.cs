@@ -6,7 +6,9 @@ namespace KvStore.Architecture.Tests;
 /// <summary>The product's numbers, as a page shows them.</summary>
 internal static class Figures
 {
-    /// <summary>Reads a constant or a static field that the tests cannot see. It need not become public for the sake of a page.</summary>
+    /// <summary>
+    /// Reads a constant or a static field that the tests cannot see. It need not become public for the sake of a page.
+    /// </summary>
     /// <param name="path">Project, type and field, such as <c>Ctl.KeyWalk.BatchKeysMax</c>.</param>
     public static object Constant(string path)
     {

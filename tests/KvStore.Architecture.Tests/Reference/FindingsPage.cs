@@ -4,7 +4,10 @@ using static KvStore.Architecture.Tests.Figures;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/reference/findings.md: what `kvctl doctor` reports. The names, the links and the thresholds are those of its checks.</summary>
+/// <summary>
+/// docs/reference/findings.md: what `kvctl doctor` reports. The names, the links and the thresholds are those of its
+/// checks.
+/// </summary>
 internal static class FindingsPage
 {
     private const string Critical = "critical";

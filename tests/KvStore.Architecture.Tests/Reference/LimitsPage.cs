@@ -10,7 +10,9 @@ using static KvStore.Architecture.Tests.Figures;
 
 namespace KvStore.Architecture.Tests;
 
-/// <summary>docs/reference/limits.md: the limits that users can meet. Every number is read from the code that enforces it.</summary>
+/// <summary>
+/// docs/reference/limits.md: the limits that users can meet. Every number is read from the code that enforces it.
+/// </summary>
 internal static class LimitsPage
 {
     private static readonly NodeOptions _node = Defaults<NodeOptions>();

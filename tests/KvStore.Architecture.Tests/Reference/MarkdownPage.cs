@@ -10,7 +10,9 @@ internal sealed partial class MarkdownPage
 
     public static string Code(string text) => text.Length == 0 ? "" : $"`{text}`";
 
-    /// <summary>A program's plain text as Markdown: flags and URLs become code, and no sign begins a tag or an emphasis.</summary>
+    /// <summary>
+    /// A program's plain text as Markdown: flags and URLs become code, and no sign begins a tag or an emphasis.
+    /// </summary>
     public static string Prose(string text) =>
         Special()
             .Replace(text, static found => found.Value switch

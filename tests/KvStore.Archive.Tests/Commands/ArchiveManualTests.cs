@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Runs every block of docs/operate/archive.md, as a story: start, a mistake, its revert, a new key, and a restore.</summary>
+/// <summary>
+/// Runs every block of docs/operate/archive.md, as a story: start, a mistake, its revert, a new key, and a restore.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class ArchiveManualTests : IDisposable
 {
@@ -90,7 +92,10 @@ public sealed partial class ArchiveManualTests : IDisposable
     private static string HistoryLine(string output) =>
         output.Split('\n').Single(static line => line.StartsWith("--history ", StringComparison.Ordinal));
 
-    /// <summary>Writes the file that stands in for a machine's kvstore.env, and returns the member's entry in <c>--initial-cluster</c>.</summary>
+    /// <summary>
+    /// Writes the file that stands in for a machine's kvstore.env, and returns the member's entry in
+    /// <c>--initial-cluster</c>.
+    /// </summary>
     private string WriteSettings(string name, int peerPort)
     {
         var url = $"http://127.0.0.1:{peerPort}";

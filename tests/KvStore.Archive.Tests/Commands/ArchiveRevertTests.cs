@@ -442,7 +442,9 @@ public sealed class ArchiveRevertTests(ArchivingMember member) : IClassFixture<A
             .Be(new ProcessResult(1, "", $"Error: {member.Url}-other has no archive\n"));
     }
 
-    /// <summary>Writes 70 keys, runs the commands, and deletes the keys. Returns the command that brings them back.</summary>
+    /// <summary>
+    /// Writes 70 keys, runs the commands, and deletes the keys. Returns the command that brings them back.
+    /// </summary>
     private async Task<string[]> DeleteManyAsync(string prefix, params string[] commands)
     {
         for (var i = 0; i < 70; i++)

@@ -42,7 +42,9 @@ public sealed class SavedArchiveTests : IAsyncDisposable
             .Contain("has times in the future");
     }
 
-    /// <summary>Seed 9401045: a member died with that upload under way, and another deleted its parts as unfinished.</summary>
+    /// <summary>
+    /// Seed 9401045: a member died with that upload under way, and another deleted its parts as unfinished.
+    /// </summary>
     [Fact]
     public void Base_ThatArrivesAfterItsPartsWereDeleted_IsPassedOver()
     {

@@ -6,7 +6,10 @@ using KvStore.Ctl;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Key files, members' files and snapshots, after editors, mail and other tools. A sound one is read, or the error names the cause.</summary>
+/// <summary>
+/// Key files, members' files and snapshots, after editors, mail and other tools. A sound one is read, or the error
+/// names the cause.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SavedFileTests : IAsyncDisposable
 {

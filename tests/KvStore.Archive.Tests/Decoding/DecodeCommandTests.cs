@@ -5,7 +5,10 @@ using static KvStore.Decoding.Tests.Samples;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>`--decode` in each command that has it, and the blocks of docs/operate/decode.md. KvStore.Decoding.Tests has the forms of values.</summary>
+/// <summary>
+/// `--decode` in each command that has it, and the blocks of docs/operate/decode.md. KvStore.Decoding.Tests has the
+/// forms of values.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class DecodeCommandTests(ArchivingMember member) : IClassFixture<ArchivingMember>
 {

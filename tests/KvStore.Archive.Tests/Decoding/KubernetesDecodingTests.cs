@@ -4,11 +4,17 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Creates the objects of <c>objects.yaml</c> through a real API server, and compares kvctl's text with kubectl's, byte for byte.</summary>
+/// <summary>
+/// Creates the objects of <c>objects.yaml</c> through a real API server, and compares kvctl's text with kubectl's, byte
+/// for byte.
+/// </summary>
 [Trait("Tier", "soak")]
 public sealed class KubernetesDecodingTests
 {
-    /// <summary>All that the API server adds when it reads: the kind (null for all), the field in JSON and in YAML, and what YAML has without it.</summary>
+    /// <summary>
+    /// All that the API server adds when it reads: the kind (null for all), the field in JSON and in YAML, and what
+    /// YAML has without it.
+    /// </summary>
     private static readonly (string? Kind, string Json, string Yaml, string YamlWithout)[] AddedOnReading =
     [
         // metadata.resourceVersion

@@ -13,15 +13,16 @@ using ZstdSharp;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Each part is a frame: its header up to the hashes, and its body before compression. The target adds hashes, lengths and names. An archive that
-/// is restored must let a member start, and one without faults must be restored.
+/// Each part is a frame: its header up to the hashes, and its body before compression. The target adds hashes, lengths
+/// and names. An archive that is restored must let a member start, and one without faults must be restored.
 /// </summary>
 public sealed class ArchiveTarget : FuzzTarget
 {
     private const ulong History = ArchivedCluster.DefaultHistory;
     private const int NumbersEnd = 72;
 
-    // Flags in the header's unused byte. The body is the plain length and the stored bytes; the frame has a key; it ends a merged object.
+    // Flags in the header's unused byte. The body is the plain length and the stored bytes; the frame has a key; it
+    // ends a merged object.
     private const byte AsStored = 1;
     private const byte Encrypted = 2;
     private const byte Merges = 4;

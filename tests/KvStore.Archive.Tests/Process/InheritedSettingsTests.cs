@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Runs tests of this project as a developer would whose variables and whose ~/.aws name another host. A listener plays that host.</summary>
+/// <summary>
+/// Runs tests of this project as a developer would whose variables and whose ~/.aws name another host. A listener plays
+/// that host.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class InheritedSettingsTests
 {
@@ -18,7 +21,10 @@ public sealed class InheritedSettingsTests
         "OTEL_EXPORTER_OTLP_ENDPOINT",
     ];
 
-    /// <summary>The first starts a member that takes its endpoint from a variable. The second uses the SDK in the test's own process.</summary>
+    /// <summary>
+    /// The first starts a member that takes its endpoint from a variable. The second uses the SDK in the test's own
+    /// process.
+    /// </summary>
     [Theory]
     [InlineData("*.ArchiveServerTests.StoreThatFailsAndHangs_*")]
     [InlineData("*.ArchiveStoreTests.RacingUploads_*")]

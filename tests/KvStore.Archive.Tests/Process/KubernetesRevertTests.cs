@@ -1,6 +1,9 @@
 namespace KvStore.Archive.Tests;
 
-/// <summary>Kubernetes' own API server and its controllers of namespaces and garbage, on loopback, with a KvStore member that has an archive.</summary>
+/// <summary>
+/// Kubernetes' own API server and its controllers of namespaces and garbage, on loopback, with a KvStore member that
+/// has an archive.
+/// </summary>
 [Trait("Tier", "soak")]
 public sealed class KubernetesRevertTests
 {

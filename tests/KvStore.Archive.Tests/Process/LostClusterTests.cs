@@ -8,7 +8,9 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>All members are killed under load, and their disks deleted. KVSTORE_ARCHIVE_ROUNDS sets the number of rounds.</summary>
+/// <summary>
+/// All members are killed under load, and their disks deleted. KVSTORE_ARCHIVE_ROUNDS sets the number of rounds.
+/// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Machine", "quiet")]
 [Trait("Tier", "e2e")]

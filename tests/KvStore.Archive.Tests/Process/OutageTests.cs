@@ -13,8 +13,8 @@ using KvStore.Testing;
 namespace KvStore.Archive.Tests;
 
 /// <summary>
-/// Three members with budgets of 512 MiB write 4 MB a second while the archive's store is away. Meanwhile the leader is killed, and later all
-/// members. KVSTORE_OUTAGE_SECONDS is the time of writing during the outage.
+/// Three members with budgets of 512 MiB write 4 MB a second while the archive's store is away. Meanwhile the leader is
+/// killed, and later all members. KVSTORE_OUTAGE_SECONDS is the time of writing during the outage.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]

@@ -10,7 +10,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>A real member with authentication. What its API showed at a moment is compared with what the archive restores for that time.</summary>
+/// <summary>
+/// A real member with authentication. What its API showed at a moment is compared with what the archive restores for
+/// that time.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RandomMomentsTests
 {

@@ -5,7 +5,10 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>A real member finds a role. A fault here could send a request to Amazon, so the test runs where there is only loopback.</summary>
+/// <summary>
+/// A real member finds a role. A fault here could send a request to Amazon, so the test runs where there is only
+/// loopback.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RoleServerTests
 {
@@ -75,7 +78,10 @@ public sealed class RoleServerTests
         (await RequestsAsync(withoutSts, "set AWS_ENDPOINT_URL_STS")).Should().BeEmpty();
     }
 
-    /// <summary>The different requests of a member: to STS, to the bucket, and for its container's role. It retries if the machine is slow.</summary>
+    /// <summary>
+    /// The different requests of a member: to STS, to the bucket, and for its container's role. It retries if the
+    /// machine is slow.
+    /// </summary>
     private static async Task<List<(string?, string?, string?)>> RequestsAsync(
         Dictionary<string, string> variables,
         string problem = "status 403"

@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Seeded properties of the reader. Whatever happens to an object, a restore gives the right state or names the object.</summary>
+/// <summary>
+/// Seeded properties of the reader. Whatever happens to an object, a restore gives the right state or names the object.
+/// </summary>
 public sealed class ArchiveDamageTests
 {
     private const ulong History = ArchivedCluster.DefaultHistory;
@@ -56,7 +58,8 @@ public sealed class ArchiveDamageTests
             catch (ArchiveException fault)
             {
                 refused++;
-                // Nothing knows the whole name of a missing object, and nothing at all of the first base or the last segment.
+                // Nothing knows the whole name of a missing object, and nothing at all of the first base or the last
+                // segment.
                 var isEdge =
                     isMissing
                     && (name == archive.Store.Names("/bases/")[0] || name == archive.Store.Names("/changes/")[^1]);
@@ -167,7 +170,8 @@ public sealed class ArchiveDamageTests
                 content = [.. content, 0];
                 break;
             default:
-                // The object at the same place of another history, or of a copy of this one, whose own objects are all alike.
+                // The object at the same place of another history, or of a copy of this one, whose own objects are all
+                // alike.
                 var other = others[name.EndsWith("/history", StringComparison.Ordinal) ? 1 : prng.Below(2)];
                 var place = store.Names($"/{name.Split('/')[1]}").IndexOf(name);
                 var candidates = other.Names($"/{name.Split('/')[1]}");

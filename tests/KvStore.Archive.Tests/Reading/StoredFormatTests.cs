@@ -8,7 +8,10 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>The folder version-1 was written by the first release with an archive. Every release must read it: never write it anew.</summary>
+/// <summary>
+/// The folder version-1 was written by the first release with an archive. Every release must read it: never write it
+/// anew.
+/// </summary>
 public sealed class StoredFormatTests
 {
     private const ulong History = 0x384286d64d1956ef;

@@ -9,7 +9,9 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>What real buckets demand and answer. Each client has keys and an endpoint on loopback, or opens no socket.</summary>
+/// <summary>
+/// What real buckets demand and answer. Each client has keys and an endpoint on loopback, or opens no socket.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BucketTests : IDisposable
 {

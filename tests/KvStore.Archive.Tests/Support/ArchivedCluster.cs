@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Simulated members with an archive in memory. The times are those of production unless a test shortens them.</summary>
+/// <summary>
+/// Simulated members with an archive in memory. The times are those of production unless a test shortens them.
+/// </summary>
 internal sealed class ArchivedCluster
 {
     public const ulong DefaultHistory = 0xA1;

@@ -6,7 +6,10 @@ using Amazon.Runtime;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Answers as STS does, and refuses all else. The key of a role is "key-of-" and the role. As the SDK's HTTP, it opens no socket.</summary>
+/// <summary>
+/// Answers as STS does, and refuses all else. The key of a role is "key-of-" and the role. As the SDK's HTTP, it opens
+/// no socket.
+/// </summary>
 internal sealed class FakeAws : HttpClientFactory
 {
     public ConcurrentQueue<AwsRequest> Requests { get; } = new();

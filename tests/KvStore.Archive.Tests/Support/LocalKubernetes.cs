@@ -2,7 +2,10 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>Kubernetes' own API server on loopback, which stores its objects in a member. Its programs run in the member's folder.</summary>
+/// <summary>
+/// Kubernetes' own API server on loopback, which stores its objects in a member. Its programs run in the member's
+/// folder.
+/// </summary>
 internal sealed class LocalKubernetes(ArchivingMember member) : IDisposable
 {
     private static readonly string Programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");

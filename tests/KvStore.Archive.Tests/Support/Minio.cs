@@ -7,7 +7,10 @@ using KvStore.Testing;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>A real S3 server on loopback, with one bucket. Its clients get explicit keys and its endpoint, so the SDK asks no other address.</summary>
+/// <summary>
+/// A real S3 server on loopback, with one bucket. Its clients get explicit keys and its endpoint, so the SDK asks no
+/// other address.
+/// </summary>
 public sealed class Minio : IAsyncLifetime
 {
     public const string User = "test-access-key";

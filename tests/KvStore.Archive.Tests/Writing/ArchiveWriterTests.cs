@@ -98,7 +98,9 @@ public sealed class ArchiveWriterTests
         archive.UntilArchived().ShouldBeWholeAndCurrent();
     }
 
-    /// <summary>AR-2: the numbers after the leader's end have been merged and deleted meanwhile, and are free.</summary>
+    /// <summary>
+    /// AR-2: the numbers after the leader's end have been merged and deleted meanwhile, and are free.
+    /// </summary>
     [Fact]
     public void WriterBackAfterALongHang_DoesNotUseDeletedNumbers()
     {
@@ -265,7 +267,9 @@ public sealed class ArchiveWriterTests
         archive.ShouldBeWholeAndCurrent();
     }
 
-    /// <summary>As in a rolling restart that turns the archive on: the follower does not know which entry was the last change.</summary>
+    /// <summary>
+    /// As in a rolling restart that turns the archive on: the follower does not know which entry was the last change.
+    /// </summary>
     [Fact]
     public void FollowerThatRanWithoutTheArchive_LeavesNoGapInAnIdleCluster()
     {

@@ -20,7 +20,8 @@ public sealed class ChangeQueueTests
         var states = new List<(Primitives.Revision Revision, DateTime Time, string State)>();
         for (var round = 0; round < 2; round++)
         {
-            // The store is flushed after 30 s, so each start finds some changes in the queue and applies the others again.
+            // The store is flushed after 30 s, so each start finds some changes in the queue and applies the others
+            // again.
             states.AddRange(archive.Write(40, valueBytes: 1000));
             foreach (var member in archive.Cluster.Members)
             {

@@ -5,7 +5,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Archive.Tests;
 
-/// <summary>AR-7. A copy of the data directories has the same history ID as its original, and other entries at the same places.</summary>
+/// <summary>
+/// AR-7. A copy of the data directories has the same history ID as its original, and other entries at the same places.
+/// </summary>
 public sealed class CopiedClusterTests
 {
     [Fact]
@@ -141,7 +143,9 @@ public sealed class CopiedClusterTests
         original.UntilArchived().ShouldBeWholeAndCurrent();
     }
 
-    /// <summary>The proposal of a leader that was replaced can reach the new leader, which appends it after the archive's end.</summary>
+    /// <summary>
+    /// The proposal of a leader that was replaced can reach the new leader, which appends it after the archive's end.
+    /// </summary>
     [Fact]
     public void BranchAfterItsLastIndex_IsIgnored()
     {

@@ -83,7 +83,9 @@ public sealed class LateMountTests
         archive.Health(archive.Leader).Problem.Should().Contain("is it mounted?");
     }
 
-    /// <summary>With another spelling of its URL, the member cannot know that the place is a bare mount point.</summary>
+    /// <summary>
+    /// With another spelling of its URL, the member cannot know that the place is a bare mount point.
+    /// </summary>
     [Fact]
     public void MountCoversAnArchiveThatWasBegunAtOnce_TheWriterFindsTheRealEnd()
     {

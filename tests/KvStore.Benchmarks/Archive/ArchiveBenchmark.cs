@@ -6,10 +6,15 @@ using static System.FormattableString;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>What an encrypted archive of files costs a cluster, how much space it takes, and what a restore takes. It prints tables.</summary>
+/// <summary>
+/// What an encrypted archive of files costs a cluster, how much space it takes, and what a restore takes. It prints
+/// tables.
+/// </summary>
 internal sealed class ArchiveBenchmark(string server) : IDisposable
 {
-    /// <summary>The sides take many short turns, because the machine's speed changes by more than the difference between them.</summary>
+    /// <summary>
+    /// The sides take many short turns, because the machine's speed changes by more than the difference between them.
+    /// </summary>
     private const int Turns = 8;
 
     private readonly TestFolder _folder = new();

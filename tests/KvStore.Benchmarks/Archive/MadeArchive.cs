@@ -8,7 +8,10 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Writes a large archive without a cluster: distinct keys with random values, half of them in a base and half as changes.</summary>
+/// <summary>
+/// Writes a large archive without a cluster: distinct keys with random values, half of them in a base and half as
+/// changes.
+/// </summary>
 internal static class MadeArchive
 {
     private const int ValueBytes = 4096;

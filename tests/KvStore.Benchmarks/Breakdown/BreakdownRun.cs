@@ -4,8 +4,9 @@ using KvStore.Load;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// Where the time of a put and of a range goes, on one member under one client and under many: processor time and context switches of
-/// a call by thread, how long the log's syncs and the store's writes take, and how many calls share one.
+/// Where the time of a put and of a range goes, on one member under one client and under many: processor time and
+/// context switches of a call by thread, how long the log's syncs and the store's writes take, and how many calls share
+/// one.
 /// </summary>
 internal sealed class BreakdownRun(BenchmarkOptions options)
 {

@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>The resources that the threads of one name have used since they were started, as the kernel counts it (/proc/PID/task).</summary>
+/// <summary>
+/// The resources that the threads of one name have used since they were started, as the kernel counts it
+/// (/proc/PID/task).
+/// </summary>
 /// <param name="OnProcessor">Time on a processor.</param>
 /// <param name="Ready">Time ready to run, while all processors were taken.</param>
 /// <param name="Voluntary">Times it went to sleep by itself: a wait for a message, a lock, a disk.</param>

@@ -6,8 +6,9 @@ using KvStore.TestServer;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// `bench client`: the .NET clients against one member. They take short turns, so that a change in the machine's speed affects all alike, and each
-/// figure is the median of its turns. Processor time and allocations are those of this process, without the member's.
+/// `bench client`: the .NET clients against one member. They take short turns, so that a change in the machine's speed
+/// affects all alike, and each figure is the median of its turns. Processor time and allocations are those of this
+/// process, without the member's.
 /// </summary>
 internal static class ClientRun
 {
@@ -67,7 +68,10 @@ internal static class ClientRun
         );
     }
 
-    /// <summary>The same writer changes a key one put at a time, so nearly every event is a message of its own: the worst case for a client.</summary>
+    /// <summary>
+    /// The same writer changes a key one put at a time, so nearly every event is a message of its own: the worst case
+    /// for a client.
+    /// </summary>
     private static async Task CompareWatchesAsync(IContender[] contenders, string url)
     {
         using var writer = new BareContender(url, limit: null);

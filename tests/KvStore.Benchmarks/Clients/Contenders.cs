@@ -7,7 +7,10 @@ using KvStore.Client;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>A .NET client, used as its documentation shows. Each has a connection of its own, and converts strings for every call.</summary>
+/// <summary>
+/// A .NET client, used as its documentation shows. Each has a connection of its own, and converts strings for every
+/// call.
+/// </summary>
 internal interface IContender : IDisposable
 {
     string Name { get; }
@@ -16,7 +19,9 @@ internal interface IContender : IDisposable
 
     Task PutAsync(string key, string value);
 
-    /// <summary>Starts a watch, and reports the number of events in each answer. No change after its completion is missed.</summary>
+    /// <summary>
+    /// Starts a watch, and reports the number of events in each answer. No change after its completion is missed.
+    /// </summary>
     Task WatchAsync(string key, Action<int> onEvents, CancellationToken cancellationToken);
 }
 

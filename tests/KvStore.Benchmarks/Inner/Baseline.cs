@@ -3,13 +3,18 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>The last saved results of the inner benchmarks. Each line has a name, then the nanoseconds and allocated bytes per operation.</summary>
+/// <summary>
+/// The last saved results of the inner benchmarks. Each line has a name, then the nanoseconds and allocated bytes per
+/// operation.
+/// </summary>
 internal static class Baseline
 {
     /// <summary>A smaller slowdown is only reported, because a different or busy machine could explain it.</summary>
     private const double TimesSlowerMax = 3;
 
-    /// <summary>Bytes per operation are an average over the run. They include occasional table growth and the cost of measuring.</summary>
+    /// <summary>
+    /// Bytes per operation are an average over the run. They include occasional table growth and the cost of measuring.
+    /// </summary>
     private const double MoreBytesMax = 0.05;
 
     private const double StrayBytes = 1;

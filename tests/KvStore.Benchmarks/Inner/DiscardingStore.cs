@@ -3,7 +3,9 @@ using KvStore.Platform;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Takes every write and keeps only the <c>k</c> rows it is told to, so that the figures are those of the index alone.</summary>
+/// <summary>
+/// Takes every write and keeps only the <c>k</c> rows it is told to, so that the figures are those of the index alone.
+/// </summary>
 internal sealed class DiscardingStore(List<(byte[] Key, byte[] Value)> keyRows) : IOrderedStore
 {
     public StoreSizes Sizes => default;

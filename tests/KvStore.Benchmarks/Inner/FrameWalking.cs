@@ -4,7 +4,9 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>The guard's look at what an HTTP/2 client sends: the frames of 100 unary calls, HEADERS and DATA each.</summary>
+/// <summary>
+/// The guard's look at what an HTTP/2 client sends: the frames of 100 unary calls, HEADERS and DATA each.
+/// </summary>
 public class FrameWalking
 {
     private const int Calls = 100;

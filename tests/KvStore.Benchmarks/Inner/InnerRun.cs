@@ -13,8 +13,8 @@ using Perfolizer.Horology;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The command <c>inner</c>: pieces of the hot paths alone, in this process, beside what was kept of them. <c>--write</c> keeps what it
-/// finds; <c>--only TEXT</c> leaves out the other pieces.
+/// The command <c>inner</c>: pieces of the hot paths alone, in this process, beside what was kept of them.
+/// <c>--write</c> keeps what it finds; <c>--only TEXT</c> leaves out the other pieces.
 /// </summary>
 internal static class InnerRun
 {
@@ -59,7 +59,8 @@ internal static class InnerRun
             report.GcStats.GetBytesAllocatedPerOperation(report.BenchmarkCase) ?? 0
         ));
 
-    // In this process: the usual way writes a project and builds it, which needs the network. Ten iterations of 200 ms are a minute for all.
+    // In this process: the usual way writes a project and builds it, which needs the network. Ten iterations of 200 ms
+    // are a minute for all.
     private static ManualConfig Config(string only) =>
         ManualConfig
             .CreateEmpty()

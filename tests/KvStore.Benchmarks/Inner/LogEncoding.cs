@@ -6,7 +6,9 @@ using KvStore.Wal;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>A batch of puts in the write-ahead log: framed, chained by checksums, and written to a disk that takes no time.</summary>
+/// <summary>
+/// A batch of puts in the write-ahead log: framed, chained by checksums, and written to a disk that takes no time.
+/// </summary>
 public class LogEncoding : IDisposable
 {
     private const int Batch = 32;

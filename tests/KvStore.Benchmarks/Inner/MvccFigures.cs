@@ -8,7 +8,9 @@ using KvStore.RocksDb;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>The command <c>index</c>: figures of the key index at a million keys, for docs/internals/PERFORMANCE.md.</summary>
+/// <summary>
+/// The command <c>index</c>: figures of the key index at a million keys, for docs/internals/PERFORMANCE.md.
+/// </summary>
 internal sealed class MvccFigures(TextWriter output)
 {
     private const int KeyCount = 1_000_000;
@@ -235,8 +237,8 @@ internal sealed class MvccFigures(TextWriter output)
     }
 
     /// <summary>
-    /// How long this thread was ready to run and had no processor (Linux, nanoseconds, as this machine's stopwatch counts), so that
-    /// a busy machine's figures are those of the code.
+    /// How long this thread was ready to run and had no processor (Linux, nanoseconds, as this machine's stopwatch
+    /// counts), so that a busy machine's figures are those of the code.
     /// </summary>
     private sealed class RunDelay : IDisposable
     {

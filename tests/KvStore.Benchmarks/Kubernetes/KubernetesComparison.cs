@@ -6,12 +6,14 @@ using static System.FormattableString;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// Finds the most Kubernetes nodes that KvStore and etcd carry, and prints a line for each trial and then the comparison. The two take turns, because the
-/// machine's speed changes during a run. One run per instance.
+/// Finds the most Kubernetes nodes that KvStore and etcd carry, and prints a line for each trial and then the
+/// comparison. The two take turns, because the machine's speed changes during a run. One run per instance.
 /// </summary>
 internal sealed class KubernetesComparison(KubernetesOptions options)
 {
-    /// <summary>A store takes up to this many times its values and their history on disk, with its log and its free pages.</summary>
+    /// <summary>
+    /// A store takes up to this many times its values and their history on disk, with its log and its free pages.
+    /// </summary>
     private const int DiskFactor = 2;
 
     private static readonly Side[] Sides = [Side.Etcd, Side.Ours];

@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>The options of `bench kubernetes`. With the defaults it takes about an hour, and with `--period 10 --steps 1` about ten minutes.</summary>
+/// <summary>
+/// The options of `bench kubernetes`. With the defaults it takes about an hour, and with `--period 10 --steps 1` about
+/// ten minutes.
+/// </summary>
 internal sealed record KubernetesOptions(string ServerPath)
 {
     private const string Usage = "--from NODES --least NODES --most NODES --steps N --period SECONDS --etcd PATH";

@@ -1,6 +1,9 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>Finds the most nodes that pass: doubles or halves the size until one passes and one fails, and then halves the gap between the two.</summary>
+/// <summary>
+/// Finds the most nodes that pass: doubles or halves the size until one passes and one fails, and then halves the gap
+/// between the two.
+/// </summary>
 /// <param name="first">The first size to try.</param>
 /// <param name="least">The smallest size to try.</param>
 /// <param name="most">The largest size to try.</param>

@@ -11,8 +11,9 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// `bench limits [ROUNDS [MEMBERS]]`: the latency of other tenants' puts while one tenant's loop runs into its limit. The baseline of
-/// each loop is the same tenant when it keeps to that limit. The cases take short turns, and each figure is the median of its turns.
+/// `bench limits [ROUNDS [MEMBERS]]`: the latency of other tenants' puts while one tenant's loop runs into its limit.
+/// The baseline of each loop is the same tenant when it keeps to that limit. The cases take short turns, and each
+/// figure is the median of its turns.
 /// </summary>
 internal static class LimitsRun
 {
@@ -121,8 +122,9 @@ internal static class LimitsRun
     }
 
     /// <summary>
-    /// Puts new keys. Unlike the clients of <see cref="LoadRun"/>, these callers do not pause after an error. They use plain HTTP/2, because a
-    /// gRPC client throws for each refusal, which would delay the other tenants' clients in this process instead of their calls in the member.
+    /// Puts new keys. Unlike the clients of <see cref="LoadRun"/>, these callers do not pause after an error. They use
+    /// plain HTTP/2, because a gRPC client throws for each refusal, which would delay the other tenants' clients in
+    /// this process instead of their calls in the member.
     /// </summary>
     private static async Task<Rates> RunAwayAsync(HttpClient member, string prefix, CancellationToken ending)
     {

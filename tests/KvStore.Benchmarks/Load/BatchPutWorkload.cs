@@ -6,13 +6,18 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Writes all keys of a key space in large transactions, to fill a store quickly. Every value is different.</summary>
+/// <summary>
+/// Writes all keys of a key space in large transactions, to fill a store quickly. Every value is different.
+/// </summary>
 internal sealed class BatchPutWorkload(KeySpace keys, CallOptions options) : IWorkload
 {
     /// <summary>Maximum number of puts in a transaction. Servers allow 128 operations by default.</summary>
     public const int PutsMax = 100;
 
-    /// <summary>Size of the values in a transaction. Servers allow 1.5 MiB by default, but such a large transaction would delay others.</summary>
+    /// <summary>
+    /// Size of the values in a transaction. Servers allow 1.5 MiB by default, but such a large transaction would delay
+    /// others.
+    /// </summary>
     private const int BatchBytes = 256 * 1024;
 
     private readonly int _puts = Math.Clamp(BatchBytes / Math.Max(1, keys.ValueBytes), 1, PutsMax);

@@ -3,7 +3,9 @@ using KvStore.Load;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Loads of the shared generator on a measured cluster, with the servers' processor time while they are measured.</summary>
+/// <summary>
+/// Loads of the shared generator on a measured cluster, with the servers' processor time while they are measured.
+/// </summary>
 internal static class ClusterLoad
 {
     public static CallOptions Options { get; } = new() { Repeat = RepeatRule.Never };
@@ -57,7 +59,10 @@ internal static class ClusterLoad
         return Of(result, result.Latency.Micros(percent) / 1000, cpu, run);
     }
 
-    /// <summary>Bytes of answers a second of a number of calls, one after the other, and by how much the servers grew from the first.</summary>
+    /// <summary>
+    /// Bytes of answers a second of a number of calls, one after the other, and by how much the servers grew from the
+    /// first.
+    /// </summary>
     public static async Task<Measurement> VolumeAsync(RowRun run, IWorkload workload, int calls)
     {
         using var channels = new Channels(run.Cluster, connections: 1, members: 1);

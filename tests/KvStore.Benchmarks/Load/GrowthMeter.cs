@@ -1,6 +1,8 @@
 namespace KvStore.Benchmarks;
 
-/// <summary>By how much a cluster's largest resident set grows from the moment this is made. Earlier peaks are forgotten.</summary>
+/// <summary>
+/// By how much a cluster's largest resident set grows from the moment this is made. Earlier peaks are forgotten.
+/// </summary>
 internal sealed class GrowthMeter
 {
     private readonly MeasuredCluster _cluster;

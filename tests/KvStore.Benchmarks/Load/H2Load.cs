@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>nghttp2's load generator with a framed request body: so cheap that the server, not the client, is measured.</summary>
+/// <summary>
+/// nghttp2's load generator with a framed request body: so cheap that the server, not the client, is measured.
+/// </summary>
 /// <remarks>Its calls have a deadline, as those of most programs do.</remarks>
 internal static partial class H2Load
 {

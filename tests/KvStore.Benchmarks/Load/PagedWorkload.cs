@@ -7,8 +7,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// Reads all keys of a key space page by page, as clients without RangeStream do. One call reads all pages, at one revision. The first key of each page
-/// is calculated, so that answers need not be decoded.
+/// Reads all keys of a key space page by page, as clients without RangeStream do. One call reads all pages, at one
+/// revision. The first key of each page is calculated, so that answers need not be decoded.
 /// </summary>
 /// <param name="keys">The existing keys.</param>
 /// <param name="pageKeys">The number of keys in a page.</param>

@@ -7,8 +7,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// Renews leases as etcd's Go client does. Its KeepAliveOnce, which etcd's load generator calls, opens a stream for each renewal. Its
-/// KeepAlive sends all renewals that are due on one stream, and then reads the answers. Each client has its own leases.
+/// Renews leases as etcd's Go client does. Its KeepAliveOnce, which etcd's load generator calls, opens a stream for
+/// each renewal. Its KeepAlive sends all renewals that are due on one stream, and then reads the answers. Each client
+/// has its own leases.
 /// </summary>
 /// <param name="leasesOfClient">How many renewals one call sends.</param>
 /// <param name="keepsStream">False: each call has a new stream.</param>

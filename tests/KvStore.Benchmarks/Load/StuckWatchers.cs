@@ -7,7 +7,10 @@ using KvStore.Testing;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Watchers that never read what they are sent, in a process of their own: what they cost a client is not to be measured with the server.</summary>
+/// <summary>
+/// Watchers that never read what they are sent, in a process of their own: what they cost a client is not to be
+/// measured with the server.
+/// </summary>
 internal sealed class StuckWatchers : IDisposable
 {
     /// <summary>The program's word for that process, before an endpoint, a prefix and how many.</summary>
@@ -46,7 +49,9 @@ internal sealed class StuckWatchers : IDisposable
         }
     }
 
-    /// <summary>The body of the child process. It runs until standard input closes, which also happens when the parent exits.</summary>
+    /// <summary>
+    /// The body of the child process. It runs until standard input closes, which also happens when the parent exits.
+    /// </summary>
     public static async Task<int> HoldAsync(string endpoint, string prefix, int count)
     {
         var create = new WatchRequest

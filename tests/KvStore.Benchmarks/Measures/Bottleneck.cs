@@ -1,7 +1,8 @@
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The known reason why a row misses its target on two cores. The profiles are from <c>perf record</c>, for three seconds under the row's load.
+/// The known reason why a row misses its target on two cores. The profiles are from <c>perf record</c>, for three
+/// seconds under the row's load.
 /// </summary>
 /// <param name="What">In a few words.</param>
 internal sealed record Bottleneck(string What)
@@ -10,33 +11,37 @@ internal sealed record Bottleneck(string What)
     public static readonly Bottleneck Http2 = new("HTTP/2 of Kestrel");
 
     /// <summary>
-    /// With three members and no TLS: kernel 42 %, most visibly for waking threads; .NET's runtime 20 %; KvStore's own code 14 %; libc 11 %;
-    /// Kestrel and gRPC 8 %; RocksDB 6 %.
+    /// With three members and no TLS: kernel 42 %, most visibly for waking threads; .NET's runtime 20 %; KvStore's own
+    /// code 14 %; libc 11 %; Kestrel and gRPC 8 %; RocksDB 6 %.
     /// </summary>
     public static readonly Bottleneck RoundTrip = new("the disk's sync and a round trip of HTTP/2");
 
     public static readonly Bottleneck EmptyCall = new("a call of Kestrel's that does nothing");
 
-    /// <summary>Every member applies every put. So the processor time shows more of the difference than the rate does.</summary>
+    /// <summary>
+    /// Every member applies every put. So the processor time shows more of the difference than the rate does.
+    /// </summary>
     public static readonly Bottleneck SharedCores = new("two cores for three members and the clients");
 
     /// <summary>Single pauses decide the 99th percentile. The watchers add no work to a put.</summary>
     public static readonly Bottleneck SlowFew = new("the slowest twenty of 2,000 puts");
 
-    /// <summary>Each stream has a buffer of 64 KB. Further growth is garbage of the puts, until the next collection.</summary>
+    /// <summary>
+    /// Each stream has a buffer of 64 KB. Further growth is garbage of the puts, until the next collection.
+    /// </summary>
     public static readonly Bottleneck HeldEvents = new("what each watcher is owed, and the collector's rhythm");
 
     /// <summary>
-    /// Renewals share the question to the leader (ADR 0046), but each answer needs a frame, a TLS record and often a system call. With a
-    /// stream for each, and with 50 at once: kernel 23 and 35 %; .NET's runtime and base library 33 and 25 %; Kestrel, sockets and gRPC 22
-    /// and 13 %; TLS 8 and 13 %; KvStore's own code 9 and 7 %; libc 6 and 7 %.
+    /// Renewals share the question to the leader (ADR 0046), but each answer needs a frame, a TLS record and often a
+    /// system call. With a stream for each, and with 50 at once: kernel 23 and 35 %; .NET's runtime and base library 33
+    /// and 25 %; Kestrel, sockets and gRPC 22 and 13 %; TLS 8 and 13 %; KvStore's own code 9 and 7 %; libc 6 and 7 %.
     /// </summary>
     public static readonly Bottleneck Renewals = new("HTTP/2 and TLS");
 
     /// <summary>
-    /// A value is copied once into the answer, and several more times on its way to the client. RocksDB searches for each value, because it
-    /// stores them by revision. For 500 keys: libc, mostly memmove, 24 %; kernel 21 %; TLS 16 %; RocksDB 15 %; .NET's runtime and base
-    /// library 10 %; KvStore's own code 7 %; Kestrel, sockets and gRPC 6 %.
+    /// A value is copied once into the answer, and several more times on its way to the client. RocksDB searches for
+    /// each value, because it stores them by revision. For 500 keys: libc, mostly memmove, 24 %; kernel 21 %; TLS 16 %;
+    /// RocksDB 15 %; .NET's runtime and base library 10 %; KvStore's own code 7 %; Kestrel, sockets and gRPC 6 %.
     /// </summary>
     public static readonly Bottleneck Lists = new("TLS, HTTP/2 and the kernel");
 
@@ -46,6 +51,9 @@ internal sealed record Bottleneck(string What)
     /// <summary>See docs/internals/PERFORMANCE.md, "Start".</summary>
     public static readonly Bottleneck Loading = new("reading the table and building the index");
 
-    /// <summary>Pauses between the steps of a compaction keep most puts as fast as without one. RocksDB's merges delay the slowest hundredth.</summary>
+    /// <summary>
+    /// Pauses between the steps of a compaction keep most puts as fast as without one. RocksDB's merges delay the
+    /// slowest hundredth.
+    /// </summary>
     public static readonly Bottleneck Merging = new("merging on two cores");
 }

@@ -18,7 +18,9 @@ internal sealed record ComparedRow(
     public double Ratio(Func<Measurement, double?> figure) =>
         Etcd(figure) is > 0 and var etcd ? Ours(figure) / etcd : 0;
 
-    /// <summary>Whether KvStore ran without failures and met the target. A figure of 0 counts as missing, except for growth.</summary>
+    /// <summary>
+    /// Whether KvStore ran without failures and met the target. A figure of 0 counts as missing, except for growth.
+    /// </summary>
     public bool Meets(Target target) =>
         OurRuns.Count > 0
         && Failures(OurRuns) == 0
@@ -38,7 +40,10 @@ internal sealed record ComparedRow(
             _ => Ours(run => run.Figure),
         };
 
-    /// <summary>How many times better we are than etcd: the ratio, or its inverse where less is better. 0 where a side has no figure.</summary>
+    /// <summary>
+    /// How many times better we are than etcd: the ratio, or its inverse where less is better. 0 where a side has no
+    /// figure.
+    /// </summary>
     public double TimesBetter =>
         (Value(Aspect.Ratio), Row.Unit) switch
         {
@@ -50,7 +55,10 @@ internal sealed record ComparedRow(
     /// <summary>The same for the servers' processor time of an operation.</summary>
     public double TimesCheaper => Value(Aspect.CpuRatio) is > 0 and var ratio ? 1 / ratio : 0;
 
-    /// <summary>Beside an earlier release: whether the rounds show a difference. A wide spread hides a loss; it does not excuse one.</summary>
+    /// <summary>
+    /// Beside an earlier release: whether the rounds show a difference. A wide spread hides a loss; it does not excuse
+    /// one.
+    /// </summary>
     public string Verdict =>
         (GainPercent, SpreadPercent(EtcdRuns) + SpreadPercent(OurRuns)) switch
         {

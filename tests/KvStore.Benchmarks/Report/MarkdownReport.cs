@@ -58,7 +58,9 @@ internal static class MarkdownReport
         await File.WriteAllTextAsync(options.OutputPath, text.ToString().TrimEnd() + "\n");
     }
 
-    /// <summary>Removes the charts that no page beside the written one shows, such as those of groups that were renamed.</summary>
+    /// <summary>
+    /// Removes the charts that no page beside the written one shows, such as those of groups that were renamed.
+    /// </summary>
     public static void RemoveUnusedCharts(BenchmarkOptions options)
     {
         var folder = Path.GetDirectoryName(Path.GetFullPath(options.OutputPath))!;

@@ -5,8 +5,8 @@ using System.Text;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// A group's rows as bars on a logarithmic scale, as SVG: to the right of the line at 1 we are better than etcd, to the left worse. The
-/// upper bar of a row is its figure, the lower one the servers' processor time.
+/// A group's rows as bars on a logarithmic scale, as SVG: to the right of the line at 1 we are better than etcd, to the
+/// left worse. The upper bar of a row is its figure, the lower one the servers' processor time.
 /// </summary>
 internal static class RatioChart
 {

@@ -78,7 +78,10 @@ internal static class CallRows
 
     private static PutRequest PutRequest() => new() { Key = Keys.Key(1), Value = Keys.Value(new Primitives.Prng(1)) };
 
-    /// <summary>The shape of <see cref="TxnWorkload"/>, with a comparison that always holds: the one request cannot know the last mod revision.</summary>
+    /// <summary>
+    /// The shape of <see cref="TxnWorkload"/>, with a comparison that always holds: the one request cannot know the
+    /// last mod revision.
+    /// </summary>
     private static TxnRequest TxnRequest() =>
         new()
         {

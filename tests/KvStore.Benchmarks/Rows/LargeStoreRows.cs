@@ -113,8 +113,13 @@ internal static class LargeStoreRows
     private static long FreeBytes() => new DriveInfo(Path.GetTempPath()).AvailableFreeSpace;
 
     /// <param name="Gigabytes">Of values.</param>
-    /// <param name="EtcdGigabytes">The same for etcd, which reads its whole log of these transactions into memory when it starts.</param>
+    /// <param name="EtcdGigabytes">
+    /// The same for etcd, which reads its whole log of these transactions into memory when it starts.
+    /// </param>
     /// <param name="MemoryBytes">The memory limit of a server.</param>
-    /// <param name="Rest">The pause before reading. After gigabytes of writes, a disk delays some reads for a while, which is not typical of a store in use.</param>
+    /// <param name="Rest">
+    /// The pause before reading. After gigabytes of writes, a disk delays some reads for a while, which is not typical
+    /// of a store in use.
+    /// </param>
     private sealed record DiskSize(double Gigabytes, double EtcdGigabytes, long MemoryBytes, TimeSpan Rest);
 }

@@ -9,7 +9,10 @@ internal static class LeaseRows
 {
     private const int Leases = 20_000;
 
-    /// <summary>Until all run out: time to grant them on the slower side, on a slow machine too. Leases that run out meanwhile would hold up the others.</summary>
+    /// <summary>
+    /// Until all run out: time to grant them on the slower side, on a slow machine too. Leases that run out meanwhile
+    /// would hold up the others.
+    /// </summary>
     private static readonly TimeSpan UntilExpiry = TimeSpan.FromSeconds(8);
 
     /// <summary>How long to wait for a server to remove the expired leases.</summary>

@@ -3,7 +3,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>A cluster as it is usually run: three members with mutual TLS, and values as large as the objects of Kubernetes.</summary>
+/// <summary>
+/// A cluster as it is usually run: three members with mutual TLS, and values as large as the objects of Kubernetes.
+/// </summary>
 internal static class ProductionRows
 {
     public const int Clients = 200;

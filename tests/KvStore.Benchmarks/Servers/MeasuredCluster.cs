@@ -11,7 +11,10 @@ internal sealed class MeasuredCluster : IDisposable
     // Errors only: neither side is to be measured by what it logs. The quota is above what any row writes.
     private static readonly string[] Flags = ["--log-level", "error", "--quota-backend-bytes", "137438953472"];
 
-    /// <summary>A clean stop flushes buffers, and a start may read much of the store. A server that exceeds this limit gets no figure.</summary>
+    /// <summary>
+    /// A clean stop flushes buffers, and a start may read much of the store. A server that exceeds this limit gets no
+    /// figure.
+    /// </summary>
     private static readonly TimeSpan RestartLimit = TimeSpan.FromMinutes(5);
 
     /// <summary>Success, and what calls end with that their caller gave up: at etcd the third.</summary>
@@ -135,7 +138,9 @@ internal sealed class MeasuredCluster : IDisposable
         }
     }
 
-    /// <summary>Writes every key of a space once, so that reads find something and puts overwrite; the time it took.</summary>
+    /// <summary>
+    /// Writes every key of a space once, so that reads find something and puts overwrite; the time it took.
+    /// </summary>
     public Task<TimeSpan> FillAsync(KeySpace keys) =>
         AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options, isSequential: true), clients: 200, keys.Count);
 
@@ -143,7 +148,9 @@ internal sealed class MeasuredCluster : IDisposable
     public Task<TimeSpan> OverwriteAsync(KeySpace keys, long puts) =>
         AllDoneAsync(new PutWorkload(keys, ClusterLoad.Options), clients: 200, puts);
 
-    /// <summary>As <see cref="FillAsync"/>, with many puts in a transaction, where it does not matter how the keys came.</summary>
+    /// <summary>
+    /// As <see cref="FillAsync"/>, with many puts in a transaction, where it does not matter how the keys came.
+    /// </summary>
     public Task<TimeSpan> FillInBatchesAsync(KeySpace keys)
     {
         var batches = new BatchPutWorkload(keys, ClusterLoad.Options);
@@ -179,13 +186,17 @@ internal sealed class MeasuredCluster : IDisposable
         return Stopwatch.GetElapsedTime(started);
     }
 
-    /// <summary>Bytes of all files of the members. A member under load may delete a file while they are counted.</summary>
+    /// <summary>
+    /// Bytes of all files of the members. A member under load may delete a file while they are counted.
+    /// </summary>
     public long DiskBytes() =>
         new DirectoryInfo(Folder)
             .EnumerateFiles("*", SearchOption.AllDirectories)
             .Sum(file => file.Exists ? file.Length : 0);
 
-    /// <summary>User and system time of all members (fields 14 and 15 of /proc/PID/stat, in clock ticks of 10 ms).</summary>
+    /// <summary>
+    /// User and system time of all members (fields 14 and 15 of /proc/PID/stat, in clock ticks of 10 ms).
+    /// </summary>
     public TimeSpan CpuTime()
     {
         long ticks = 0;
@@ -230,7 +241,10 @@ internal sealed class MeasuredCluster : IDisposable
         _folder.Dispose();
     }
 
-    /// <summary>Of these files only (posix_fadvise, by dd's nocache without a byte copied): the rest of the machine keeps its cache.</summary>
+    /// <summary>
+    /// Of these files only (posix_fadvise, by dd's nocache without a byte copied): the rest of the machine keeps its
+    /// cache.
+    /// </summary>
     private async Task ForgetCachedFilesAsync()
     {
         foreach (var file in Directory.EnumerateFiles(Folder, "*", SearchOption.AllDirectories))

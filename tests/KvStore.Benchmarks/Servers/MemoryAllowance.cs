@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// How a server is told to keep to so much memory, by its own means; the largest resident set shows whether that was enough. The
-/// system's cache of files is not part of it.
+/// How a server is told to keep to so much memory, by its own means; the largest resident set shows whether that was
+/// enough. The system's cache of files is not part of it.
 /// </summary>
 internal static class MemoryAllowance
 {

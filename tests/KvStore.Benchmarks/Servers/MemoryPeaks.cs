@@ -3,8 +3,9 @@ using System.Globalization;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// The memory of the largest of some processes, in megabytes. Own memory is what the system cannot take back (RssAnon). The resident set
-/// also counts the pages of the program and of mapped files. Linux keeps only the peak of the resident set, so own memory is sampled.
+/// The memory of the largest of some processes, in megabytes. Own memory is what the system cannot take back (RssAnon).
+/// The resident set also counts the pages of the program and of mapped files. Linux keeps only the peak of the resident
+/// set, so own memory is sampled.
 /// </summary>
 internal sealed class MemoryPeaks : IDisposable
 {

@@ -7,8 +7,9 @@ using static System.FormattableString;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// What read replicas cost the voters. Each setting gets a new cluster in each round, in turn. Replicas that run take their processor time from the same
-/// machine, so the leader's own time says more than the rate. The last column shows how much of the machine they take.
+/// What read replicas cost the voters. Each setting gets a new cluster in each round, in turn. Replicas that run take
+/// their processor time from the same machine, so the leader's own time says more than the rate. The last column shows
+/// how much of the machine they take.
 /// </summary>
 internal sealed class ReplicaRun(BenchmarkOptions options)
 {

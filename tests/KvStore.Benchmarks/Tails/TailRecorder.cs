@@ -3,7 +3,10 @@ using KvStore.Load;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Records the latencies of a load by the work beside it, and its pauses: times in which no call was answered. Any thread.</summary>
+/// <summary>
+/// Records the latencies of a load by the work beside it, and its pauses: times in which no call was answered. Any
+/// thread.
+/// </summary>
 internal sealed class TailRecorder
 {
     /// <summary>Shorter pauses are not kept.</summary>

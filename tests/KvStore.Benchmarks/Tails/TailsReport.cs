@@ -17,9 +17,10 @@ internal sealed class TailsReport(
     private const int PausesShown = 10;
 
     /// <summary>
-    /// The aim is to have none. But half of the full load keeps two cores nine tenths busy, because fewer puts share each sync and message.
-    /// Profiles show three causes: the leader's collector compacts its heap and stops all threads; a compaction runs on all members at
-    /// once; a snapshot keeps a member and its client busy, and RocksDB first writes its memory table.
+    /// The aim is to have none. But half of the full load keeps two cores nine tenths busy, because fewer puts share
+    /// each sync and message. Profiles show three causes: the leader's collector compacts its heap and stops all
+    /// threads; a compaction runs on all members at once; a snapshot keeps a member and its client busy, and RocksDB
+    /// first writes its memory table.
     /// </summary>
     private static readonly TimeSpan LongPause = TimeSpan.FromMilliseconds(20);
 

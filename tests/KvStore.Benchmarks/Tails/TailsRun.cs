@@ -5,10 +5,14 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Benchmarks;
 
-/// <summary>Puts at half of the full load for a long time, with compactions and snapshots in between. One run per instance.</summary>
+/// <summary>
+/// Puts at half of the full load for a long time, with compactions and snapshots in between. One run per instance.
+/// </summary>
 internal sealed class TailsRun(BenchmarkOptions options)
 {
-    /// <summary>A run has this many parts of equal length. Each has a compaction, and every second one a snapshot after it.</summary>
+    /// <summary>
+    /// A run has this many parts of equal length. Each has a compaction, and every second one a snapshot after it.
+    /// </summary>
     public const int Parts = 10;
 
     private static readonly KeySpace Keys = new();
@@ -71,7 +75,8 @@ internal sealed class TailsRun(BenchmarkOptions options)
 
     private async Task BurdenAsync(Channels upkeep)
     {
-        // A compaction begins in the middle of a part, and a snapshot at its end. Work that takes longer delays the next.
+        // A compaction begins in the middle of a part, and a snapshot at its end. Work that takes longer delays the
+        // next.
         using var halves = new PeriodicTimer(options.TailsDuration / Parts / 2);
         for (var part = 0; part < Parts && await halves.WaitForNextTickAsync() && _recorder.IsMeasuring; part++)
         {

@@ -5,8 +5,8 @@ using static System.FormattableString;
 namespace KvStore.Benchmarks;
 
 /// <summary>
-/// What `kvctl top` costs: a member that records its calls beside one that does not. They take many short turns, because the machine's
-/// speed changes by more than the difference between them.
+/// What `kvctl top` costs: a member that records its calls beside one that does not. They take many short turns,
+/// because the machine's speed changes by more than the difference between them.
 /// </summary>
 internal sealed class TopRun(BenchmarkOptions options)
 {

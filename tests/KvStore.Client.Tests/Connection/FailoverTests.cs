@@ -10,8 +10,9 @@ public sealed class FailoverTests
     private const int Writers = 4;
 
     /// <summary>
-    /// Method: writers put keys of their own, one after the other, while the leader is killed and afterwards. Each key was put at most
-    /// once, those acknowledged exactly once at the revision that was told; a watch saw each of them once, and a session lived on.
+    /// Method: writers put keys of their own, one after the other, while the leader is killed and afterwards. Each key
+    /// was put at most once, those acknowledged exactly once at the revision that was told; a watch saw each of them
+    /// once, and a session lived on.
     /// </summary>
     [Fact]
     public async Task LeaderKilled_WritesGoOn_NoneTwice_NoEventLost_NoLeaseLost()
@@ -75,7 +76,9 @@ public sealed class FailoverTests
         }
     }
 
-    /// <summary>Puts until ten puts after the kill have been acknowledged; a null revision is an outcome that is not known.</summary>
+    /// <summary>
+    /// Puts until ten puts after the kill have been acknowledged; a null revision is an outcome that is not known.
+    /// </summary>
     private static async Task<List<(string Key, long? Revision)>> WriteAsync(
         KvClient client,
         int writer,

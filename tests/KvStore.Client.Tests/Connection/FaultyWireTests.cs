@@ -66,7 +66,9 @@ public sealed class FaultyWireTests(Members members)
         (await client.Kv.Transaction().If(held.IsHeld).CommitAsync()).Succeeded.Should().BeTrue();
     }
 
-    /// <summary>A connection that says nothing looks like one on which nothing happens; the ping tells them apart.</summary>
+    /// <summary>
+    /// A connection that says nothing looks like one on which nothing happens; the ping tells them apart.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Watch_WhoseMemberFallsSilent_GoesOnOverAnotherConnection(string which)

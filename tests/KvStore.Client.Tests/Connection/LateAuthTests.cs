@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Clients that were given a user and a password, and made their first call while nobody had to log in: they log in when they are
-/// first refused, whatever it is that is refused first.
+/// Clients that were given a user and a password, and made their first call while nobody had to log in: they log in
+/// when they are first refused, whatever it is that is refused first.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LateAuthTests
@@ -25,7 +25,9 @@ public sealed class LateAuthTests
         );
     }
 
-    /// <summary>The name in the certificate is no user's, so that it is not permitted to do what its password lets it.</summary>
+    /// <summary>
+    /// The name in the certificate is no user's, so that it is not permitted to do what its password lets it.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]
     public async Task AuthIsEnabledLater_WithCertificatesToo_EveryKindOfCallLogsIn(string which)

@@ -88,7 +88,9 @@ public sealed class MisconfigurationTests(Members members, TlsMembers secured) :
             .WithMessage($"*{wrong}: *use http://*; {stopped}: *refused*");
     }
 
-    /// <summary>As kvctl uses the client. In five seconds, there is time for back-offs of 0.25, 0.5 and then at least 1 s.</summary>
+    /// <summary>
+    /// As kvctl uses the client. In five seconds, there is time for back-offs of 0.25, 0.5 and then at least 1 s.
+    /// </summary>
     [Theory]
     [InlineData(Members.Ours, null)]
     [InlineData(Members.Ours, "other/client")]

@@ -46,7 +46,9 @@ public sealed class OutageTests
             );
     }
 
-    /// <summary>A container's published port does this while the server in it starts. It looks like a wrong scheme.</summary>
+    /// <summary>
+    /// A container's published port does this while the server in it starts. It looks like a wrong scheme.
+    /// </summary>
     [Theory]
     [InlineData("http")]
     [InlineData("https")]

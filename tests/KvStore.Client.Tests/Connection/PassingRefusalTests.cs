@@ -3,7 +3,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Refusals after which nothing was done and that another attempt may not get: users who are being changed, and members without a vote.</summary>
+/// <summary>
+/// Refusals after which nothing was done and that another attempt may not get: users who are being changed, and members
+/// without a vote.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PassingRefusalTests
 {

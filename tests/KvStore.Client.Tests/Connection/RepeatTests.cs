@@ -65,7 +65,9 @@ public sealed class RepeatTests
         transactions.Should().Be(3);
     }
 
-    /// <summary>Half of the calls begin with the endpoint where nobody listens; none of them is an error and none is sent twice.</summary>
+    /// <summary>
+    /// Half of the calls begin with the endpoint where nobody listens; none of them is an error and none is sent twice.
+    /// </summary>
     [Fact]
     public async Task Write_ToAnEndpointThatIsNotThere_GoesToTheOther()
     {
@@ -152,7 +154,9 @@ public sealed class RepeatTests
         (refused.Code, puts).Should().Be((StatusCode.Unauthenticated, 2));
     }
 
-    /// <summary>Credentials for a cluster without authentication cost one question, until it begins to ask for a token.</summary>
+    /// <summary>
+    /// Credentials for a cluster without authentication cost one question, until it begins to ask for a token.
+    /// </summary>
     [Fact]
     public async Task Token_OfAClusterThatAsksForNone_IsAskedForOnce()
     {

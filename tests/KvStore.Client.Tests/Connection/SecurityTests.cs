@@ -12,8 +12,8 @@ namespace KvStore.Client.Tests;
 public sealed class SecurityTests
 {
     /// <summary>
-    /// Method: simple tokens are kept in memory, so a restart makes every token invalid. A write, and a watch that goes on, get new
-    /// ones by themselves; what the user may not do stays refused.
+    /// Method: simple tokens are kept in memory, so a restart makes every token invalid. A write, and a watch that goes
+    /// on, get new ones by themselves; what the user may not do stays refused.
     /// </summary>
     [Theory]
     [MemberData(nameof(Members.Both), MemberType = typeof(Members))]

@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A write fails with another code than Unavailable or DeadlineExceeded only if it certainly changed nothing.</summary>
+/// <summary>
+/// A write fails with another code than Unavailable or DeadlineExceeded only if it certainly changed nothing.
+/// </summary>
 public sealed class WriteOutcomeTests
 {
     [Theory]

@@ -45,7 +45,9 @@ public sealed class ElectionTests(Members members)
             .ThrowExactlyAsync<PlaceLostException>();
     }
 
-    /// <summary>The member's own election service stands in the same line, which on etcd is the code of its Go client.</summary>
+    /// <summary>
+    /// The member's own election service stands in the same line, which on etcd is the code of its Go client.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Candidates_OfBothKinds_WaitForEachOther(string which)

@@ -3,7 +3,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A token that runs out ends no lease: each renewal is judged by the token of its stream (a JWT of five minutes, say).</summary>
+/// <summary>
+/// A token that runs out ends no lease: each renewal is judged by the token of its stream (a JWT of five minutes, say).
+/// </summary>
 public sealed class KeepAliveTokenTests
 {
     private const long Lease = 7;

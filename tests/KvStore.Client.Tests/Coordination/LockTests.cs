@@ -107,7 +107,10 @@ public sealed class LockTests(Members members)
         await Until.TrueAsync(() => Task.FromResult(held.Lost.IsCancellationRequested));
     }
 
-    /// <summary>Its session hears of it only at the next renewal, so what keeps it from two holders is the look at its own place.</summary>
+    /// <summary>
+    /// Its session hears of it only at the next renewal, so what keeps it from two holders is the look at its own
+    /// place.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Lock_WhosePlaceIsGoneWhenItsTurnComes_IsNotHeld(string which)

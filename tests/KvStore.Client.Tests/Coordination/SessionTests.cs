@@ -10,8 +10,9 @@ public sealed class SessionTests(Members members)
     public static TheoryData<string> Both => Members.Both;
 
     /// <summary>
-    /// Method: a lease of four seconds is renewed at each third (one of two, the servers' least, would leave a busy machine little more than one to be late);
-    /// what was put with it is there for longer than that, which is counted in renewals and not in time.
+    /// Method: a lease of four seconds is renewed at each third (one of two, the servers' least, would leave a busy
+    /// machine little more than one to be late); what was put with it is there for longer than that, which is counted
+    /// in renewals and not in time.
     /// </summary>
     [Theory]
     [MemberData(nameof(Both))]

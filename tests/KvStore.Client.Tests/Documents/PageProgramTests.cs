@@ -3,8 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Runs the programs of docs/develop/client.md from copies that the build compiles, with one member that stays up. After a change of the page, run this
-/// class with KVSTORE_REWRITE=1 and build again. NewProjectTests in tests/machines uses the packages and kills the member.
+/// Runs the programs of docs/develop/client.md from copies that the build compiles, with one member that stays up.
+/// After a change of the page, run this class with KVSTORE_REWRITE=1 and build again. NewProjectTests in tests/machines
+/// uses the packages and kills the member.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PageProgramTests(OneMember member)
@@ -37,7 +38,9 @@ public sealed class PageProgramTests(OneMember member)
         ]);
     }
 
-    /// <summary>Puts the statements into a method. They begin after the first empty line, and end before the first type.</summary>
+    /// <summary>
+    /// Puts the statements into a method. They begin after the first empty line, and end before the first type.
+    /// </summary>
     private static string Wrapped(string code, int number)
     {
         var start = code.IndexOf("\n\n", StringComparison.Ordinal) + 2;

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Runs the programs 1 to 9 of docs/develop/client.md as processes. Each test first checks what its program is for. If the member belongs to the test, it
-/// then kills the member and checks what the page promises.
+/// Runs the programs 1 to 9 of docs/develop/client.md as processes. Each test first checks what its program is for. If
+/// the member belongs to the test, it then kills the member and checks what the page promises.
 /// </summary>
 public abstract partial class PageScenarios : IDisposable
 {

@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>The code that documents show is compiled and run: it is code of the examples, or a program of <see cref="PageProgramTests"/>.</summary>
+/// <summary>
+/// The code that documents show is compiled and run: it is code of the examples, or a program of
+/// <see cref="PageProgramTests"/>.
+/// </summary>
 public sealed partial class ShownCodeTests
 {
     private static readonly string[] _documents =

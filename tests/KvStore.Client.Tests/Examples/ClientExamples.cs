@@ -3,7 +3,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>Common uses of the client, which docs/develop/client.md and the packages' pages quote, run against a member of ours and one of etcd's.</summary>
+/// <summary>
+/// Common uses of the client, which docs/develop/client.md and the packages' pages quote, run against a member of ours
+/// and one of etcd's.
+/// </summary>
 [Collection(MembersCollection.Name)]
 [Trait("Tier", "e2e")]
 public sealed class ClientExamples(Members members)

@@ -55,7 +55,10 @@ public sealed class ConfigurationFailureTests
             .Be(callbackThrows);
     }
 
-    /// <summary>Method: the clock moves only by pauses. Each election refuses seven streams, which is under 4 s; all elections together take over 10 s.</summary>
+    /// <summary>
+    /// Method: the clock moves only by pauses. Each election refuses seven streams, which is under 4 s; all elections
+    /// together take over 10 s.
+    /// </summary>
     [Fact]
     public async Task LeaderChanges_AreNotReported_ButALongTimeWithoutALeaderIs()
     {
@@ -86,7 +89,10 @@ public sealed class ConfigurationFailureTests
         reported.Failure.Message.Should().EndWith($"({member.Endpoint}: etcdserver: no leader)");
     }
 
-    /// <summary>Method: the member sends revision 6 to the first watch while it answers the reload, with revision 5 or, as after a restore, 2.</summary>
+    /// <summary>
+    /// Method: the member sends revision 6 to the first watch while it answers the reload, with revision 5 or, as after
+    /// a restore, 2.
+    /// </summary>
     [Theory]
     [InlineData(5)]
     [InlineData(2)]
@@ -144,7 +150,10 @@ public sealed class ConfigurationFailureTests
         failures.OfType<CompactedException>().Should().HaveCount(reloaded < 5 ? 1 : 0);
     }
 
-    /// <summary>Method: the first watch brings revision 9. Then all are refused until the keys are read again, at the given revision.</summary>
+    /// <summary>
+    /// Method: the first watch brings revision 9. Then all are refused until the keys are read again, at the given
+    /// revision.
+    /// </summary>
     [Theory]
     [InlineData(7, 1)]
     [InlineData(9, 0)]

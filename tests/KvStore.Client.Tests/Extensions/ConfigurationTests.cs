@@ -74,7 +74,10 @@ public sealed class ConfigurationTests(Members members)
         (root["Greeting"], root["Other"]).Should().Be(("set by the program", "x"));
     }
 
-    /// <summary>Method: the source is optional, its server starts afterwards, and later loses what the watch needs next to a compaction.</summary>
+    /// <summary>
+    /// Method: the source is optional, its server starts afterwards, and later loses what the watch needs next to a
+    /// compaction.
+    /// </summary>
     [Fact]
     public async Task OptionalSource_OfAServerThatStartsLater_IsLoadedThen_AndSurvivesACompaction()
     {

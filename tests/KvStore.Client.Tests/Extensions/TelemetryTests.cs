@@ -120,7 +120,10 @@ public sealed class TelemetryTests : IDisposable
         _measured.Should().Contain(["kvstore.client.watch.interruptions", "kvstore.client.session.losses"]);
     }
 
-    /// <summary>Method: a watch that nobody reads keeps the broken connection from being closed, so the endpoint looks connected.</summary>
+    /// <summary>
+    /// Method: a watch that nobody reads keeps the broken connection from being closed, so the endpoint looks
+    /// connected.
+    /// </summary>
     [Fact]
     public async Task Attempt_ThatWasNeverSent_IsNotMeasured()
     {

@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>One caller of <see cref="FaultyLinkTests"/>. Each method is one step, and tells the model what the client said.</summary>
+/// <summary>
+/// One caller of <see cref="FaultyLinkTests"/>. Each method is one step, and tells the model what the client said.
+/// </summary>
 internal sealed class FaultCaller(KvClient client, FaultModel model, string name, int seed)
 {
     public const string Data = "data/";
@@ -86,7 +88,9 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
         }
     }
 
-    /// <summary>The session lives as long as the test, so a key that it leaves behind blocks the queue for good.</summary>
+    /// <summary>
+    /// The session lives as long as the test, so a key that it leaves behind blocks the queue for good.
+    /// </summary>
     public async Task LockAsync(Session session)
     {
         using var impatience = Impatience();
@@ -168,6 +172,8 @@ internal sealed class FaultCaller(KvClient client, FaultModel model, string name
         }
     }
 
-    /// <summary>A fifth of the steps are cancelled while their first request is on its way. The others outlast any fault.</summary>
+    /// <summary>
+    /// A fifth of the steps are cancelled while their first request is on its way. The others outlast any fault.
+    /// </summary>
     private CancellationTokenSource Impatience() => new(_random.Next(5) == 0 ? _random.Next(1, 6) : 5_000);
 }

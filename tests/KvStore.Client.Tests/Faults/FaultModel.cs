@@ -4,7 +4,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>What callers were told while links failed, and its comparison with the history of the store. Thread-safe.</summary>
+/// <summary>
+/// What callers were told while links failed, and its comparison with the history of the store. Thread-safe.
+/// </summary>
 internal sealed class FaultModel
 {
     private readonly ConcurrentDictionary<Change, (Outcome Outcome, Revision At)> _writes = [];
@@ -23,7 +25,10 @@ internal sealed class FaultModel
 
     public void Count(string what) => _counts.AddOrUpdate(what, 1, static (_, count) => count + 1);
 
-    /// <summary>Makes a write of which there is no second, and judges its end as the example in the manual does. Null unless it was done.</summary>
+    /// <summary>
+    /// Makes a write of which there is no second, and judges its end as the example in the manual does. Null unless it
+    /// was done.
+    /// </summary>
     public async Task<Revision?> WriteAsync(Change change, Func<Task<Revision>> write)
     {
         var (outcome, at) = (Outcome.Unknown, Revision.Zero);

@@ -6,8 +6,9 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// Callers use three members through links that drop, freeze, reset and delay, and <see cref="FaultModel"/> checks all that they were told. The
-/// seed (KVSTORE_SEED) decides the faults and the steps, but not their timing. KVSTORE_CLIENT_MINUTES makes the run longer.
+/// Callers use three members through links that drop, freeze, reset and delay, and <see cref="FaultModel"/> checks all
+/// that they were told. The seed (KVSTORE_SEED) decides the faults and the steps, but not their timing.
+/// KVSTORE_CLIENT_MINUTES makes the run longer.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class FaultyLinkTests(ITestOutputHelper output)

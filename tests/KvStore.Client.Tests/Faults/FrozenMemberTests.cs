@@ -8,7 +8,10 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class FrozenMemberTests(ITestOutputHelper output)
 {
-    /// <summary>Method: the leader is frozen, which is the worst case. Six waiters and twelve reads make sure that some are at that member.</summary>
+    /// <summary>
+    /// Method: the leader is frozen, which is the worst case. Six waiters and twelve reads make sure that some are at
+    /// that member.
+    /// </summary>
     [Theory]
     [InlineData(Members.Ours)]
     [InlineData(Members.Etcd)]

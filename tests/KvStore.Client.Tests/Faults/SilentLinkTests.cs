@@ -182,7 +182,9 @@ public sealed class SilentLinkTests(Members members)
         (await scratch.Client.LeaderAsync("election"))!.Value.ToString().Should().Be("2");
     }
 
-    /// <summary>The first attempt stays in the link until the test ends the fault. The second takes a new connection.</summary>
+    /// <summary>
+    /// The first attempt stays in the link until the test ends the fault. The second takes a new connection.
+    /// </summary>
     private static async Task<T> WithLateFirstAttemptAsync<T>(FaultyLink link, Func<Task<T>> call)
     {
         link.FreezeOpenConnections();

@@ -4,9 +4,9 @@ using System.Net.Sockets;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// A wire between a client and a member that can be told to steal the next answer: the request arrives and is carried out, the
-/// answer's bytes are swallowed and the connection is cut. Or to fall silent: what was connected stays so and carries nothing any
-/// more, as a machine that lost its power does.
+/// A wire between a client and a member that can be told to steal the next answer: the request arrives and is carried
+/// out, the answer's bytes are swallowed and the connection is cut. Or to fall silent: what was connected stays so and
+/// carries nothing any more, as a machine that lost its power does.
 /// </summary>
 internal sealed class FaultyWire : IAsyncDisposable
 {
@@ -71,7 +71,10 @@ internal sealed class FaultyWire : IAsyncDisposable
         await Task.WhenAll(requests, answers);
     }
 
-    /// <summary>Whether one of the frames is of an answer (DATA or HEADERS, RFC 9113 §6), and not about the connection: pings, settings, windows.</summary>
+    /// <summary>
+    /// Whether one of the frames is of an answer (DATA or HEADERS, RFC 9113 §6), and not about the connection: pings,
+    /// settings, windows.
+    /// </summary>
     private static bool HasAnswer(ReadOnlySpan<byte> frames)
     {
         const int headBytes = 9;

@@ -3,8 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// One member of ours and one of etcd's for all tests that only need one that runs; each test works under a prefix of its own. Tests
-/// that stop a member start their own.
+/// One member of ours and one of etcd's for all tests that only need one that runs; each test works under a prefix of
+/// its own. Tests that stop a member start their own.
 /// </summary>
 public sealed class Members : IAsyncLifetime
 {

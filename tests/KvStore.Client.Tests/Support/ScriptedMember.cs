@@ -13,7 +13,9 @@ using CoreCode = Grpc.Core.StatusCode;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>A member that answers what a test tells it to, call by call. Nothing in it is this project's server.</summary>
+/// <summary>
+/// A member that answers what a test tells it to, call by call. Nothing in it is this project's server.
+/// </summary>
 internal sealed class ScriptedMember : IAsyncDisposable
 {
     public static readonly Method<PutRequest, PutResponse> Put = MethodOf(
@@ -125,7 +127,9 @@ internal sealed class ScriptedMember : IAsyncDisposable
         where T : class, IMessage<T> => Marshallers.Create(static message => message.ToByteArray(), parser.ParseFrom);
 }
 
-/// <summary>What a member answers. The package's own AddMethod cannot tell these apart when a lambda names no types.</summary>
+/// <summary>
+/// What a member answers. The package's own AddMethod cannot tell these apart when a lambda names no types.
+/// </summary>
 internal static class MemberScript
 {
     public static ServerServiceDefinition.Builder Unary<TRequest, TResponse>(

@@ -3,7 +3,8 @@ using System.Collections.Concurrent;
 namespace KvStore.Client.Tests;
 
 /// <summary>
-/// A clock that moves only by the client's pauses, and skips them. Time limits never fire, so a call ends after the same attempts on any machine.
+/// A clock that moves only by the client's pauses, and skips them. Time limits never fire, so a call ends after the
+/// same attempts on any machine.
 /// </summary>
 internal sealed class SkippedPauses : TimeProvider
 {

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Client.Tests;
 
-/// <summary>One member of ours and one of etcd's that require client certificates, and a second CA that they do not know.</summary>
+/// <summary>
+/// One member of ours and one of etcd's that require client certificates, and a second CA that they do not know.
+/// </summary>
 public sealed class TlsMembers : IAsyncLifetime
 {
     private readonly TestFolder _folder = new();

@@ -6,7 +6,9 @@ namespace KvStore.Client.Tests;
 /// <summary>The users of the tests that log in.</summary>
 internal static class Users
 {
-    /// <summary>root, and a user (password: secret) who may read and write below own/; from then on both are asked for.</summary>
+    /// <summary>
+    /// root, and a user (password: secret) who may read and write below own/; from then on both are asked for.
+    /// </summary>
     public static async Task EnableAsync(KvClient client)
     {
         await client.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "root" });

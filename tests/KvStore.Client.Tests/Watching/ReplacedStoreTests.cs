@@ -97,7 +97,9 @@ public sealed class ReplacedStoreTests
         );
     }
 
-    /// <summary>Method: the member confirms each watch at revision 3. Reads say 9, and after the first one the given revision.</summary>
+    /// <summary>
+    /// Method: the member confirms each watch at revision 3. Reads say 9, and after the first one the given revision.
+    /// </summary>
     [Theory]
     [InlineData(9, false)]
     [InlineData(3, true)]

@@ -143,8 +143,9 @@ public sealed class SharedStreamTests(Members members)
     }
 
     /// <summary>
-    /// Method: each token serves one round of watches. The member confirms at revision 5, reports progress up to 50, and sends an event to each
-    /// watch that continues from there. So a watch that moves without asking for progress gets none, as if it had met a compaction.
+    /// Method: each token serves one round of watches. The member confirms at revision 5, reports progress up to 50,
+    /// and sends an event to each watch that continues from there. So a watch that moves without asking for progress
+    /// gets none, as if it had met a compaction.
     /// </summary>
     [Fact]
     public async Task LastingWatches_OfManyTokens_MoveToFewStreams()

@@ -11,7 +11,10 @@ namespace KvStore.Client.Tests;
 [Trait("Tier", "e2e")]
 public sealed class WatchConfirmationTests(Members members)
 {
-    /// <summary>Method: the proxy confirms keys that another client watches at once, and the others when its member has answered.</summary>
+    /// <summary>
+    /// Method: the proxy confirms keys that another client watches at once, and the others when its member has
+    /// answered.
+    /// </summary>
     [Fact]
     public async Task Watches_BehindEtcdsProxy_GetTheirOwnEvents()
     {
@@ -44,8 +47,8 @@ public sealed class WatchConfirmationTests(Members members)
     }
 
     /// <summary>
-    /// Method: the member answers the first request of a stream at once. Then it needs three more, so they must be sent without waiting. It refuses
-    /// the last two, and then confirms the first.
+    /// Method: the member answers the first request of a stream at once. Then it needs three more, so they must be sent
+    /// without waiting. It refuses the last two, and then confirms the first.
     /// </summary>
     [Fact]
     public async Task Refusals_BeforeAnEarlierConfirmation_EndTheirOwnWatches()

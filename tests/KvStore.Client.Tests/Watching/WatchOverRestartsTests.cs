@@ -35,7 +35,9 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
         compacted.CompactRevision.Should().Be(last);
     }
 
-    /// <summary>Method: the server is killed and started again between writes; the one reader sees each revision once, in order.</summary>
+    /// <summary>
+    /// Method: the server is killed and started again between writes; the one reader sees each revision once, in order.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Both))]
     public async Task Watch_OverKilledAndRestartedServers_HasNoGapAndNoDuplicate(string which)
@@ -56,7 +58,8 @@ public sealed class WatchOverRestartsTests(Members own) : IClassFixture<Members>
             else
                 await server.KillAsync();
             server.Start();
-            // A read is repeated until the server is back; a write into the connection that just broke would be an error.
+            // A read is repeated until the server is back; a write into the connection that just broke would be an
+            // error.
             await client.Kv.GetAsync("key", cancellationToken: Limits.Patient());
             written.Add((await client.Kv.PutAsync("key", "after the kill")).Revision);
         }

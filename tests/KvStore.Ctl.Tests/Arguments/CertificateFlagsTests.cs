@@ -5,7 +5,9 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class CertificateFlagsTests
 {
-    /// <summary>Method: a member that wants a client's certificate; the authority is known, skipped, or missing.</summary>
+    /// <summary>
+    /// Method: a member that wants a client's certificate; the authority is known, skipped, or missing.
+    /// </summary>
     [Fact]
     public async Task Certificates_AreShownAndVerified()
     {

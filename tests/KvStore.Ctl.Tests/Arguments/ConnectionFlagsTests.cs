@@ -92,7 +92,8 @@ public sealed class ConnectionFlagsTests(OneMember member)
                 )
                     .Should()
                     .Be((0, 0, 0));
-            } while (plain.Output != again.Output); // somebody else has written meanwhile, which the header's revision shows
+            // somebody else has written meanwhile, which the header's revision shows
+            } while (plain.Output != again.Output);
 
             plain.Output.Should().NotBe("");
             streamed.Output.Should().Be(plain.Output);

@@ -9,7 +9,9 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class TokenTests
 {
-    /// <summary>Method: a token fetched elsewhere is enough; a wrong one and none are refused in the server's words.</summary>
+    /// <summary>
+    /// Method: a token fetched elsewhere is enough; a wrong one and none are refused in the server's words.
+    /// </summary>
     [Fact]
     public async Task AuthJwtToken_IsWhatTheServerJudges()
     {

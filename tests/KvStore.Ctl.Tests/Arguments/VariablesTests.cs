@@ -5,7 +5,9 @@ namespace KvStore.Ctl.Tests;
 /// <summary>The environment: what it sets, and what it says that nobody knows.</summary>
 public sealed class VariablesTests
 {
-    /// <summary>Nobody is asked: an empty list of endpoints ends the command after the environment has been read.</summary>
+    /// <summary>
+    /// Nobody is asked: an empty list of endpoints ends the command after the environment has been read.
+    /// </summary>
     private static readonly string[] AnyCommand = ["get", "a", "--endpoints", ""];
 
     [Fact]

@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`check` against a member, with loads that are over in a second. The verdict is the machine's: what it says must fit the exit.</summary>
+/// <summary>
+/// `check` against a member, with loads that are over in a second. The verdict is the machine's: what it says must fit
+/// the exit.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class CheckCommandTests(OneMember member) : IClassFixture<OneMember>
 {

@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Requests without a body, where one is refused unread: closing a socket with unread data may reset it before the answer arrives.</summary>
+/// <summary>
+/// Requests without a body, where one is refused unread: closing a socket with unread data may reset it before the
+/// answer arrives.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ConsoleGuardTests(OneMember member)
 {

@@ -5,7 +5,10 @@ namespace KvStore.Ctl.Tests;
 
 public sealed class FolderScanTests
 {
-    /// <summary>Method: random keys, delimiters and permissions, compared with grouping all keys. Overstated counts make the scan guess ranges.</summary>
+    /// <summary>
+    /// Method: random keys, delimiters and permissions, compared with grouping all keys. Overstated counts make the
+    /// scan guess ranges.
+    /// </summary>
     [Fact]
     public async Task Pages_HaveEveryReadableChildOnce()
     {
@@ -47,7 +50,9 @@ public sealed class FolderScanTests
         }
     }
 
-    /// <summary>etcd visits all keys of each range. Without guessed ranges, a page of a thousand folders would visit 95 million.</summary>
+    /// <summary>
+    /// etcd visits all keys of each range. Without guessed ranges, a page of a thousand folders would visit 95 million.
+    /// </summary>
     [Theory]
     [InlineData("000000", 100, 1)]
     [InlineData("0/0/0/0/0/0", 10, 25)]

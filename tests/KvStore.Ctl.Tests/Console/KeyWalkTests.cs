@@ -16,7 +16,10 @@ public sealed class KeyWalkTests : IDisposable
 
     public void Dispose() => _pace.Dispose();
 
-    /// <summary>Method: random keys and ranges, compared with filtering all keys. Overstated counts make the walk narrow its ranges.</summary>
+    /// <summary>
+    /// Method: random keys and ranges, compared with filtering all keys. Overstated counts make the walk narrow its
+    /// ranges.
+    /// </summary>
     [Fact]
     public async Task Walk_HasEveryKeyOfItsRangesOnce()
     {

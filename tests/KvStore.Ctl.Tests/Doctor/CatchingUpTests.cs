@@ -6,7 +6,9 @@ using static KvStore.Ctl.Tests.Consultation;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>A new member gets its snapshot over a slow link, which then breaks. Everything that an operator can look at says so.</summary>
+/// <summary>
+/// A new member gets its snapshot over a slow link, which then breaks. Everything that an operator can look at says so.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CatchingUpTests : IDisposable
 {

@@ -8,7 +8,10 @@ namespace KvStore.Ctl.Tests;
 /// <summary>One run of `kvctl doctor -w json`, as a script sees it.</summary>
 internal sealed record Consultation(int ExitCode, string Output)
 {
-    /// <summary>A test's machine may be slow and full, and tests run at loopback addresses. Tests of these findings ask for them.</summary>
+    /// <summary>
+    /// A test's machine may be slow and full, and tests run at loopback addresses. Tests of these findings ask for
+    /// them.
+    /// </summary>
     public const string Slow = "LogSyncSlow,StoreWriteSlow,PeersSlow," + Machine,
         Machine = "LeaderChangesOften,DiskLow",
         Open = "NoTls,NoAuthentication";
@@ -38,7 +41,9 @@ internal sealed record Consultation(int ExitCode, string Output)
     public string AdviceOf(string name) =>
         Findings.First(finding => finding.GetProperty("name").GetString() == name).GetProperty("advice").GetString()!;
 
-    /// <summary>Runs the advice's kvctl commands that begin with these words, in its order. Returns the output of the last.</summary>
+    /// <summary>
+    /// Runs the advice's kvctl commands that begin with these words, in its order. Returns the output of the last.
+    /// </summary>
     public async Task<string> FollowAsync(
         string name,
         string endpoints,

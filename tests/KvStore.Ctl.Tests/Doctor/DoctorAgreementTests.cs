@@ -6,7 +6,9 @@ using static KvStore.Ctl.Tests.Consultation;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Clusters of both servers that look sound from each member, and sound ones that look broken from where doctor runs.</summary>
+/// <summary>
+/// Clusters of both servers that look sound from each member, and sound ones that look broken from where doctor runs.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorAgreementTests : IDisposable
 {
@@ -48,7 +50,10 @@ public sealed class DoctorAgreementTests : IDisposable
         await UntilAsync([], members[1].Endpoint, Usual);
     }
 
-    /// <summary>etcd's members take each other's data on trust. KvStore's refuse a restore of another revision, but not one of other values.</summary>
+    /// <summary>
+    /// etcd's members take each other's data on trust. KvStore's refuse a restore of another revision, but not one of
+    /// other values.
+    /// </summary>
     [Theory]
     [InlineData(true, 3, "after entry")]
     [InlineData(true, 0, "the hash of the keys")]
@@ -74,7 +79,9 @@ public sealed class DoctorAgreementTests : IDisposable
         (await UntilAsync([], members[0].Endpoint, Usual)).Unchecked.Should().NotContainMatch("*hash*");
     }
 
-    /// <summary>etcd's alarm may name a sound member, as here. KvStore's names the one that differs from a majority.</summary>
+    /// <summary>
+    /// etcd's alarm may name a sound member, as here. KvStore's names the one that differs from a majority.
+    /// </summary>
     [Theory]
     [InlineData(true, "m2", "MembersDiffer")]
     [InlineData(false, "m3", "AlarmRaised")]
@@ -264,7 +271,9 @@ public sealed class DoctorAgreementTests : IDisposable
         await UntilAsync([], all, $"{Open},LogSyncSlow,StoreWriteSlow,PeersSlow,DiskLow");
     }
 
-    /// <summary>The member has a small disk in a namespace of its own. The test reaches it through the member's root.</summary>
+    /// <summary>
+    /// The member has a small disk in a namespace of its own. The test reaches it through the member's root.
+    /// </summary>
     [Fact]
     public async Task Disk_ThatAnotherProgramFills_IsLow_UntilThatIsDeleted()
     {

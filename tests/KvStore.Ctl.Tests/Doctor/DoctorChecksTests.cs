@@ -11,8 +11,9 @@ using KvStore.Testing;
 namespace KvStore.Ctl.Tests;
 
 /// <summary>
-/// The exact limits of the findings, which the other tests plant in real members. Method: the faults are written into the
-/// metrics of a real member, which must have each of the names. The cluster is three such members, and the first has the fault.
+/// The exact limits of the findings, which the other tests plant in real members. Method: the faults are written into
+/// the metrics of a real member, which must have each of the names. The cluster is three such members, and the first
+/// has the fault.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorChecksTests(OneMember member) : IAsyncLifetime

@@ -4,7 +4,10 @@ using static KvStore.Ctl.Tests.Consultation;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Faults in clusters of real processes. A test plants several, one after the other, because starting members is what costs time.</summary>
+/// <summary>
+/// Faults in clusters of real processes. A test plants several, one after the other, because starting members is what
+/// costs time.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorClusterTests : IDisposable
 {
@@ -163,7 +166,9 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync([], endpoint, Slow, tls);
     }
 
-    /// <summary>The second member advertises a client port at which nothing listens, and its peer port is behind a slow link.</summary>
+    /// <summary>
+    /// The second member advertises a client port at which nothing listens, and its peer port is behind a slow link.
+    /// </summary>
     [Fact]
     public async Task TwoMembers_WithASlowLinkAndAWrongUrl_AreFound()
     {
@@ -232,7 +237,9 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync([], plain[0].Endpoint, $"{Open},{Slow}");
     }
 
-    /// <summary>With the longest election timeout, the members keep their leader while their links are frozen.</summary>
+    /// <summary>
+    /// With the longest election timeout, the members keep their leader while their links are frozen.
+    /// </summary>
     [Fact]
     public async Task FrozenLinks_LeaveALearnerBehind_AndAVoterWithoutReads()
     {
@@ -281,7 +288,9 @@ public sealed class DoctorClusterTests : IDisposable
         await UntilAsync(["EvenVoters"], endpoint, Ignored);
     }
 
-    /// <summary>The second member runs a copy of the program in which the last digit of the release is changed.</summary>
+    /// <summary>
+    /// The second member runs a copy of the program in which the last digit of the release is changed.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -35,7 +35,10 @@ public sealed class DoctorManualTests
                     .Contain(page[1], page[0])
             );
 
-    /// <summary><see cref="Consultation.UntilAsync"/> runs the command at real members, and fails unless it reports exactly the given findings.</summary>
+    /// <summary>
+    /// <see cref="Consultation.UntilAsync"/> runs the command at real members, and fails unless it reports exactly the
+    /// given findings.
+    /// </summary>
     [Fact]
     public void EveryFinding_IsPlantedInARealMember()
     {

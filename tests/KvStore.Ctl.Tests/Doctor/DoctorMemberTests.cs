@@ -158,7 +158,10 @@ public sealed class DoctorMemberTests(OneMember other) : IDisposable
         await UntilAsync([], member.Endpoint, Usual);
     }
 
-    /// <summary>A sync that is held and released takes 50 ms. The archive's folder becomes a file, so nothing can be written into it.</summary>
+    /// <summary>
+    /// A sync that is held and released takes 50 ms. The archive's folder becomes a file, so nothing can be written
+    /// into it.
+    /// </summary>
     [Fact]
     public async Task Disk_ThatIsSlowAndThenHangs_AndALostArchive_AreFound()
     {

@@ -8,7 +8,10 @@ using static KvStore.Ctl.Tests.Consultation;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Real members with few descriptors, or with the smallest budget, so that a few megabytes fill their buffers and queues.</summary>
+/// <summary>
+/// Real members with few descriptors, or with the smallest budget, so that a few megabytes fill their buffers and
+/// queues.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DoctorResourceTests : IDisposable
 {
@@ -53,7 +56,10 @@ public sealed class DoctorResourceTests : IDisposable
         await UntilAsync([], member.Endpoint, Usual);
     }
 
-    /// <summary>Each round of watches takes about 3 % of the clients' memory, and is answered before the next. So room stays for doctor's own calls.</summary>
+    /// <summary>
+    /// Each round of watches takes about 3 % of the clients' memory, and is answered before the next. So room stays for
+    /// doctor's own calls.
+    /// </summary>
     [Fact]
     public async Task Watches_UseUpTheMemoryForClients()
     {
@@ -104,7 +110,9 @@ public sealed class DoctorResourceTests : IDisposable
         await UntilAsync([], member.Endpoint, Usual);
     }
 
-    /// <summary>The store takes writes in memory. It makes them wait only when its buffers are full, and their file hangs.</summary>
+    /// <summary>
+    /// The store takes writes in memory. It makes them wait only when its buffers are full, and their file hangs.
+    /// </summary>
     [Fact]
     public async Task StoreThatHangsNowAndThen_IsSlow()
     {

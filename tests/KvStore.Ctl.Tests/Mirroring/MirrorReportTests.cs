@@ -7,7 +7,9 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class MirrorReportTests(OneMember member)
 {
-    /// <summary>Method: a clock that runs a hundred times as fast; the mirror is a second prefix of the same member.</summary>
+    /// <summary>
+    /// Method: a clock that runs a hundred times as fast; the mirror is a second prefix of the same member.
+    /// </summary>
     [Fact]
     public async Task Total_IsPrintedEveryThirtySeconds()
     {

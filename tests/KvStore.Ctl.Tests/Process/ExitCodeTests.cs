@@ -66,8 +66,8 @@ public sealed class ExitCodeTests(OneMember member) : IClassFixture<OneMember>
     }
 
     /// <summary>
-    /// 5: the server has ended the watch. An interactive one says so and reads its next line; whether etcdctl still says it when its input ends is
-    /// chance, so that the scripts which compare the two cannot ask for it.
+    /// 5: the server has ended the watch. An interactive one says so and reads its next line; whether etcdctl still
+    /// says it when its input ends is chance, so that the scripts which compare the two cannot ask for it.
     /// </summary>
     [Fact]
     public async Task WatchOfCompactedHistory_EndsWithInterrupted_UnlessInteractive()

@@ -2,7 +2,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`lock` and `elect` in the background of a script release what they hold when they are ended. The exit codes are those of etcdctl 3.5.</summary>
+/// <summary>
+/// `lock` and `elect` in the background of a script release what they hold when they are ended. The exit codes are
+/// those of etcdctl 3.5.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LockSignalTests(OneMember member)
 {
@@ -28,7 +31,10 @@ public sealed class LockSignalTests(OneMember member)
         (holder.ExitCode, holder.Errors, await IsHeldAsync()).Should().Be((code, "", false));
     }
 
-    /// <summary>Method: the program reports the signal, and then waits for a file. `timeout` also sends the signal twice, and one interrupt may follow.</summary>
+    /// <summary>
+    /// Method: the program reports the signal, and then waits for a file. `timeout` also sends the signal twice, and
+    /// one interrupt may follow.
+    /// </summary>
     [Fact]
     public async Task Terminate_ReachesTheProgram_AndTheLockIsHeldUntilItHasEnded()
     {
@@ -47,7 +53,10 @@ public sealed class LockSignalTests(OneMember member)
         (holder.ExitCode, await IsHeldAsync()).Should().Be((7, false));
     }
 
-    /// <summary>Method: the program signals kvctl, and prints the signals that it ignores itself. Signals above 31 belong to the C library.</summary>
+    /// <summary>
+    /// Method: the program signals kvctl, and prints the signals that it ignores itself. Signals above 31 belong to the
+    /// C library.
+    /// </summary>
     [Fact]
     public async Task SignalsThatGoIgnores_DoNotEndTheHolder_AndItsProgramDoesNotIgnoreThem()
     {
@@ -103,7 +112,9 @@ public sealed class LockSignalTests(OneMember member)
         holder.ExitCode.Should().BeOneOf(1, 143);
     }
 
-    /// <summary>With the signal settings that a shell gives to `command &amp;`, whatever the test run has inherited.</summary>
+    /// <summary>
+    /// With the signal settings that a shell gives to `command &amp;`, whatever the test run has inherited.
+    /// </summary>
     private static ChildProcess StartInBackground(string endpoint, params string[] words) =>
         ChildProcess.Start(
             "env",

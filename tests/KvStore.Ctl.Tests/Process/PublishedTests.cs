@@ -7,13 +7,16 @@ namespace KvStore.Ctl.Tests;
 [Trait("Tier", "e2e")]
 public sealed class PublishedTests
 {
-    /// <summary>Code compiled ahead of time is what makes a command start fast; the time itself is the machine's.</summary>
+    /// <summary>
+    /// Code compiled ahead of time is what makes a command start fast; the time itself is the machine's.
+    /// </summary>
     [Fact]
     public void Program_IsCompiledAheadOfTime()
     {
         var program = Path.Combine(Checkout.Root, ".cache/kvctl/kvctl");
         File.Exists(program).Should().BeTrue("./build.sh build makes it");
-        // A native program is one file. On a machine without a linker, the build makes an assembly with both native and .NET code.
+        // A native program is one file. On a machine without a linker, the build makes an assembly with both native and
+        // .NET code.
         var assembly = program + ".dll";
         if (File.Exists(assembly))
         {

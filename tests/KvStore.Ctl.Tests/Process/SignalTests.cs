@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>A signal ends the program as it ends etcdctl: the shell that waits for it is told of the signal, and not of a number that stands for it.</summary>
+/// <summary>
+/// A signal ends the program as it ends etcdctl: the shell that waits for it is told of the signal, and not of a number
+/// that stands for it.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SignalTests(OneMember member)
 {
@@ -51,7 +54,10 @@ public sealed class SignalTests(OneMember member)
         shell.Errors.Should().StartWith("[1]+  Broken pipe ");
     }
 
-    /// <summary>A shell goes on after a program that dealt with the interrupt itself. `cat` ends by it too, which the program must not take for the cause.</summary>
+    /// <summary>
+    /// A shell goes on after a program that dealt with the interrupt itself. `cat` ends by it too, which the program
+    /// must not take for the cause.
+    /// </summary>
     [Theory]
     [InlineData("")]
     [InlineData(" | cat")]
@@ -70,7 +76,10 @@ public sealed class SignalTests(OneMember member)
         terminal.ExitCode.Should().Be(130);
     }
 
-    /// <summary>The words of a watch that has something to print at once. Programs in the background of a script ignore interrupts unless told otherwise.</summary>
+    /// <summary>
+    /// The words of a watch that has something to print at once. Programs in the background of a script ignore
+    /// interrupts unless told otherwise.
+    /// </summary>
     private async Task<string> WatchAsync()
     {
         (await new CtlRun().RunAsync("--endpoints", member.Endpoint, "--command-timeout=1m", "put", "signals", "1"))

@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>Commands that wait for long, while their connection goes silent. They send no pings, and the member answers new connections.</summary>
+/// <summary>
+/// Commands that wait for long, while their connection goes silent. They send no pings, and the member answers new
+/// connections.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SilentMemberTests(OneMember member)
 {

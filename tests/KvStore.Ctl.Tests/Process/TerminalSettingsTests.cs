@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>The terminal is left as it was. Method: a script on a terminal of its own compares `stty -g` before and after.</summary>
+/// <summary>
+/// The terminal is left as it was. Method: a script on a terminal of its own compares `stty -g` before and after.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TerminalSettingsTests(OneMember member)
 {
@@ -22,7 +24,9 @@ public sealed class TerminalSettingsTests(OneMember member)
             )
         ).Should().Contain($"unchanged after {code}");
 
-    /// <summary>The settings are those of an editor that was started later. A shell's `bg` and `kill` send SIGCONT.</summary>
+    /// <summary>
+    /// The settings are those of an editor that was started later. A shell's `bg` and `kill` send SIGCONT.
+    /// </summary>
     [Fact]
     public async Task LockInTheBackground_ContinuedAndEnded_KeepsTheSettingsOfOtherPrograms() => (
             await RunAsync(

@@ -10,12 +10,16 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
     /// <summary>Ctrl+C, which the terminal turns into SIGINT.</summary>
     private const char Interrupt = '\u0003';
 
-    /// <summary>Before each word of progress; what returns to the line's begin is the end of a line to who reads it here.</summary>
+    /// <summary>
+    /// Before each word of progress; what returns to the line's begin is the end of a line to who reads it here.
+    /// </summary>
     private const string Wiped = "\u001b\\[K";
 
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
 
-    /// <summary>Method: two seconds of a light load, once with a terminal of its own and once with its output in pipes.</summary>
+    /// <summary>
+    /// Method: two seconds of a light load, once with a terminal of its own and once with its output in pipes.
+    /// </summary>
     [Fact]
     public async Task Progress_IsShownOnATerminal_AndNowhereElse()
     {
@@ -109,7 +113,10 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         (await ChildProcess.RunAsync(Checkout.Ctl, [.. at, "get", "there/k"])).Output.Should().Be("there/k\nv\n");
     }
 
-    /// <summary>Method: what is restored is a pipe, and to open it takes until somebody opens its other end: here, when the first word of progress is there.</summary>
+    /// <summary>
+    /// Method: what is restored is a pipe, and to open it takes until somebody opens its other end: here, when the
+    /// first word of progress is there.
+    /// </summary>
     [Fact]
     public async Task SnapshotRestore_ThatTakesLong_ShowsTheBytesRead()
     {
@@ -118,8 +125,8 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         (await ChildProcess.RunAsync("mkfifo", [pipe])).ExitCode.Should().Be(0);
         using var terminal = Start("snapshot", "restore", pipe, "--data-dir", made);
         await UntilShownAsync(terminal, $"{Wiped}0 B read");
-        // Nothing is written: the command may have ended by then, and a write would meet a broken pipe. Nor is the pipe locked, or the command
-        // might find it in use.
+        // Nothing is written: the command may have ended by then, and a write would meet a broken pipe. Nor is the pipe
+        // locked, or the command might find it in use.
         await using (File.Open(pipe, FileMode.Open, FileAccess.Write, FileShare.ReadWrite)) { }
 
         await terminal.WaitForExitAsync(Limit);
@@ -138,7 +145,10 @@ public sealed class TerminalTests(OneMember member) : IClassFixture<OneMember>
         terminal.Output.Should().NotContain("\u001b");
     }
 
-    /// <summary>The tests may have been started in the background of a script, whose programs ignore interrupts, as do theirs unless told otherwise.</summary>
+    /// <summary>
+    /// The tests may have been started in the background of a script, whose programs ignore interrupts, as do theirs
+    /// unless told otherwise.
+    /// </summary>
     private static ChildProcess Start(params string[] words) =>
         ChildProcess.Start(
             "script",

@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>`snapshot restore --replace` and `snapshot bump`. The member has k=old in its snapshot, and k=new in its data.</summary>
+/// <summary>
+/// `snapshot restore --replace` and `snapshot bump`. The member has k=old in its snapshot, and k=new in its data.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DataReplacementTests : IDisposable
 {

@@ -5,7 +5,10 @@ using KvStore.Testing;
 
 namespace KvStore.Ctl.Tests;
 
-/// <summary>A cluster's folder and the directories of members, all in one test folder. Commands run in the test's process, unless they are to be killed.</summary>
+/// <summary>
+/// A cluster's folder and the directories of members, all in one test folder. Commands run in the test's process,
+/// unless they are to be killed.
+/// </summary>
 internal sealed class SetupMachine : IDisposable
 {
     private static readonly string ServerFolder = Path.GetDirectoryName(Checkout.Server)!;
@@ -160,7 +163,9 @@ internal sealed class SetupMachine : IDisposable
         return result.Output;
     }
 
-    /// <summary>The names and hashes of all files below a folder. Without one, of all but the data of members, which may run.</summary>
+    /// <summary>
+    /// The names and hashes of all files below a folder. Without one, of all but the data of members, which may run.
+    /// </summary>
     public List<string> Files(string? folder = null) =>
         [
             .. Directory

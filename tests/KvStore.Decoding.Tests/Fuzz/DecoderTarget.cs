@@ -4,7 +4,9 @@ using static KvStore.Decoding.Tests.Samples;
 
 namespace KvStore.Decoding.Tests;
 
-/// <summary>A stored value, and perhaps its next version. Both must be shown and compared safely, and their JSON must be JSON.</summary>
+/// <summary>
+/// A stored value, and perhaps its next version. Both must be shown and compared safely, and their JSON must be JSON.
+/// </summary>
 public sealed class DecoderTarget : FuzzTarget
 {
     public override IEnumerable<string> Words =>

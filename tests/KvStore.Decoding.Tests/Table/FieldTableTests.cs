@@ -2,7 +2,10 @@ using System.Text.Json.Nodes;
 
 namespace KvStore.Decoding.Tests;
 
-/// <summary>The first two tests need Kubernetes' Go packages; <c>./build.sh kubernetes-table</c> fetches them and runs the tests.</summary>
+/// <summary>
+/// The first two tests need Kubernetes' Go packages; <c>./build.sh kubernetes-table</c> fetches them and runs the
+/// tests.
+/// </summary>
 public sealed class FieldTableTests
 {
     private static readonly string? Packages = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_SOURCES");

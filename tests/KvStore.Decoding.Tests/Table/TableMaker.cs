@@ -2,7 +2,10 @@ using System.Text;
 
 namespace KvStore.Decoding.Tests;
 
-/// <summary>Makes <c>kubernetes-fields.txt</c> from Kubernetes' Go packages: every kind that has metadata, and all messages within them.</summary>
+/// <summary>
+/// Makes <c>kubernetes-fields.txt</c> from Kubernetes' Go packages: every kind that has metadata, and all messages
+/// within them.
+/// </summary>
 internal sealed class TableMaker(string sources)
 {
     private const string Head = """
@@ -78,7 +81,8 @@ internal sealed class TableMaker(string sources)
             );
         foreach (var field in fields)
         {
-            // A field without a JSON tag belongs to a message with a form of its own, in which an empty field is not chosen.
+            // A field without a JSON tag belongs to a message with a form of its own, in which an empty field is not
+            // chosen.
             var json = field.Json ?? [field.Name, "omitempty"];
             var number = new[] { field.ProtobufName, json[0], field.Name }
                 .Where(numbers.ContainsKey)

@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>The one reader of URLs: it takes what etcd takes and what can be dialled, and refuses the rest with etcd's texts.</summary>
+/// <summary>
+/// The one reader of URLs: it takes what etcd takes and what can be dialled, and refuses the rest with etcd's texts.
+/// </summary>
 public sealed class MemberUrlTests
 {
     [Fact]
@@ -80,7 +82,9 @@ public sealed class MemberUrlTests
         accepted.Should().BeInRange(250, 4_750);
     }
 
-    /// <summary>All short names of letters, digits, dots and marks: the platform's types differ about the odd ones.</summary>
+    /// <summary>
+    /// All short names of letters, digits, dots and marks: the platform's types differ about the odd ones.
+    /// </summary>
     [Fact]
     public void ShortHostName_IsRefusedOrCanBeDialled()
     {

@@ -1,6 +1,8 @@
 namespace KvStore.Grpc.Tests;
 
-/// <summary>One flag has the name of a host, another its address: names of this machine alone are looked up here.</summary>
+/// <summary>
+/// One flag has the name of a host, another its address: names of this machine alone are looked up here.
+/// </summary>
 public sealed class SameMemberTests
 {
     [Theory]

@@ -11,7 +11,10 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Answers of proxies and of other servers: callers read what etcd's client says of them, and decide by the code whether to go on.</summary>
+/// <summary>
+/// Answers of proxies and of other servers: callers read what etcd's client says of them, and decide by the code
+/// whether to go on.
+/// </summary>
 public sealed class OddAnswerTests : IAsyncLifetime
 {
     private WebApplication _app = null!;

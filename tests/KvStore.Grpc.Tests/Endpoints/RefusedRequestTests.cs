@@ -12,8 +12,8 @@ using Microsoft.Extensions.DependencyInjection;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A server that is about to stop refuses requests that it has not looked at, and the platform's client sends them again by itself: with all
-/// that was written to the first.
+/// A server that is about to stop refuses requests that it has not looked at, and the platform's client sends them
+/// again by itself: with all that was written to the first.
 /// </summary>
 public sealed class RefusedRequestTests : IAsyncLifetime
 {

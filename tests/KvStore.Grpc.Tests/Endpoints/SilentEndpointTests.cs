@@ -6,8 +6,8 @@ using KvStore.Grpc.Server;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Endpoints that take connections and say nothing, as a stopped process does for which the kernel accepts. Nothing here waits for the
-/// time to connect, which is an hour unless a test says otherwise.
+/// Endpoints that take connections and say nothing, as a stopped process does for which the kernel accepts. Nothing
+/// here waits for the time to connect, which is an hour unless a test says otherwise.
 /// </summary>
 public sealed class SilentEndpointTests : IDisposable
 {

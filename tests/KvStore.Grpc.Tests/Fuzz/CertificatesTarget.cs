@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>The first part says what the others are: a chain, name constraints with names, a revocation list, or a file of certificates.</summary>
+/// <summary>
+/// The first part says what the others are: a chain, name constraints with names, a revocation list, or a file of
+/// certificates.
+/// </summary>
 public sealed class CertificatesTarget : FuzzTarget
 {
     public override IEnumerable<string> Words => ["example.com", "*.", "://", "@", "[::1]", "-----BEGIN ", "-----END "];
@@ -87,7 +90,9 @@ public sealed class CertificatesTarget : FuzzTarget
         }
     }
 
-    /// <summary>A changed certificate has a wrong signature, so the checks behind that are also called directly.</summary>
+    /// <summary>
+    /// A changed certificate has a wrong signature, so the checks behind that are also called directly.
+    /// </summary>
     private static bool CheckChain(List<CertificateFacts> chain)
     {
         PolicyRules.Allow(chain);

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// The parts are the pieces in which a client's frames arrive. What the web server gets must not depend on the pieces, and must be those frames,
-/// apart from a corrected authority.
+/// The parts are the pieces in which a client's frames arrive. What the web server gets must not depend on the pieces,
+/// and must be those frames, apart from a corrected authority.
 /// </summary>
 public sealed class Http2Target : FuzzTarget
 {

@@ -5,7 +5,8 @@ namespace KvStore.Grpc.Tests;
 
 public sealed class AuthorityRepairTests
 {
-    // The headers that etcdctl 3.4 sends for `--endpoints http://127.0.0.1:34561 endpoint status`, up to and including :authority.
+    // The headers that etcdctl 3.4 sends for `--endpoints http://127.0.0.1:34561 endpoint status`, up to and including
+    // :authority.
     private static readonly byte[] _status = Convert.FromHexString(
         "8386459760a924882d9dcb6571afa066a925a87510ac6e48d36a3f41909d29aee30c044eae05c0b86e32d36e07"
     );

@@ -103,7 +103,9 @@ internal static class TestMethods
             await responses.WriteAsync(new EncodedAnswer { Body = request.Bytes.Slice(i, 1) });
     }
 
-    /// <summary>Answers with a message of each length that the request names. Only large ones are flushed before the next.</summary>
+    /// <summary>
+    /// Answers with a message of each length that the request names. Only large ones are flushed before the next.
+    /// </summary>
     private static async Task LengthsAsync(
         EncodedRequest request,
         IServerStreamWriter<EncodedAnswer> responses,

@@ -139,7 +139,9 @@ public sealed class LocalChannelTests
         budget.HeldBytes.Should().Be(0);
     }
 
-    /// <summary>CVE-2018-16886: the connection's certificate does not identify an HTTP caller. A gRPC caller keeps its identity.</summary>
+    /// <summary>
+    /// CVE-2018-16886: the connection's certificate does not identify an HTTP caller. A gRPC caller keeps its identity.
+    /// </summary>
     [Fact]
     public async Task Certificate_OfTheConnection_GoesOnlyWithCallsInTheCallersName()
     {

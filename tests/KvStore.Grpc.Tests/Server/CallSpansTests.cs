@@ -5,7 +5,9 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Spans have the attributes that etcd's have, so that queries and dashboards made for them find ours.</summary>
+/// <summary>
+/// Spans have the attributes that etcd's have, so that queries and dashboards made for them find ours.
+/// </summary>
 public sealed class CallSpansTests
 {
     [Theory]

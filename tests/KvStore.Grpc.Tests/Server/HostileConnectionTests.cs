@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Tests hostile input. In each case the connection ends or waits, and the next valid call is answered.</summary>
+/// <summary>
+/// Tests hostile input. In each case the connection ends or waits, and the next valid call is answered.
+/// </summary>
 public sealed class HostileConnectionTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

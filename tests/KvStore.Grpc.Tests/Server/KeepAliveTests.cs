@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Keep-alive enforcement on real connections. A client that pings too often is sent the reason that gRPC clients recognize.</summary>
+/// <summary>
+/// Keep-alive enforcement on real connections. A client that pings too often is sent the reason that gRPC clients
+/// recognize.
+/// </summary>
 public sealed class KeepAliveTests
 {
     [Theory]

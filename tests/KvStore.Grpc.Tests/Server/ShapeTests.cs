@@ -90,7 +90,8 @@ public sealed class ShapeTests : IAsyncLifetime
         (await call.MoveNextAsync()).Should().BeFalse();
     }
 
-    // One flush for all of them: they lie across the pieces of memory that the server's pipe lends, and across those of the client's reads.
+    // One flush for all of them: they lie across the pieces of memory that the server's pipe lends, and across those of
+    // the client's reads.
     [Fact]
     public async Task ServerStreaming_ManyMessagesInOneFlush_ArriveWholeAndInOrder()
     {

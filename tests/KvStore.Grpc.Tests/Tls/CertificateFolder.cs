@@ -86,7 +86,9 @@ internal sealed class CertificateFolder : IDisposable
         return X509CertificateLoader.LoadCertificate(certificate.RawData);
     }
 
-    /// <summary>An authority between ours and what it signs in a folder of its own; its certificates carry it behind them.</summary>
+    /// <summary>
+    /// An authority between ours and what it signs in a folder of its own; its certificates carry it behind them.
+    /// </summary>
     public CertificateFolder MakeIntermediate()
     {
         var inner = new CertificateFolder("intermediate authority", _authority);

@@ -5,8 +5,8 @@ using System.Text;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Certificate and key files as people have them, each as etcd 3.5.30 checks it. The exceptions: files with a byte-order mark serve here, and keys and
-/// signatures that the system's OpenSSL finds too weak do not.
+/// Certificate and key files as people have them, each as etcd 3.5.30 checks it. The exceptions: files with a
+/// byte-order mark serve here, and keys and signatures that the system's OpenSSL finds too weak do not.
 /// </summary>
 public sealed class CertificatePairTests : IClassFixture<CertificatePairTests.Keys>, IDisposable
 {

@@ -8,7 +8,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Rules about certificates that are not a matter of the chain: names, revocation lists, and what a handshake may do.</summary>
+/// <summary>
+/// Rules about certificates that are not a matter of the chain: names, revocation lists, and what a handshake may do.
+/// </summary>
 public sealed class CertificateRulesTests : IDisposable
 {
     private readonly CertificateFolder _folder = new();
@@ -52,7 +54,9 @@ public sealed class CertificateRulesTests : IDisposable
         CertificateNames.Refusal(certificate, ["host.example.com"], []).Should().BeNull();
     }
 
-    /// <summary>A peer's address has several names, and a wildcard stands for any number of labels, as in etcd.</summary>
+    /// <summary>
+    /// A peer's address has several names, and a wildcard stands for any number of labels, as in etcd.
+    /// </summary>
     [Theory]
     [InlineData(true, "other.invalid.", "m1.members.example.com.")]
     [InlineData(true, "M1.Zone.Members.Example.com")]

@@ -5,7 +5,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Certificates with an Ed25519 key: .NET can sign them, though it cannot make the key. That is one of RFC 8032, section 7.1.</summary>
+/// <summary>
+/// Certificates with an Ed25519 key: .NET can sign them, though it cannot make the key. That is one of RFC 8032,
+/// section 7.1.
+/// </summary>
 internal static class Ed25519Certificate
 {
     private const string Algorithm = "1.3.101.112";

@@ -3,7 +3,10 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Peers and operators choose host names, and the platform throws at some of them: that is a server that cannot be reached, the next time, too.</summary>
+/// <summary>
+/// Peers and operators choose host names, and the platform throws at some of them: that is a server that cannot be
+/// reached, the next time, too.
+/// </summary>
 public sealed class OddServerNameTests
 {
     [Theory]

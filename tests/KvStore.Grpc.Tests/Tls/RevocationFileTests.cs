@@ -3,7 +3,9 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>A revocation list that cannot be read says nothing about who is revoked: until it can, nobody is let in.</summary>
+/// <summary>
+/// A revocation list that cannot be read says nothing about who is revoked: until it can, nobody is let in.
+/// </summary>
 public sealed class RevocationFileTests : IDisposable
 {
     private readonly CertificateFolder _folder = new();

@@ -4,7 +4,9 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Certificates that are replaced while both sides run (C16): two authorities at once, links that are swapped, chains.</summary>
+/// <summary>
+/// Certificates that are replaced while both sides run (C16): two authorities at once, links that are swapped, chains.
+/// </summary>
 public sealed class RotationTests : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
@@ -80,8 +82,8 @@ public sealed class RotationTests : IDisposable
     [Fact]
     public async Task MountedSecret_SwappedByItsLink_IsSeen()
     {
-        // As the kubelet mounts it: name -> ..data/name, ..data -> ..generation; only ..data is replaced. Length and time of the links
-        // named in the options never change.
+        // As the kubelet mounts it: name -> ..data/name, ..data -> ..generation; only ..data is replaced. Length and
+        // time of the links named in the options never change.
         var second = MakeGeneration("..2");
         var first = MakeGeneration("..1");
         Directory.CreateSymbolicLink(Own("..data"), "..1");

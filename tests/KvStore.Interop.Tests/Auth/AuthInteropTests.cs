@@ -15,7 +15,9 @@ public sealed partial class AuthInteropTests
 {
     private const string CheapHashes = "--bcrypt-cost=4";
 
-    /// <summary>A hash taken out of a real etcd's data lets its user in here, whatever letters the password has.</summary>
+    /// <summary>
+    /// A hash taken out of a real etcd's data lets its user in here, whatever letters the password has.
+    /// </summary>
     [Theory]
     [InlineData("simple")]
     [InlineData("pässwörd ✓ 漢字")]

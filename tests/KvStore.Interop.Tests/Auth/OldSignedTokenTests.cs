@@ -7,7 +7,10 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Tests which calls accept a signed token after the users change. etcd checks the token's revision only for access to keys.</summary>
+/// <summary>
+/// Tests which calls accept a signed token after the users change. etcd checks the token's revision only for access to
+/// keys.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class OldSignedTokenTests
 {

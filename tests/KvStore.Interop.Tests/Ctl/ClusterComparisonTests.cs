@@ -3,8 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Acceptance: what the script of one member leaves out, against three members over mutual TLS: `--cluster`, several endpoints, members
-/// that come and go, leaders that move, the flags of TLS. Left out besides: which member answers where several may.
+/// Acceptance: what the script of one member leaves out, against three members over mutual TLS: `--cluster`, several
+/// endpoints, members that come and go, leaders that move, the flags of TLS. Left out besides: which member answers
+/// where several may.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ClusterComparisonTests

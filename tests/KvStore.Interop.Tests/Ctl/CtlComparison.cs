@@ -3,9 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One script by etcdctl and by kvctl, at etcd and at this server: all must end with the same codes and print the same bytes, on both outputs. The
-/// output of etcdctl against etcd is recorded (<see cref="RecordedAnswers"/>); the other three pairs run, or two where kvctl at etcd would show
-/// nothing new.
+/// One script by etcdctl and by kvctl, at etcd and at this server: all must end with the same codes and print the same
+/// bytes, on both outputs. The output of etcdctl against etcd is recorded (<see cref="RecordedAnswers"/>); the other
+/// three pairs run, or two where kvctl at etcd would show nothing new.
 /// </summary>
 internal static class CtlComparison
 {

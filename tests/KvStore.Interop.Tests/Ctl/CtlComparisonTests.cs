@@ -3,12 +3,11 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Acceptance: one script of command lines, right and wrong ones, by etcdctl and by kvctl, against etcd and against this server, in every
-/// output format. All four must end with the same codes and print the same bytes, on both outputs.
+/// Acceptance: one script of command lines, right and wrong ones, by etcdctl and by kvctl, against etcd and against
+/// this server, in every output format. All four must end with the same codes and print the same bytes, on both
+/// outputs.
 /// </summary>
-/// <remarks>
-/// Left out: the text of help, the Go client's log, times and sizes, ids of leases.
-/// </remarks>
+/// <remarks>Left out: the text of help, the Go client's log, times and sizes, ids of leases.</remarks>
 [Trait("Tier", "e2e")]
 public sealed class CtlComparisonTests
 {

@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>An entry of testdata/differences.txt: where the answer wanted is not that of the programs of 3.5, and why.</summary>
+/// <summary>
+/// An entry of testdata/differences.txt: where the answer wanted is not that of the programs of 3.5, and why.
+/// </summary>
 internal sealed partial class KnownDifference
 {
     private readonly Regex _lines;

@@ -52,8 +52,9 @@ public sealed class MirrorTests
     }
 
     /// <summary>
-    /// Method: keys of before, then puts, deletes of a range and transactions; the mirror is stopped, more happens, and another goes on
-    /// at the revision that the first one named. Key by key the destination holds what the source holds.
+    /// Method: keys of before, then puts, deletes of a range and transactions; the mirror is stopped, more happens, and
+    /// another goes on at the revision that the first one named. Key by key the destination holds what the source
+    /// holds.
     /// </summary>
     [Theory]
     [InlineData("ours", "etcd")]
@@ -156,7 +157,9 @@ public sealed class MirrorTests
             await UntilAsync(arriving, "p/a");
     }
 
-    /// <summary>Method: the destination takes a client certificate and a user, and is killed and started again in between.</summary>
+    /// <summary>
+    /// Method: the destination takes a client certificate and a user, and is killed and started again in between.
+    /// </summary>
     [Fact]
     public async Task Destination_WithCertificatesAndAUser_KilledAndBack_GetsEverything()
     {

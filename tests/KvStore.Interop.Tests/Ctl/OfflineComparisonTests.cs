@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Acceptance: scripts of etcdutl work with kvctl under that name, and kvctl does to our data directories what etcdutl does to etcd's.</summary>
+/// <summary>
+/// Acceptance: scripts of etcdutl work with kvctl under that name, and kvctl does to our data directories what etcdutl
+/// does to etcd's.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class OfflineComparisonTests
 {
@@ -33,8 +36,8 @@ public sealed class OfflineComparisonTests
     }
 
     /// <summary>
-    /// A member's directory while it runs: refused, and unharmed. Then stopped: the hash is what the member answered, also after
-    /// defrag, which makes it smaller; the member goes on from it (C10, D12).
+    /// A member's directory while it runs: refused, and unharmed. Then stopped: the hash is what the member answered,
+    /// also after defrag, which makes it smaller; the member goes on from it (C10, D12).
     /// </summary>
     [Fact]
     public async Task DataDirectory_OfAMember_IsReadAndRewrittenOnlyWhileItIsStopped()
@@ -149,7 +152,9 @@ public sealed class OfflineComparisonTests
         Directory.EnumerateFileSystemEntries(folder.Path).Should().BeEmpty();
     }
 
-    /// <summary>A version that is not the storage's: the way there is named, with and without --force, and nothing is changed.</summary>
+    /// <summary>
+    /// A version that is not the storage's: the way there is named, with and without --force, and nothing is changed.
+    /// </summary>
     [Fact]
     public async Task Migrate_ToAnotherVersion_NamesTheWay()
     {

@@ -6,12 +6,13 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The recorded output of a script run by etcdctl against etcd. Neither program changes, so the output is kept beside the script in NAME-answers.txt.
-/// After changing a script, run with KVSTORE_REWRITE=1 to record it again.
+/// The recorded output of a script run by etcdctl against etcd. Neither program changes, so the output is kept beside
+/// the script in NAME-answers.txt. After changing a script, run with KVSTORE_REWRITE=1 to record it again.
 /// </summary>
 /// <remarks>
-/// A step begins with "> " and its command line, "! " where no server is asked for it. The lines of its answer follow, two blanks before
-/// each that is not empty. \xNN is a byte that is no text, and \c stands where an answer ends without a line end.
+/// A step begins with "> " and its command line, "! " where no server is asked for it. The lines of its answer follow,
+/// two blanks before each that is not empty. \xNN is a byte that is no text, and \c stands where an answer ends without
+/// a line end.
 /// </remarks>
 internal static partial class RecordedAnswers
 {

@@ -10,16 +10,19 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Three members over mutual TLS for a script, and a fourth that it may start. Clusters that run at once have other addresses and so other ids; here
-/// they are chosen so that all else is the same: m1 to m3 are sorted by id, all ids are as long as one another in every form, and m1 leads from the
-/// second term on.
+/// Three members over mutual TLS for a script, and a fourth that it may start. Clusters that run at once have other
+/// addresses and so other ids; here they are chosen so that all else is the same: m1 to m3 are sorted by id, all ids
+/// are as long as one another in every form, and m1 leads from the second term on.
 /// </summary>
 internal sealed partial class ScriptCluster : IDisposable
 {
     private const int Founders = 3;
     private const string Token = "etcd-cluster";
 
-    /// <summary>Only m1 is in a hurry to lead: there is one first term and one first leader, and no second one on a busy machine.</summary>
+    /// <summary>
+    /// Only m1 is in a hurry to lead: there is one first term and one first leader, and no second one on a busy
+    /// machine.
+    /// </summary>
     private const string HurriedElectionMillis = "1500",
         PatientElectionMillis = "10000";
 
@@ -30,7 +33,9 @@ internal sealed partial class ScriptCluster : IDisposable
     private readonly int[] _peerPorts;
     private readonly List<ServerProcess> _members = [];
 
-    /// <summary>Holds the ports of the member that starts last: until then any connection might be given one of them.</summary>
+    /// <summary>
+    /// Holds the ports of the member that starts last: until then any connection might be given one of them.
+    /// </summary>
     private readonly List<Socket> _reserved = [];
 
     /// <param name="program">The server.</param>
@@ -76,8 +81,8 @@ internal sealed partial class ScriptCluster : IDisposable
     }
 
     /// <summary>
-    /// The placeholders that script lines may use in braces: ids of members m1 to m3, client URLs e1 to e4 and peer URLs p1 to p4, h1 to h4 without a
-    /// scheme.
+    /// The placeholders that script lines may use in braces: ids of members m1 to m3, client URLs e1 to e4 and peer
+    /// URLs p1 to p4, h1 to h4 without a scheme.
     /// </summary>
     public Dictionary<string, string> Names { get; } = new(StringComparer.Ordinal);
 
@@ -123,13 +128,17 @@ internal sealed partial class ScriptCluster : IDisposable
         await _members[^1].UntilReadyAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Without what chance decides: which of several members answered, how long a new id is when it is encoded, how soon a refused certificate shows.</summary>
+    /// <summary>
+    /// Without what chance decides: which of several members answered, how long a new id is when it is encoded, how
+    /// soon a refused certificate shows.
+    /// </summary>
     public static string WithoutChance(string text, string[] words)
     {
         var endpoints = words.SkipWhile(word => word != "--endpoints").Skip(1).FirstOrDefault("");
         if (!words.Contains("endpoint") && endpoints.Contains(',', StringComparison.Ordinal))
             text = Answering().Replace(text, "$1<any>");
-        // As in the other formats. A start has more entries if a member repeats one, and KvStore has one for the ID of its history.
+        // As in the other formats. A start has more entries if a member repeats one, and KvStore has one for the ID of
+        // its history.
         if (words.Contains("status"))
             text = RaftIndexes().Replace(text, "<number>");
         if (words.Any(IsOfTls))
@@ -137,7 +146,10 @@ internal sealed partial class ScriptCluster : IDisposable
         return DigitsOfNew().Replace(LengthOfNew().Replace(text, "?"), " ");
     }
 
-    /// <summary>The parts of an answer, each about one member, in the order of their texts: the id of a new one is anywhere among the others, and healths come as they come.</summary>
+    /// <summary>
+    /// The parts of an answer, each about one member, in the order of their texts: the id of a new one is anywhere
+    /// among the others, and healths come as they come.
+    /// </summary>
     public static string Ordered(string text) =>
         string.Join(
             '\n',
@@ -191,7 +203,8 @@ internal sealed partial class ScriptCluster : IDisposable
                 "--election-timeout",
                 index == 0 ? HurriedElectionMillis : PatientElectionMillis,
                 "--initial-election-tick-advance=false",
-                // Members are added and removed before they have been connected for the five seconds that are asked for otherwise.
+                // Members are added and removed before they have been connected for the five seconds that are asked for
+                // otherwise.
                 "--strict-reconfig-check=false",
                 "--experimental-watch-progress-notify-interval",
                 "3s",
@@ -223,7 +236,10 @@ internal sealed partial class ScriptCluster : IDisposable
 
     private static string Hex(ulong id) => id.ToString("x", CultureInfo.InvariantCulture);
 
-    /// <summary>Before a member in JSON, in an encoded answer and among fields; behind an empty line, or, where there are no fields, behind any.</summary>
+    /// <summary>
+    /// Before a member in JSON, in an encoded answer and among fields; behind an empty line, or, where there are no
+    /// fields, behind any.
+    /// </summary>
     [GeneratedRegex(
         "(?s)(?=\\{\"(?:ID|Endpoint|endpoint)\":)|(?=[\u0012\u001a].\\x08<)|(?=\"ID\" : <)|(?<=\n\n)|(?<=^[^\"]*\n)"
     )]

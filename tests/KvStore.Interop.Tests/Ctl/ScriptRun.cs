@@ -4,7 +4,9 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Runs a script with one tool against one server and keeps each line's output, without the random parts.</summary>
+/// <summary>
+/// Runs a script with one tool against one server and keeps each line's output, without the random parts.
+/// </summary>
 /// <param name="tool">The tool that runs the script.</param>
 /// <param name="endpoint">The server's; empty for a script without a server.</param>
 /// <param name="folder">Where the tool runs: files that a script names are made there.</param>
@@ -75,7 +77,8 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     {
         if (endpoint.Length > 0 && !line.Words.Contains("--endpoints"))
             yield return $"--endpoints={(HasSchemes && _steps.Count % 2 == 1 ? "http://" : "")}{endpoint}";
-        // The defaults of 2 and 5 s are too short for a machine that runs all tests at once. A login has the first of them.
+        // The defaults of 2 and 5 s are too short for a machine that runs all tests at once. A login has the first of
+        // them.
         if (endpoint.Length > 0 && !line.Words.Contains("--command-timeout"))
             yield return "--command-timeout=25s";
         if (endpoint.Length > 0 && !line.Words.Contains("--endpoints") && !line.SaysTls)
@@ -104,8 +107,8 @@ internal sealed partial class ScriptRun(ScriptTool tool, string endpoint, string
     private static string WithoutHelp(string output) => Help().Replace(output, "");
 
     /// <summary>
-    /// Without the log: of the Go client about each repeated call and each step of a download, of the offline tools about each step of a
-    /// restore. And without the help that etcdutl shows beside an error.
+    /// Without the log: of the Go client about each repeated call and each step of a download, of the offline tools
+    /// about each step of a restore. And without the help that etcdutl shows beside an error.
     /// </summary>
     private static string WithoutLog(string errors) => HelpBeside().Replace(Log().Replace(errors, ""), "");
 

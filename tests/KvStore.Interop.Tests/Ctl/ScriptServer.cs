@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One member for a script. All advertise the same address, so that ids of clusters and members, terms and indexes are the same and are compared,
-/// too.
+/// One member for a script. All advertise the same address, so that ids of clusters and members, terms and indexes are
+/// the same and are compared, too.
 /// </summary>
 internal static class ScriptServer
 {

@@ -37,8 +37,8 @@ internal sealed class ScriptTool(string program, ToolStart starts, bool isKvctl)
     /// <param name="folder">Where it runs.</param>
     /// <param name="isFirst">Whether it is the line's first format.</param>
     /// <returns>
-    /// The output, and whether it came from kvctl (as a process or a direct call). Null where kvctl would be called for another tool, and nothing
-    /// depends on it.
+    ///  The output, and whether it came from kvctl (as a process or a direct call). Null where kvctl would be called
+    ///  for another tool, and nothing depends on it.
     /// </returns>
     public async Task<(ToolProcess Process, bool IsByKvctl)?> RunAsync(
         ScriptLine line,

@@ -4,14 +4,18 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One run of a command-line tool, with its output byte by byte (one char each), as binary formats need it.</summary>
+/// <summary>
+/// One run of a command-line tool, with its output byte by byte (one char each), as binary formats need it.
+/// </summary>
 internal sealed record ToolProcess(int ExitCode, string Output, string Errors)
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
 
     /// <param name="start">The tool and its arguments.</param>
     /// <param name="input">Its standard input, which ends there unless the tool is to be signalled.</param>
-    /// <param name="lines">All that it prints, after which it is signalled to end (SIGTERM); zero for a tool that ends by itself.</param>
+    /// <param name="lines">
+    /// All that it prints, after which it is signalled to end (SIGTERM); zero for a tool that ends by itself.
+    /// </param>
     public static async Task<ToolProcess> RunAsync(ProcessStartInfo start, string input, int lines)
     {
         start.RedirectStandardInput = start.RedirectStandardOutput = start.RedirectStandardError = true;

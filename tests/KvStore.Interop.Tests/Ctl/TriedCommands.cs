@@ -6,7 +6,9 @@ internal static class TriedCommands
     /// <summary>Levels of the commands: "member add" has two.</summary>
     private const int LevelsMax = 2;
 
-    /// <summary>"get", "get --prefix", "member add --learner": the command, and the command with each of its flags.</summary>
+    /// <summary>
+    /// "get", "get --prefix", "member add --learner": the command, and the command with each of its flags.
+    /// </summary>
     public static IEnumerable<string> Of(string[] words)
     {
         var flags = words

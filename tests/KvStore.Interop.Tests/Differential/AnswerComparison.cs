@@ -5,9 +5,10 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Brings two answers to the same form. Clears server-specific values: cluster and member ids, the raft term, and the remaining seconds of a lease.
-/// Orders keys that are equal under the requested sort, because etcd returns them in any order. Differences between etcd 3.5 and 3.7 by design are
-/// the numbered ones below; docs/internals/testing/differential.md lists them.
+/// Brings two answers to the same form. Clears server-specific values: cluster and member ids, the raft term, and the
+/// remaining seconds of a lease. Orders keys that are equal under the requested sort, because etcd returns them in any
+/// order. Differences between etcd 3.5 and 3.7 by design are the numbered ones below;
+/// docs/internals/testing/differential.md lists them.
 /// </summary>
 internal static class AnswerComparison
 {
@@ -111,7 +112,8 @@ internal static class AnswerComparison
             || request.SortTarget != RangeRequest.Types.SortTarget.Key;
         if (!sorted || request.SortTarget == RangeRequest.Types.SortTarget.Key)
             return;
-        // Go's sort is not stable: keys equal under the target may come in any order, and with a limit any of them may be left out.
+        // Go's sort is not stable: keys equal under the target may come in any order, and with a limit any of them may
+        // be left out.
         var truncated = request.Limit > 0 && response.More;
         var kvs = response.Kvs.ToArray();
         var last = kvs.Length > 0 ? SortField(request, kvs[^1]) : "";

@@ -3,12 +3,16 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>The environment variables that configure the runs with random requests (docs/internals/testing/differential.md).</summary>
+/// <summary>
+/// The environment variables that configure the runs with random requests (docs/internals/testing/differential.md).
+/// </summary>
 internal static class Asked
 {
     public static ulong Seed => (ulong)Number("KVSTORE_SEED", 1);
 
-    /// <summary>The program to compare with etcd. Use a second etcd to see whether the comparison itself causes a difference.</summary>
+    /// <summary>
+    /// The program to compare with etcd. Use a second etcd to see whether the comparison itself causes a difference.
+    /// </summary>
     public static string Program => Environment.GetEnvironmentVariable("KVSTORE_TWIN") ?? Checkout.Server;
 
     /// <summary>How many requests are made; of a run that nobody lengthened, <paramref name="otherwise"/>.</summary>

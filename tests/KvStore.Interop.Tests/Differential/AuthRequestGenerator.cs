@@ -6,8 +6,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Changes of a few users and roles, log-ins, and in between the requests of <see cref="RequestGenerator"/>, each in the name of a
-/// caller. Left out is what by design has another answer (docs/internals/testing/differential.md): the numbers stand where.
+/// Changes of a few users and roles, log-ins, and in between the requests of <see cref="RequestGenerator"/>, each in
+/// the name of a caller. Left out is what by design has another answer (docs/internals/testing/differential.md): the
+/// numbers stand where.
 /// </summary>
 internal sealed class AuthRequestGenerator(ulong seed)
 {
@@ -19,14 +20,17 @@ internal sealed class AuthRequestGenerator(ulong seed)
     /// <summary>A caller who still uses the token before the last.</summary>
     public static string Former(string user) => user + " as before";
 
-    /// <summary>Whether a caller may be a user whose roles decide: not root, nobody, or the bearer of a token that nobody gave.</summary>
+    /// <summary>
+    /// Whether a caller may be a user whose roles decide: not root, nobody, or the bearer of a token that nobody gave.
+    /// </summary>
     public static bool HasRoles(string caller) => caller is not (Nobody or Stranger or "root");
 
     private const string Service = "/etcdserverpb.Auth/";
     private static readonly string[] Users = ["root", "u1", "u2", "u3"];
     private static readonly string[] Roles = ["r1", "r2", "r3"];
 
-    // By design 11: etcd keeps two grants for one range if another range with the same key lies between them. Here a key has one end.
+    // By design 11: etcd keeps two grants for one range if another range with the same key lies between them. Here a
+    // key has one end.
     private static readonly (string Key, string End)[] Ranges =
     [
         ("k/", "k0"),
@@ -65,7 +69,9 @@ internal sealed class AuthRequestGenerator(ulong seed)
             yield return LogIn(user, "p1");
     }
 
-    /// <summary>The requests that recreate root, so that authentication can be enabled again after root was deleted.</summary>
+    /// <summary>
+    /// The requests that recreate root, so that authentication can be enabled again after root was deleted.
+    /// </summary>
     public static IEnumerable<RandomRequest> Restoring()
     {
         yield return new(

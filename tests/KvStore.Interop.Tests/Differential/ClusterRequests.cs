@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Members that never start are added, changed, promoted and removed. They are learners only: in a cluster of one, a voter that does not
-/// run would take the quorum.
+/// Members that never start are added, changed, promoted and removed. They are learners only: in a cluster of one, a
+/// voter that does not run would take the quorum.
 /// </summary>
 internal sealed class ClusterRequests(Prng random, Membership members)
 {
@@ -53,8 +53,8 @@ internal sealed class ClusterRequests(Prng random, Membership members)
     private static RandomRequest Add(MemberAddRequest add) => new(Service + "MemberAdd", add, MemberAddResponse.Parser);
 
     /// <summary>
-    /// No addresses that do not parse: etcd takes them from MemberUpdate and its process ends (by design 16). No learners: etcd calls them
-    /// voters from then on (by design 17).
+    /// No addresses that do not parse: etcd takes them from MemberUpdate and its process ends (by design 16). No
+    /// learners: etcd calls them voters from then on (by design 17).
     /// </summary>
     private RandomRequest Update()
     {

@@ -4,8 +4,8 @@ using System.Text;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Where two servers answered differently. A run goes on after the first, because the second often tells what the first was; it ends
-/// when there are so many that the two states have surely parted.
+/// Where two servers answered differently. A run goes on after the first, because the second often tells what the first
+/// was; it ends when there are so many that the two states have surely parted.
 /// </summary>
 internal sealed class Differences
 {

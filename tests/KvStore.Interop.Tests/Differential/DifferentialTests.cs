@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The same seeded sequence of requests to etcd 3.5 and to us gets the same answers field by field. KVSTORE_DIFFERENTIAL sets the
-/// number of requests (20,000 in the acceptance run), KVSTORE_SEED the seed.
+/// The same seeded sequence of requests to etcd 3.5 and to us gets the same answers field by field.
+/// KVSTORE_DIFFERENTIAL sets the number of requests (20,000 in the acceptance run), KVSTORE_SEED the seed.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DifferentialTests

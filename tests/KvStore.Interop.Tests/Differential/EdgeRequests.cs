@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Unusual requests: transactions at the limit of operations, requests at the limit of size, invalid enum values, leases at the limits of id and
-/// time, and the maintenance and cluster calls whose answers one member can give.
+/// Unusual requests: transactions at the limit of operations, requests at the limit of size, invalid enum values,
+/// leases at the limits of id and time, and the maintenance and cluster calls whose answers one member can give.
 /// </summary>
 internal sealed class EdgeRequests(Prng random)
 {
@@ -29,8 +29,8 @@ internal sealed class EdgeRequests(Prng random)
     public bool HasAskedAll => _asked >= OfKeys + OfMembers;
 
     /// <summary>
-    /// By design 7: etcd keeps the hash that it took while it compacted to a revision and answers it for that revision later, so
-    /// such revisions are not asked for.
+    /// By design 7: etcd keeps the hash that it took while it compacted to a revision and answers it for that revision
+    /// later, so such revisions are not asked for.
     /// </summary>
     public RandomRequest Next(long revision, IReadOnlySet<long> compactions)
     {
@@ -160,7 +160,9 @@ internal sealed class EdgeRequests(Prng random)
         return txn;
     }
 
-    /// <summary>The outer level's operations and the inner ones share one budget; here they are just within it or one beyond.</summary>
+    /// <summary>
+    /// The outer level's operations and the inner ones share one budget; here they are just within it or one beyond.
+    /// </summary>
     private TxnRequest Nested(long outer, int budget)
     {
         var inner = (int)Math.Max(0, budget - outer + random.Below(2));

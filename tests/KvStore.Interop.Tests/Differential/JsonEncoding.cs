@@ -7,9 +7,9 @@ using KvStore.Primitives;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One message as JSON in one of the many ways that mean the same: fields in any order, by their own name or in camelCase, numbers of
-/// 64 bits as numbers or strings, bytes in either alphabet of base64 with or without padding, values of enumerations by name or number,
-/// blanks, escapes, and fields that nobody knows.
+/// One message as JSON in one of the many ways that mean the same: fields in any order, by their own name or in
+/// camelCase, numbers of 64 bits as numbers or strings, bytes in either alphabet of base64 with or without padding,
+/// values of enumerations by name or number, blanks, escapes, and fields that nobody knows.
 /// </summary>
 internal sealed class JsonEncoding(Prng random)
 {
@@ -34,7 +34,9 @@ internal sealed class JsonEncoding(Prng random)
         text.Append('{').Append(Blank()).AppendJoin("," + Blank(), parts).Append(Blank()).Append('}');
     }
 
-    /// <summary>A field with its default value is written only sometimes. In a oneof, only the chosen field is written.</summary>
+    /// <summary>
+    /// A field with its default value is written only sometimes. In a oneof, only the chosen field is written.
+    /// </summary>
     private bool IsSaid(FieldDescriptor field, IMessage message)
     {
         if (field.HasPresence)

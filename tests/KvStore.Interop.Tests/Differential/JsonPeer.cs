@@ -7,8 +7,9 @@ using KvStore.Api;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One of the two servers, asked the requests of the sequence as JSON. Its answer is read back into the message it stands for, so that
-/// it is compared as every other is; how it was written (status, headers, which fields, numbers or strings) is compared beside it.
+/// One of the two servers, asked the requests of the sequence as JSON. Its answer is read back into the message it
+/// stands for, so that it is compared as every other is; how it was written (status, headers, which fields, numbers or
+/// strings) is compared beside it.
 /// </summary>
 internal sealed class JsonPeer(string endpoint) : IDisposable
 {
@@ -19,7 +20,8 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
         .ToDictionary(group => group.Key, group => group.Order(StringComparer.Ordinal).ToArray());
 
     /// <summary>
-    /// The deadline of every request: a change of the membership that etcd's raft dropped (by design 24) is answered only when it passes.
+    /// The deadline of every request: a change of the membership that etcd's raft dropped (by design 24) is answered
+    /// only when it passes.
     /// </summary>
     private static readonly (string, string) Deadline = ("Grpc-Timeout", "10S");
 
@@ -73,7 +75,9 @@ internal sealed class JsonPeer(string endpoint) : IDisposable
         }
     }
 
-    /// <summary>As <see cref="Peer"/> writes it. Go words what is wrong with JSON in words that change from build to build.</summary>
+    /// <summary>
+    /// As <see cref="Peer"/> writes it. Go words what is wrong with JSON in words that change from build to build.
+    /// </summary>
     private static string Refusal(JsonNode error)
     {
         var code = (Grpc.StatusCode)

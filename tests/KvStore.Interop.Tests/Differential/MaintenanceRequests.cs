@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Status, hashes of any revision, alarms, defragmentation, downgrade targets that cannot be. One alarm at a time: in 3.5 every alarm
-/// that is taken back allows all requests again (by design 15).
+/// Status, hashes of any revision, alarms, defragmentation, downgrade targets that cannot be. One alarm at a time: in
+/// 3.5 every alarm that is taken back allows all requests again (by design 15).
 /// </summary>
 internal sealed class MaintenanceRequests(Prng random)
 {
@@ -56,7 +56,9 @@ internal sealed class MaintenanceRequests(Prng random)
         _alarm = request.Action == AlarmRequest.Types.AlarmAction.Activate ? answer.Alarms[0].Clone() : null;
     }
 
-    /// <summary>CORRUPT always names another member: one that names none stops our reads, but not etcd's (by design 83).</summary>
+    /// <summary>
+    /// CORRUPT always names another member: one that names none stops our reads, but not etcd's (by design 83).
+    /// </summary>
     private RandomRequest Activate()
     {
         var (member, type) = _alarm is { } alarm

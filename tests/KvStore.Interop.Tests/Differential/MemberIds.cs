@@ -1,8 +1,8 @@
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Every cluster chooses ids of its own: here a member has one number for both, and each side's id stands beside it. Requests carry
-/// the number, and are given the side's id before they are sent; answers are shown with the number.
+/// Every cluster chooses ids of its own: here a member has one number for both, and each side's id stands beside it.
+/// Requests carry the number, and are given the side's id before they are sent; answers are shown with the number.
 /// </summary>
 internal sealed class MemberIds
 {

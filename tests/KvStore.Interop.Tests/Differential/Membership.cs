@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The members of the two clusters that are compared: the members that run, and ghosts, which were added and are never started. Addresses of members
-/// that run are each side's own; a ghost's are the same on both.
+/// The members of the two clusters that are compared: the members that run, and ghosts, which were added and are never
+/// started. Addresses of members that run are each side's own; a ghost's are the same on both.
 /// </summary>
 internal sealed class Membership
 {

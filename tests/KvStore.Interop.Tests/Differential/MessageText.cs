@@ -3,7 +3,10 @@ using Google.Protobuf;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>A message as text that is equal where the message is: of a long one its sum, since one value of a megabyte is in hundreds of answers.</summary>
+/// <summary>
+/// A message as text that is equal where the message is: of a long one its sum, since one value of a megabyte is in
+/// hundreds of answers.
+/// </summary>
 internal static class MessageText
 {
     private const int ShownBytesMax = 50_000;

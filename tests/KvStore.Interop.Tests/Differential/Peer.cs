@@ -5,7 +5,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One of the two servers, asked over one connection so that the order of requests is the order of the sequence.</summary>
+/// <summary>
+/// One of the two servers, asked over one connection so that the order of requests is the order of the sequence.
+/// </summary>
 internal sealed class Peer(string endpoint) : IDisposable
 {
     private static readonly CallOptions Once = new() { Repeat = RepeatRule.Never, Timeout = TimeSpan.FromSeconds(30) };

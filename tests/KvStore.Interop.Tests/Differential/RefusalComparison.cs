@@ -4,8 +4,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Compares two refusals, written as "code: text" (empty: answered). They must be the same but for the differences by design,
-/// which are numbered as in docs/internals/testing/differential.md and hold only where the request itself has the cause.
+/// Compares two refusals, written as "code: text" (empty: answered). They must be the same but for the differences by
+/// design, which are numbered as in docs/internals/testing/differential.md and hold only where the request itself has
+/// the cause.
 /// </summary>
 internal static class RefusalComparison
 {
@@ -28,8 +29,9 @@ internal static class RefusalComparison
         : null;
 
     /// <summary>
-    /// By design 2: of several causes to refuse a transaction, 3.5 names the first put's before the first range's and a missing
-    /// key before a missing lease; since 3.6 the operations are checked one after the other, and the lease before the key.
+    /// By design 2: of several causes to refuse a transaction, 3.5 names the first put's before the first range's and a
+    /// missing key before a missing lease; since 3.6 the operations are checked one after the other, and the lease
+    /// before the key.
     /// </summary>
     private static bool IsOtherCauseOfTheSameTxn(IMessage request, string expected, string actual) =>
         request is TxnRequest txn && CanCause(txn, expected) && CanCause(txn, actual);

@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// A seeded sequence of requests over few keys and leases, so that they meet: valid ones of every kind, with revisions in the
-/// past, at the head and in the future, and about one in fifteen that must be refused.
+/// A seeded sequence of requests over few keys and leases, so that they meet: valid ones of every kind, with revisions
+/// in the past, at the head and in the future, and about one in fifteen that must be refused.
 /// </summary>
 internal sealed class RequestGenerator(ulong seed)
 {
@@ -213,8 +213,9 @@ internal sealed class RequestGenerator(ulong seed)
     }
 
     /// <summary>
-    /// An open-ended delete and, after it, a put that keeps its key's value or lease: etcd does not see the overlap, finds the key
-    /// gone while it applies, and every member stops for good. Here it is refused (by design 4), so it is not asked.
+    /// An open-ended delete and, after it, a put that keeps its key's value or lease: etcd does not see the overlap,
+    /// finds the key gone while it applies, and every member stops for good. Here it is refused (by design 4), so it is
+    /// not asked.
     /// </summary>
     private static TxnRequest Survivable(TxnRequest txn)
     {

@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Asks both servers the same in the same caller's name, as messages or as JSON, compares what they say, and counts: requests by
-/// service, differences by design by their number (docs/internals/testing/differential.md).
+/// Asks both servers the same in the same caller's name, as messages or as JSON, compares what they say, and counts:
+/// requests by service, differences by design by their number (docs/internals/testing/differential.md).
 /// </summary>
 internal sealed class ServicesComparison(Prng random, Membership members)
 {
@@ -194,8 +194,9 @@ internal sealed class ServicesComparison(Prng random, Membership members)
     }
 
     /// <summary>
-    /// By design 6, 19 and 1: one has fields of 3.6, the other leases with keys only. Which of several keys that are equal under the sort are
-    /// within the limit is each server's own, as in <see cref="AnswerComparison"/>, and so is whether one of them has a lease or a value.
+    /// By design 6, 19 and 1: one has fields of 3.6, the other leases with keys only. Which of several keys that are
+    /// equal under the sort are within the limit is each server's own, as in <see cref="AnswerComparison"/>, and so is
+    /// whether one of them has a lease or a value.
     /// </summary>
     private static string Form(RandomRequest request, string form) =>
         request.Message switch
@@ -228,7 +229,9 @@ internal sealed class ServicesComparison(Prng random, Membership members)
         && expected.Length == 0
         && actual == "InvalidArgument: etcdserver: invalid sort option";
 
-    /// <summary>Requests that are safe to corrupt: no server chooses an id, no lease expires, and etcd does not crash.</summary>
+    /// <summary>
+    /// Requests that are safe to corrupt: no server chooses an id, no lease expires, and etcd does not crash.
+    /// </summary>
     private static bool IsHarmless(IMessage message) =>
         message
             is RangeRequest

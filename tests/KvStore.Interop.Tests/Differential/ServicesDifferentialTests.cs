@@ -3,9 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One seeded sequence over all services at once: keys, leases, members, maintenance and alarms, in the names of several users with
-/// authentication on and off, each request as a message or as JSON. KVSTORE_DIFFERENTIAL and KVSTORE_SEED as in
-/// <see cref="DifferentialTests"/>.
+/// One seeded sequence over all services at once: keys, leases, members, maintenance and alarms, in the names of
+/// several users with authentication on and off, each request as a message or as JSON. KVSTORE_DIFFERENTIAL and
+/// KVSTORE_SEED as in <see cref="DifferentialTests"/>.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ServicesDifferentialTests(ITestOutputHelper output)
@@ -13,7 +13,10 @@ public sealed class ServicesDifferentialTests(ITestOutputHelper output)
     private const int LogInEvery = 50;
     private const int ExpireEvery = 600;
 
-    /// <summary>All of the services KV, Lease, Cluster, Maintenance and Auth but those of docs/internals/testing/differential.md, "Not compared".</summary>
+    /// <summary>
+    /// All of the services KV, Lease, Cluster, Maintenance and Auth but those of
+    /// docs/internals/testing/differential.md, "Not compared".
+    /// </summary>
     private const int RpcsCompared = 38;
 
     [Fact]

@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Draws the next request of some service and some caller by weights, and learns from the answers what to ask next.</summary>
+/// <summary>
+/// Draws the next request of some service and some caller by weights, and learns from the answers what to ask next.
+/// </summary>
 internal sealed class ServicesMix
 {
     private const string Root = "root";
@@ -53,7 +55,10 @@ internal sealed class ServicesMix
         (_isAuthOn, _isRootIn) = (true, true);
     }
 
-    /// <summary>Nobody but root can change anything: without its token the rest would be refusals, and without its user nothing would be.</summary>
+    /// <summary>
+    /// Nobody but root can change anything: without its token the rest would be refusals, and without its user nothing
+    /// would be.
+    /// </summary>
     public async Task LogInAsync(string password)
     {
         if (!_isAuthOn)
@@ -98,8 +103,9 @@ internal sealed class ServicesMix
     }
 
     /// <summary>
-    /// A short lease, which outlasts its puts on a busy machine. When both servers have let it go, what is left is no longer chance: one revision, in
-    /// which the keys went in their order. Of several leases the order would be each server's own.
+    /// A short lease, which outlasts its puts on a busy machine. When both servers have let it go, what is left is no
+    /// longer chance: one revision, in which the keys went in their order. Of several leases the order would be each
+    /// server's own.
     /// </summary>
     public async Task ExpireAsync(int number)
     {
@@ -185,8 +191,8 @@ internal sealed class ServicesMix
     }
 
     /// <summary>
-    /// By design 18: while an alarm is on, 3.5 asks nobody for permission. So it is on only while root has a token, which is the caller
-    /// of everything then, and keeps it.
+    /// By design 18: while an alarm is on, 3.5 asks nobody for permission. So it is on only while root has a token,
+    /// which is the caller of everything then, and keeps it.
     /// </summary>
     private bool IsComparable(RandomRequest request) =>
         request.Message switch
@@ -201,7 +207,10 @@ internal sealed class ServicesMix
             _ => true,
         };
 
-    /// <summary>By design 22: whether etcd lets a user ask for such a range, which holds no key, depends on how its tree of permissions has grown.</summary>
+    /// <summary>
+    /// By design 22: whether etcd lets a user ask for such a range, which holds no key, depends on how its tree of
+    /// permissions has grown.
+    /// </summary>
     private static bool HasRangeThatEndsBeforeItBegins(IMessage request) =>
         request switch
         {

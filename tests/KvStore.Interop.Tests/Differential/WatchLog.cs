@@ -7,8 +7,9 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// A watch stream with several watchers that lives as long as the sequence. Responses are recorded per watcher: the events in their order (how they
-/// are grouped into responses differs between servers), and how the watcher began and ended.
+/// A watch stream with several watchers that lives as long as the sequence. Responses are recorded per watcher: the
+/// events in their order (how they are grouped into responses differs between servers), and how the watcher began and
+/// ended.
 /// </summary>
 internal sealed class WatchLog : IAsyncDisposable
 {
@@ -39,7 +40,9 @@ internal sealed class WatchLog : IAsyncDisposable
     public Task CancelAsync(long watcher) =>
         _call.WriteAsync(new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = watcher } });
 
-    /// <summary>Waits until a watcher of everything has seen a revision, so that all that belongs before it has arrived.</summary>
+    /// <summary>
+    /// Waits until a watcher of everything has seen a revision, so that all that belongs before it has arrived.
+    /// </summary>
     public async Task UntilSeenAsync(long revision, TimeSpan limit)
     {
         using var timeout = new CancellationTokenSource(limit);
@@ -49,8 +52,9 @@ internal sealed class WatchLog : IAsyncDisposable
     }
 
     /// <summary>
-    /// Asks for progress until it is told up to a revision: then all watchers of the stream have caught up and have been sent
-    /// what belongs to them. A request is dropped, as etcd documents it, while one has not; so it is asked again.
+    /// Asks for progress until it is told up to a revision: then all watchers of the stream have caught up and have
+    /// been sent what belongs to them. A request is dropped, as etcd documents it, while one has not; so it is asked
+    /// again.
     /// </summary>
     public async Task UntilProgressAsync(long revision, TimeSpan limit)
     {
@@ -63,7 +67,9 @@ internal sealed class WatchLog : IAsyncDisposable
         }
     }
 
-    /// <summary>The same where progress may have to wait for a watcher of the future: not more often than told.</summary>
+    /// <summary>
+    /// The same where progress may have to wait for a watcher of the future: not more often than told.
+    /// </summary>
     public async Task TryUntilProgressAsync(long revision, int attempts)
     {
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(20));

@@ -5,9 +5,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The same watchers on both servers, created and cancelled while the sequence runs: with and without filters and previous
-/// values, from now, from the past and from the future. A second stream has those that are refused or compacted away: etcd
-/// tells no progress on a stream that ever had one (by design 5).
+/// The same watchers on both servers, created and cancelled while the sequence runs: with and without filters and
+/// previous values, from now, from the past and from the future. A second stream has those that are refused or
+/// compacted away: etcd tells no progress on a stream that ever had one (by design 5).
 /// </summary>
 internal sealed class WatchPair : IAsyncDisposable
 {
@@ -70,14 +70,15 @@ internal sealed class WatchPair : IAsyncDisposable
         async Task CatchUpAsync(WatchLog log)
         {
             await log.UntilSeenAsync(revision, Patience);
-            // A watcher that waits for a later revision holds the progress of its stream back; the others are given the time.
+            // A watcher that waits for a later revision holds the progress of its stream back; the others are given the
+            // time.
             await log.TryUntilProgressAsync(revision, attempts: 20);
         }
     }
 
     /// <summary>
-    /// Puts until the watchers of future revisions have begun; from then on everything must arrive on both sides, and progress
-    /// must be told.
+    /// Puts until the watchers of future revisions have begun; from then on everything must arrive on both sides, and
+    /// progress must be told.
     /// </summary>
     public async Task CompareAsync(RequestGenerator generator, Func<Task<long>> putAsync)
     {
@@ -116,7 +117,9 @@ internal sealed class WatchPair : IAsyncDisposable
         await _actual.CreateAsync(everything.Clone());
     }
 
-    /// <summary>There is no progress to wait for on that stream; what is missing after a while is a difference.</summary>
+    /// <summary>
+    /// There is no progress to wait for on that stream; what is missing after a while is a difference.
+    /// </summary>
     private async Task UntilRefusedEqualAsync()
     {
         using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(50));

@@ -2,14 +2,19 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>The client of an older generation, too, sees the same in our server as in etcd's; that of 3.5 runs the scripts of <see cref="CtlComparisonTests"/>.</summary>
+/// <summary>
+/// The client of an older generation, too, sees the same in our server as in etcd's; that of 3.5 runs the scripts of
+/// <see cref="CtlComparisonTests"/>.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class EtcdctlTests
 {
     /// <summary>A comparison that lost its lines would be green (C18).</summary>
     private const int StepsMin = 60;
 
-    /// <summary>etcdctl 3.4 sends an endpoint with a scheme whole as the authority of some calls: every second line has one.</summary>
+    /// <summary>
+    /// etcdctl 3.4 sends an endpoint with a scheme whole as the authority of some calls: every second line has one.
+    /// </summary>
     [Fact]
     public async Task Etcdctl34_WithEndpointsAsUrls_SeesWhatItSeesInEtcd()
     {

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Which paths, rpcs, fields and values of enumerations stood in requests and answers that both gateways gave alike. Fields whose values
-/// are a server's own, and so are not compared, do not count.
+/// Which paths, rpcs, fields and values of enumerations stood in requests and answers that both gateways gave alike.
+/// Fields whose values are a server's own, and so are not compared, do not count.
 /// </summary>
 internal sealed class ComparedMessages(Witness witness)
 {

@@ -4,11 +4,16 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Compares authentication over JSON with etcd: which callers are refused, with which status, and which calls a token allows.</summary>
+/// <summary>
+/// Compares authentication over JSON with etcd: which callers are refused, with which status, and which calls a token
+/// allows.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class GatewayAuthTests
 {
-    /// <summary>In base64 what is bytes: YQ== "a", Yg== "b". The token of the user named before the path is sent; "-" for none.</summary>
+    /// <summary>
+    /// In base64 what is bytes: YQ== "a", Yg== "b". The token of the user named before the path is sent; "-" for none.
+    /// </summary>
     private static readonly (string User, string Path, string Body)[] Acts =
     [
         ("-", "/v3/auth/role/add", """{"name":"root"}"""),

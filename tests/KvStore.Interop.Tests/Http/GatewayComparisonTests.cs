@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Our JSON gateway beside etcd's: the same requests, right and wrong ones, get the same status and the same JSON.</summary>
+/// <summary>
+/// Our JSON gateway beside etcd's: the same requests, right and wrong ones, get the same status and the same JSON.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class GatewayComparisonTests
 {
@@ -23,8 +25,8 @@ public sealed class GatewayComparisonTests
     }
 
     /// <summary>
-    /// Requests with bytes changed, doubled, left out or exchanged between them: nonsense mostly, and answered alike. KVSTORE_GATEWAY sets
-    /// their number, KVSTORE_SEED the seed.
+    /// Requests with bytes changed, doubled, left out or exchanged between them: nonsense mostly, and answered alike.
+    /// KVSTORE_GATEWAY sets their number, KVSTORE_SEED the seed.
     /// </summary>
     [Fact]
     public async Task MutatedRequests_AreAnsweredAsByEtcd()

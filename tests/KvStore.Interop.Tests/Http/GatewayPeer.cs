@@ -5,7 +5,9 @@ using System.Text.Json.Nodes;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One of the two servers, asked in JSON; its answers with what is the server's own replaced by a name.</summary>
+/// <summary>
+/// One of the two servers, asked in JSON; its answers with what is the server's own replaced by a name.
+/// </summary>
 internal sealed class GatewayPeer(string endpoint) : IDisposable
 {
     /// <summary>Names and numbers of this server, sizes of its files, positions in its log, and times.</summary>
@@ -63,7 +65,8 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
         {
             return await ReadAsync(request, message);
         }
-        // The last when nothing came in time: what was asked, and of whom, is then in the difference that the test reports.
+        // The last when nothing came in time: what was asked, and of whom, is then in the difference that the test
+        // reports.
         catch (Exception broken) when (broken is HttpRequestException or IOException or TaskCanceledException)
         {
             return new GatewayAnswer(0, "", "no answer: " + (broken.InnerException ?? broken).Message);
@@ -90,8 +93,8 @@ internal sealed class GatewayPeer(string endpoint) : IDisposable
     }
 
     /// <summary>
-    /// Fills in server-specific placeholders: the server (@self), the member it added last (@member), the leadership it gave last (@leader), the
-    /// version below its own (@down).
+    /// Fills in server-specific placeholders: the server (@self), the member it added last (@member), the leadership it
+    /// gave last (@leader), the version below its own (@down).
     /// </summary>
     private byte[] Named(byte[] body)
     {

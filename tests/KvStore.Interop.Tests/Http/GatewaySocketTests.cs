@@ -46,7 +46,10 @@ public sealed class GatewaySocketTests
         expected.Should().HaveCount(Conversations.Sum(conversation => conversation.Turns.Sum(turn => turn.Answers)));
     }
 
-    /// <summary>A web page cannot set headers: its token comes as a protocol, and is checked like any other (etcd knows "Bearer" since 3.6).</summary>
+    /// <summary>
+    /// A web page cannot set headers: its token comes as a protocol, and is checked like any other (etcd knows "Bearer"
+    /// since 3.6).
+    /// </summary>
     [Fact]
     public async Task Token_AsAProtocol_IsTheCallers()
     {

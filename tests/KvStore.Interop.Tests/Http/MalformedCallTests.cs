@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Calls that Grpc.AspNetCore would answer in its own way. Clients must see etcd's HTTP status, gRPC code and text.</summary>
+/// <summary>
+/// Calls that Grpc.AspNetCore would answer in its own way. Clients must see etcd's HTTP status, gRPC code and text.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MalformedCallTests
 {

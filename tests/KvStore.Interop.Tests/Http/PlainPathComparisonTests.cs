@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>/health, /livez, /readyz and what belongs to them, beside etcd's: status, headers and body, with and without alarms.</summary>
+/// <summary>
+/// /health, /livez, /readyz and what belongs to them, beside etcd's: status, headers and body, with and without alarms.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PlainPathComparisonTests
 {

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// `lock` and `elect` of etcdctl and of kvctl share one queue. Each waits for the other, prints what etcdctl prints and ends with its exit codes, on
-/// our server and on etcd.
+/// `lock` and `elect` of etcdctl and of kvctl share one queue. Each waits for the other, prints what etcdctl prints and
+/// ends with its exit codes, on our server and on etcd.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LockToolTests(LockServers servers) : IClassFixture<LockServers>

@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// C15 with real processes: one of three members was restored from a snapshot that differs in one value, as a member would whose disk
-/// had lied.
+/// C15 with real processes: one of three members was restored from a snapshot that differs in one value, as a member
+/// would whose disk had lied.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CorruptMemberTests : IDisposable

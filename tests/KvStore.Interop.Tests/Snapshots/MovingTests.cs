@@ -7,11 +7,16 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Clusters move between etcd and this server by a snapshot: contents, revisions, leases and HashKV are the same on both sides.</summary>
+/// <summary>
+/// Clusters move between etcd and this server by a snapshot: contents, revisions, leases and HashKV are the same on
+/// both sides.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MovingTests
 {
-    /// <summary>Some megabytes: etcd's file has a tree of several levels then, and the snapshot comes in many pieces.</summary>
+    /// <summary>
+    /// Some megabytes: etcd's file has a tree of several levels then, and the snapshot comes in many pieces.
+    /// </summary>
     private const int Keys = 20_000;
 
     private const int KeysOfTxn = 100;
@@ -99,7 +104,10 @@ public sealed class MovingTests
             );
     }
 
-    /// <summary>etcd's own clients save and restore what this server gives them; three members restored from one file are one cluster.</summary>
+    /// <summary>
+    /// etcd's own clients save and restore what this server gives them; three members restored from one file are one
+    /// cluster.
+    /// </summary>
     [Fact]
     public async Task ThreeMembers_RestoredFromOneSnapshot_AreOneClusterWithEqualData()
     {
@@ -334,7 +342,10 @@ public sealed class MovingTests
         await client.Kv.DeleteRangeAsync(Range("key000500", "key000600"));
     }
 
-    /// <summary>C12: users, roles, permissions and the switch move with their revision; passwords stay valid, and nobody else gets in.</summary>
+    /// <summary>
+    /// C12: users, roles, permissions and the switch move with their revision; passwords stay valid, and nobody else
+    /// gets in.
+    /// </summary>
     [Fact]
     public async Task Users_MoveInAndOut()
     {

@@ -9,7 +9,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Members with TLS and users. Each runs as etcd or as KvStore, with the same flags and the same directory.</summary>
+/// <summary>
+/// Members with TLS and users. Each runs as etcd or as KvStore, with the same flags and the same directory.
+/// </summary>
 internal sealed class EtcdCluster : IDisposable
 {
     public const string SetAside = ".before-takeover";
@@ -36,7 +38,9 @@ internal sealed class EtcdCluster : IDisposable
             "--command-timeout=1m",
         ];
 
-    /// <summary>Starts etcd. The user "writer" may write everything but users; the certificate is that of root.</summary>
+    /// <summary>
+    /// Starts etcd. The user "writer" may write everything but users; the certificate is that of root.
+    /// </summary>
     public static async Task<EtcdCluster> StartAsync(
         int members,
         Func<string, string[]>? flags = null,

@@ -10,8 +10,8 @@ using static KvStore.Interop.Tests.EtcdCluster;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Directories that etcd 3.6 and 3.7 wrote, which no registry has as programs. Each has 59 keys under /registry/, /leased with a lease of
-/// ten years, a compaction at revision 150, and the user alice with the role reader.
+/// Directories that etcd 3.6 and 3.7 wrote, which no registry has as programs. Each has 59 keys under /registry/,
+/// /leased with a lease of ten years, a compaction at revision 150, and the user alice with the role reader.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LaterEtcdTests : IDisposable
@@ -21,7 +21,10 @@ public sealed class LaterEtcdTests : IDisposable
     private readonly TestFolder _folder = new();
     private readonly List<ServerProcess> _members = [];
 
-    /// <summary>The members were killed under writes. A list has the keys that they had acknowledged by then, with their revisions.</summary>
+    /// <summary>
+    /// The members were killed under writes. A list has the keys that they had acknowledged by then, with their
+    /// revisions.
+    /// </summary>
     [Theory]
     [InlineData("3.6.14")]
     [InlineData("3.7.1")]

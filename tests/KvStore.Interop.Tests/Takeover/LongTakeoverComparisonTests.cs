@@ -5,13 +5,17 @@ using static KvStore.Interop.Tests.TakeoverComparisonTests;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>The cases of <see cref="TakeoverComparisonTests"/> that wait for slow elections, or for members that do not come.</summary>
+/// <summary>
+/// The cases of <see cref="TakeoverComparisonTests"/> that wait for slow elections, or for members that do not come.
+/// </summary>
 [Trait("Tier", "soak")]
 public sealed class LongTakeoverComparisonTests
 {
     private static bool IsLongRun => Environment.GetEnvironmentVariable("KVSTORE_TAKEOVERS") is not null;
 
-    /// <summary>The others wait far longer for an election. The repair is killed while it writes the new store, and done again.</summary>
+    /// <summary>
+    /// The others wait far longer for an election. The repair is killed while it writes the new store, and done again.
+    /// </summary>
     [Fact]
     public async Task Leader_ThatDiffers_IsRepaired_AlsoAfterAKillDuringTheRepair()
     {

@@ -140,7 +140,9 @@ public sealed class PastOfEtcdTests
         }
     }
 
-    /// <summary>Starts a member, and returns its hashes after a write, and after a compaction and another write.</summary>
+    /// <summary>
+    /// Starts a member, and returns its hashes after a write, and after a compaction and another write.
+    /// </summary>
     private static async Task<uint[]> HashesAsync(ServerProcess member)
     {
         member.Start();

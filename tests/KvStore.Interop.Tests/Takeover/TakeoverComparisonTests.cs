@@ -6,7 +6,9 @@ using static KvStore.Interop.Tests.EtcdCluster;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Members of etcd whose databases differ. etcd's file has no checksums, so the tests change bytes in it.</summary>
+/// <summary>
+/// Members of etcd whose databases differ. etcd's file has no checksums, so the tests change bytes in it.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TakeoverComparisonTests
 {
@@ -16,7 +18,9 @@ public sealed class TakeoverComparisonTests
 
     internal static readonly RangeRequest Key = new() { Key = ByteString.CopyFromUtf8("key") };
 
-    /// <summary>The initial corruption check, which kubeadm switches on, would stop that member before its repair.</summary>
+    /// <summary>
+    /// The initial corruption check, which kubeadm switches on, would stop that member before its repair.
+    /// </summary>
     [Fact]
     public async Task Member_ThatDiffersFromAMajority_IsRepaired_AndKeepsItsOldStore()
     {

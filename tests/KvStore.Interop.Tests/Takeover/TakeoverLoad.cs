@@ -7,12 +7,16 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Clients that write, renew a lease and watch through a takeover, and remember what was acknowledged.</summary>
+/// <summary>
+/// Clients that write, renew a lease and watch through a takeover, and remember what was acknowledged.
+/// </summary>
 internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
 {
     private const long Lease = 77;
 
-    /// <summary>As a client with a short timeout does, a call is given up after this time, and the next one is sent.</summary>
+    /// <summary>
+    /// As a client with a short timeout does, a call is given up after this time, and the next one is sent.
+    /// </summary>
     private static readonly TimeSpan CallTime = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource _stop = new();
@@ -69,7 +73,10 @@ internal sealed class TakeoverLoad(KvClient client) : IAsyncDisposable
         );
     }
 
-    /// <summary>Stops the writers. Every acknowledged write must be on each member at its revision, and the watch must have seen every revision.</summary>
+    /// <summary>
+    /// Stops the writers. Every acknowledged write must be on each member at its revision, and the watch must have seen
+    /// every revision.
+    /// </summary>
     public async Task CheckAsync(IEnumerable<KvClient> members)
     {
         await _stop.CancelAsync();

@@ -17,7 +17,9 @@ public sealed class TakeoverStartTests
         RangeEnd = ByteString.CopyFrom(0),
     };
 
-    /// <summary>etcd does not save its database after the users were added, so the lease and the keys are only in the log.</summary>
+    /// <summary>
+    /// etcd does not save its database after the users were added, so the lease and the keys are only in the log.
+    /// </summary>
     [Fact]
     public async Task LoneMember_WithItsOwnLogDirectory_IsTakenOverAndCleanedUp()
     {
@@ -112,7 +114,10 @@ public sealed class TakeoverStartTests
         (await RefusalAsync(Checkout.Ctl, database)).Should().Contain("is outdated");
     }
 
-    /// <summary>The only voter goes to KvStore and back to etcd, by the guide. Then the restored directory is taken over before etcd has used it.</summary>
+    /// <summary>
+    /// The only voter goes to KvStore and back to etcd, by the guide. Then the restored directory is taken over before
+    /// etcd has used it.
+    /// </summary>
     [Fact]
     public async Task WayBack_AfterTheTakeover_KeepsWhatKvStoreWrote()
     {
@@ -196,7 +201,10 @@ public sealed class TakeoverStartTests
             .BeEquivalentTo(members);
     }
 
-    /// <summary>Nobody runs who could warn the two members with the wrong mount. Their log grows longer than etcd's, in the same term.</summary>
+    /// <summary>
+    /// Nobody runs who could warn the two members with the wrong mount. Their log grows longer than etcd's, in the same
+    /// term.
+    /// </summary>
     [Fact]
     public async Task ConvertedMember_BesideAMajorityOnEmptyDirectories_KeepsItsData()
     {
@@ -263,7 +271,9 @@ public sealed class TakeoverStartTests
         await UntilLoggedAsync(ours, words);
     }
 
-    /// <summary>The second voter never starts. The first one is converted on a disk that hangs, and then asks for votes in vain.</summary>
+    /// <summary>
+    /// The second voter never starts. The first one is converted on a disk that hangs, and then asks for votes in vain.
+    /// </summary>
     [Fact]
     public async Task Member_ThatConvertsOrWaits_IsAliveAndNotReady_AndLeavesTheWayBackOpen()
     {

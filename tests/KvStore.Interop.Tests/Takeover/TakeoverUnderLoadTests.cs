@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>A cluster of etcd with TLS and users is taken over under load, with kills before and during the conversion.</summary>
+/// <summary>
+/// A cluster of etcd with TLS and users is taken over under load, with kills before and during the conversion.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
 {
@@ -25,11 +27,15 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         "opened the member",
     ];
 
-    /// <summary>The first round has three members. Further ones also have five, change the order, and go back to etcd.</summary>
+    /// <summary>
+    /// The first round has three members. Further ones also have five, change the order, and go back to etcd.
+    /// </summary>
     public static TheoryData<int> Seeds =>
         [.. Enumerable.Range(Number("KVSTORE_SEED", 0), Number("KVSTORE_TAKEOVERS", 1))];
 
-    /// <summary>With this much data, nothing is killed during the conversion, and the pause of the writes is checked.</summary>
+    /// <summary>
+    /// With this much data, nothing is killed during the conversion, and the pause of the writes is checked.
+    /// </summary>
     private static int Megabytes => Number("KVSTORE_TAKEOVER_MB", 0);
 
     [Theory]
@@ -46,7 +52,8 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         await using var load = new TakeoverLoad(writer);
         await load.StartAsync();
 
-        // The pause is measured in the guide's order. Five conversions at once would measure how the members share this machine.
+        // The pause is measured in the guide's order. Five conversions at once would measure how the members share this
+        // machine.
         var (minority, rest) =
             seed % 5 == 4 && Megabytes == 0 ? ([], [.. Enumerable.Range(0, count)]) : await OrderAsync(cluster);
         await Task.WhenAll(minority.Select(member => ReplaceAsync(cluster, member, new Random(random.Next()))));
@@ -132,7 +139,9 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         }
     }
 
-    /// <summary>The members that `kvctl takeover check` names first, and the others in the order in which it says to stop them.</summary>
+    /// <summary>
+    /// The members that `kvctl takeover check` names first, and the others in the order in which it says to stop them.
+    /// </summary>
     private static async Task<(List<int> Minority, List<int> Others)> OrderAsync(EtcdCluster cluster)
     {
         var advice = await EtcdCluster.RunAsync(
@@ -193,7 +202,10 @@ public sealed class TakeoverUnderLoadTests(ITestOutputHelper output)
         output.WriteLine($"m{member + 1}: KvStore ran after {clock.Elapsed.TotalSeconds:F1} s");
     }
 
-    /// <summary>etcd's files are unchanged, so etcd can start alone on a copy of them. Its last write is the last one that it knew to be committed.</summary>
+    /// <summary>
+    /// etcd's files are unchanged, so etcd can start alone on a copy of them. Its last write is the last one that it
+    /// knew to be committed.
+    /// </summary>
     private static async Task<(long Revision, uint Value)> LastHashOfEtcdAsync(
         EtcdCluster cluster,
         ServerProcess member

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The output of testdata/rows.sh, row by row: with etcdctl at an etcd, which is recorded (<see cref="RecordedAnswers"/>), and with kvctl at this
-/// server.
+/// The output of testdata/rows.sh, row by row: with etcdctl at an etcd, which is recorded
+/// (<see cref="RecordedAnswers"/>), and with kvctl at this server.
 /// </summary>
 public sealed class TerminalRuns : IAsyncLifetime
 {
@@ -72,7 +72,9 @@ public sealed class TerminalRuns : IAsyncLifetime
     /// <summary>One char for each byte, as kept answers have it.</summary>
     private static string AsBytes(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
-    /// <summary>etcd's client logs what it repeats; kvctl says why nobody answered, in a line of the same form.</summary>
+    /// <summary>
+    /// etcd's client logs what it repeats; kvctl says why nobody answered, in a line of the same form.
+    /// </summary>
     private static string WithoutLog(string text) =>
         string.Join('\n', text.Split('\n').Where(line => !line.StartsWith("{\"level\":", StringComparison.Ordinal)));
 }

@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Acceptance: kvctl in etcdctl's place where people and scripts meet it, on a terminal, in pipes, at signals and with closed outputs. Each row of
-/// testdata/rows.sh must print the same, byte by byte, and end with the same codes.
+/// Acceptance: kvctl in etcdctl's place where people and scripts meet it, on a terminal, in pipes, at signals and with
+/// closed outputs. Each row of testdata/rows.sh must print the same, byte by byte, and end with the same codes.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class TerminalTests(TerminalRuns runs) : IClassFixture<TerminalRuns>
@@ -16,7 +16,10 @@ public sealed partial class TerminalTests(TerminalRuns runs) : IClassFixture<Ter
     public void Row_IsAnsweredAsByEtcdctl(string row) =>
         runs.Kvctl[row].Should().Be(WithoutPasswords(runs.Etcdctl[row]));
 
-    /// <summary>etcdctl prompts before it turns off echo, so a password typed at once is visible. kvctl must not show the password.</summary>
+    /// <summary>
+    /// etcdctl prompts before it turns off echo, so a password typed at once is visible. kvctl must not show the
+    /// password.
+    /// </summary>
     private static string WithoutPasswords(string screen) => Typed().Replace(screen, "$1");
 
     [GeneratedRegex("(?m)^((?:Type )?[Pp]assword of .*: )(?:secret|other)(?=\\r?$)")]

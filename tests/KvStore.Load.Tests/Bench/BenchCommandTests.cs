@@ -76,7 +76,8 @@ public sealed class BenchCommandTests(OneMember member) : IClassFixture<OneMembe
         result.GetProperty("missing").GetInt64().Should().Be(0);
     }
 
-    // Twenty puts are due in the measured time and forty in the warm-up, of which a slow machine makes up for some later.
+    // Twenty puts are due in the measured time and forty in the warm-up, of which a slow machine makes up for some
+    // later.
     [Fact]
     public async Task BenchWatch_CountsNoEventsOfTheWarmUp()
     {

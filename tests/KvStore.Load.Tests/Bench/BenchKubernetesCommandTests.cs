@@ -78,7 +78,8 @@ public sealed class BenchKubernetesCommandTests(OneMember member) : IClassFixtur
         await ShouldBeEmptyAsync();
     }
 
-    // SIGTERM takes the same way as Ctrl-C, which the tests' children may ignore. The first grant belongs to the fill, and the first compaction to the load.
+    // SIGTERM takes the same way as Ctrl-C, which the tests' children may ignore. The first grant belongs to the fill,
+    // and the first compaction to the load.
     [Theory]
     [InlineData("LeaseGrant")]
     [InlineData("Compact")]

@@ -20,10 +20,15 @@ internal sealed class FaultyStore(string member) : IAsyncDisposable
 
     public string Endpoint => _host!.Urls.Single();
 
-    /// <summary>Gets the method and the first request of a call. It may wait, throw a status, or return an answer, so that the member never sees the call.</summary>
+    /// <summary>
+    /// Gets the method and the first request of a call. It may wait, throw a status, or return an answer, so that the
+    /// member never sees the call.
+    /// </summary>
     public Func<string, byte[], Task<byte[]?>> OnCall { get; init; } = static (_, _) => Task.FromResult<byte[]?>(null);
 
-    /// <summary>Gets the same, and may return a function that replaces each answer of the call or throws a status.</summary>
+    /// <summary>
+    /// Gets the same, and may return a function that replaces each answer of the call or throws a status.
+    /// </summary>
     public Func<string, byte[], Func<byte[], IEnumerable<byte[]>>?> AnswersOf { get; init; } = static (_, _) => null;
 
     public async Task StartAsync()

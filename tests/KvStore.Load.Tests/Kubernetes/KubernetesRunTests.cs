@@ -130,7 +130,8 @@ public sealed class KubernetesRunTests(OneMember member) : IClassFixture<OneMemb
             .Be((Writes - 1, 3 * (takesEffect ? WatchedWrites : WatchedWrites - 1)));
     }
 
-    // The lease's first write is held until the last event is sent, which is due at 280 ms. Its next writes are due every 20 ms, and wait unsent.
+    // The lease's first write is held until the last event is sent, which is due at 280 ms. Its next writes are due
+    // every 20 ms, and wait unsent.
     [Fact]
     public async Task WriteThatIsHeldUp_DoesNotStopTheSchedule_AndTheWritesBehindItCountTheirWait()
     {

@@ -24,7 +24,8 @@ public sealed class LoadRunTests : IDisposable
         load.Disposed.Should().Be(3);
     }
 
-    // Coordinated omission: the nine calls that were due while the first stalled waited, too, and their latency says so.
+    // Coordinated omission: the nine calls that were due while the first stalled waited, too, and their latency says
+    // so.
     [Fact]
     public async Task Run_AtARateBehindAStall_CountsLatencyFromWhenACallWasDue()
     {

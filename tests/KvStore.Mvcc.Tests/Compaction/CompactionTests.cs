@@ -105,7 +105,9 @@ public sealed class CompactionTests
         Stored().Should().Equal("3_3", "4_0");
     }
 
-    /// <summary>The compaction counts at once, the removal waits for the views that may still read what it removes.</summary>
+    /// <summary>
+    /// The compaction counts at once, the removal waits for the views that may still read what it removes.
+    /// </summary>
     [Fact]
     public void Sweep_ViewOpenedBeforeTheCompaction_WaitsUntilItCloses()
     {
@@ -125,7 +127,9 @@ public sealed class CompactionTests
         _store.Sweep.Next(100).Should().Be(SweepProgress.Idle);
     }
 
-    /// <summary>M11: the second, later compaction is swept after the first; each is reported as finished by itself.</summary>
+    /// <summary>
+    /// M11: the second, later compaction is swept after the first; each is reported as finished by itself.
+    /// </summary>
     [Fact]
     public void Sweep_TwoCompactionsScheduled_FinishesBothInOrder()
     {
@@ -141,7 +145,9 @@ public sealed class CompactionTests
         _trace.Events.Where(e => e.Kind == TraceKind.CompactionFinished).Select(e => e.A).Should().Equal(3UL, 6UL);
     }
 
-    /// <summary>M10: the marks are apart while batches are missing, also over a restart, and together at the end.</summary>
+    /// <summary>
+    /// M10: the marks are apart while batches are missing, also over a restart, and together at the end.
+    /// </summary>
     [Fact]
     public void Sweep_RestartedInTheMiddle_Resumes()
     {

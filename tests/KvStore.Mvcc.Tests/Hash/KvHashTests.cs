@@ -6,13 +6,17 @@ using KvStore.Simulation;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>M12: the hash is etcd's, byte for byte, and depends on nothing but the revision and the compacted one.</summary>
+/// <summary>
+/// M12: the hash is etcd's, byte for byte, and depends on nothing but the revision and the compacted one.
+/// </summary>
 public sealed class KvHashTests
 {
     private const long Cycle = 71;
     private const long Revisions = 1210;
 
-    /// <summary>The values etcd's own tests pin for this sequence of puts and compactions (server/storage/mvcc/hash_test.go).</summary>
+    /// <summary>
+    /// The values etcd's own tests pin for this sequence of puts and compactions (server/storage/mvcc/hash_test.go).
+    /// </summary>
     [Fact]
     public void Hash_EtcdsSequence_GivesEtcdsValues()
     {
@@ -71,8 +75,8 @@ public sealed class KvHashTests
     }
 
     /// <summary>
-    /// M11, M12: before, during and after a sweep, in slices of any size, the hash at every readable revision is what the algorithm
-    /// gives when it is computed from the model.
+    /// M11, M12: before, during and after a sweep, in slices of any size, the hash at every readable revision is what
+    /// the algorithm gives when it is computed from the model.
     /// </summary>
     [Theory]
     [InlineData(1)]
@@ -151,8 +155,8 @@ public sealed class KvHashTests
     }
 
     /// <summary>
-    /// etcd 3.5.30 gave this value after a compaction and a transaction that deletes all keys and puts one of them again: its index keeps
-    /// nothing at that revision, so that what the compaction has left counts.
+    /// etcd 3.5.30 gave this value after a compaction and a transaction that deletes all keys and puts one of them
+    /// again: its index keeps nothing at that revision, so that what the compaction has left counts.
     /// </summary>
     [Fact]
     public void Hash_AllKeysDeletedAndOnePutAgainInTheHashedRevision_IsEtcds()
@@ -237,8 +241,8 @@ public sealed class KvHashTests
     private static uint HashOfModel(KeyModel model, long at)
     {
         var kept = model.Range([0], [0], at);
-        // With nothing kept etcd leaves nothing out: what counts is what the finished sweep has left. A key that the hashed revision
-        // deletes and puts again is not kept.
+        // With nothing kept etcd leaves nothing out: what counts is what the finished sweep has left. A key that the
+        // hashed revision deletes and puts again is not kept.
         var ignoresKept = kept.All(version =>
             version.Created == at && at > model.Compacted && model.Get(version.Key, at - 1) is not null
         );

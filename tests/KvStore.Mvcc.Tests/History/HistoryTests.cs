@@ -6,8 +6,8 @@ namespace KvStore.Mvcc.Tests;
 public sealed class HistoryTests
 {
     /// <summary>
-    /// W7, W11: from any readable revision to any later one, in portions of any size, with a sweep going on: every event once, in
-    /// order, whole revisions together, with its previous version unless that is compacted.
+    /// W7, W11: from any readable revision to any later one, in portions of any size, with a sweep going on: every
+    /// event once, in order, whole revisions together, with its previous version unless that is compacted.
     /// </summary>
     [Theory]
     [InlineData(1, 4)]

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>The model tests compare the sizes of random ranges (<see cref="StoreScript"/>), but their values are short.</summary>
+/// <summary>
+/// The model tests compare the sizes of random ranges (<see cref="StoreScript"/>), but their values are short.
+/// </summary>
 public sealed class IndexSizesTests
 {
     [Fact]

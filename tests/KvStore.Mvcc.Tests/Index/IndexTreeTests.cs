@@ -3,7 +3,10 @@ using KvStore.Simulation;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>The tree at a size with several levels: it grows and shrinks by whole levels, and every rule of its nodes holds on the way.</summary>
+/// <summary>
+/// The tree at a size with several levels: it grows and shrinks by whole levels, and every rule of its nodes holds on
+/// the way.
+/// </summary>
 public sealed class IndexTreeTests
 {
     private const int Keys = 10_000;

@@ -4,7 +4,9 @@ namespace KvStore.Mvcc.Tests;
 
 public sealed class KeyBytesTests
 {
-    /// <summary>Keys of all sizes come and go, the very large ones too; every one reads back, and the memory is used again.</summary>
+    /// <summary>
+    /// Keys of all sizes come and go, the very large ones too; every one reads back, and the memory is used again.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

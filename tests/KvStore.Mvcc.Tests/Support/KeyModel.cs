@@ -1,6 +1,8 @@
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>The dumb model: every version of every key ever written, in lists; every answer by looking through them all.</summary>
+/// <summary>
+/// The dumb model: every version of every key ever written, in lists; every answer by looking through them all.
+/// </summary>
 internal sealed class KeyModel
 {
     private readonly SortedDictionary<byte[], List<Version>> _keys = new(ByteOrder.Instance);
@@ -63,7 +65,10 @@ internal sealed class KeyModel
                 .ThenBy(v => v.Sub),
         ];
 
-    /// <summary>The version that was live before a change's revision. Null if the key did not exist or was created in that revision.</summary>
+    /// <summary>
+    /// The version that was live before a change's revision. Null if the key did not exist or was created in that
+    /// revision.
+    /// </summary>
     public Version? Before(Version change) =>
         change.Created != change.Main
         && _keys[change.Key].LastOrDefault(v => v.Main < change.Main) is { IsDelete: false } live
@@ -71,8 +76,8 @@ internal sealed class KeyModel
             : null;
 
     /// <summary>
-    /// The versions left by a finished compaction at r: everything above r, the live version at r, the deletes at r, and versions that the same
-    /// revision built on them.
+    /// The versions left by a finished compaction at r: everything above r, the live version at r, the deletes at r,
+    /// and versions that the same revision built on them.
     /// </summary>
     public List<Version> Survivors(long compacted)
     {

@@ -4,7 +4,9 @@ using KvStore.Simulation;
 
 namespace KvStore.Mvcc.Tests;
 
-/// <summary>Drives a store and the model side by side with seeded random operations, and compares whatever can be asked.</summary>
+/// <summary>
+/// Drives a store and the model side by side with seeded random operations, and compares whatever can be asked.
+/// </summary>
 internal sealed class StoreScript
 {
     private readonly Prng _prng;
@@ -99,7 +101,8 @@ internal sealed class StoreScript
     }
 
     /// <summary>
-    /// A crash: a suffix of the unflushed writes is lost. The consistent index in the store says what the model must forget (M1).
+    /// A crash: a suffix of the unflushed writes is lost. The consistent index in the store says what the model must
+    /// forget (M1).
     /// </summary>
     public void Crash()
     {
@@ -168,7 +171,9 @@ internal sealed class StoreScript
         Store.Sweep.Finished.Should().Be(Store.Sweep.Scheduled);
     }
 
-    /// <summary>A batch after the sweep frees what the sweep has retired; it may bring a compaction of its own.</summary>
+    /// <summary>
+    /// A batch after the sweep frees what the sweep has retired; it may bring a compaction of its own.
+    /// </summary>
     public void SettleAndCompare()
     {
         SweepToEnd();
@@ -178,7 +183,10 @@ internal sealed class StoreScript
         CompareAtRest();
     }
 
-    /// <summary>No view is open and no sweep is due: the memory holds what the tree refers to, the store what the model says, and nothing else.</summary>
+    /// <summary>
+    /// No view is open and no sweep is due: the memory holds what the tree refers to, the store what the model says,
+    /// and nothing else.
+    /// </summary>
     public void CompareAtRest()
     {
         _views.Should().BeEmpty();
@@ -356,7 +364,9 @@ internal sealed class StoreScript
         };
     }
 
-    /// <summary>Keys that are prefixes of each other, with the lowest and highest bytes, some behind a long common beginning.</summary>
+    /// <summary>
+    /// Keys that are prefixes of each other, with the lowest and highest bytes, some behind a long common beginning.
+    /// </summary>
     private byte[][] MakeKeys(int count)
     {
         byte[] alphabet = [0, 1, (byte)'a', (byte)'b', 0xff];

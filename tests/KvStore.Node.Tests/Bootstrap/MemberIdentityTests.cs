@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The ids are etcd's: the well-known ones of a default single member, and their independence of order and name.</summary>
+/// <summary>
+/// The ids are etcd's: the well-known ones of a default single member, and their independence of order and name.
+/// </summary>
 public sealed class MemberIdentityTests
 {
     private const ulong DefaultMember = 0x8e9e05c52164694d;

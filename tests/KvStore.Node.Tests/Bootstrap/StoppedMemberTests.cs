@@ -12,7 +12,9 @@ public sealed class StoppedMemberTests
 
     private static readonly NodeOptions Options = new() { DataDirectory = "data" };
 
-    /// <summary>C10, D11: whatever call is the last one, the member starts with all that it had, and nothing else remains.</summary>
+    /// <summary>
+    /// C10, D11: whatever call is the last one, the member starts with all that it had, and nothing else remains.
+    /// </summary>
     [Fact]
     public void Rewrite_CrashAtAnyCall_LeavesTheMemberWithAllItHad()
     {

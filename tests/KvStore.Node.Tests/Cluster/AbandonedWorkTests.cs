@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Requests whose cost grows with the store. They must cost nothing while they wait, and after their caller has gone.</summary>
+/// <summary>
+/// Requests whose cost grows with the store. They must cost nothing while they wait, and after their caller has gone.
+/// </summary>
 public sealed class AbandonedWorkTests
 {
     private const int Versions = 100;

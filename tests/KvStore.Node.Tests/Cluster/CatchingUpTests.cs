@@ -132,7 +132,10 @@ public sealed class CatchingUpTests
         small.CurrentRevision.Value.Should().Be(1 + puts.Count);
     }
 
-    /// <summary>A lane that has not ticked yet knows the time all the same: a snapshot that comes so early is not taken for one that stalls.</summary>
+    /// <summary>
+    /// A lane that has not ticked yet knows the time all the same: a snapshot that comes so early is not taken for one
+    /// that stalls.
+    /// </summary>
     [Fact]
     public void SnapshotBeforeTheFirstTick_IsTakenTheFirstTime()
     {

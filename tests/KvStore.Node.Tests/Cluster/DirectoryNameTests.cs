@@ -2,7 +2,10 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>D5: the names of everything that a member made at its start are there after a loss of power, also when the start that made them failed.</summary>
+/// <summary>
+/// D5: the names of everything that a member made at its start are there after a loss of power, also when the start
+/// that made them failed.
+/// </summary>
 public sealed class DirectoryNameTests
 {
     [Theory]

@@ -54,7 +54,10 @@ public sealed class ForcedClusterTests
         survivor.Status.Term.Should().Be(term);
     }
 
-    /// <summary>An uncommitted removal of the survivor is not applied. The survivor starts alone, and members that join later get the same history.</summary>
+    /// <summary>
+    /// An uncommitted removal of the survivor is not applied. The survivor starts alone, and members that join later
+    /// get the same history.
+    /// </summary>
     [Theory]
     [InlineData(3)]
     [InlineData(2)]
@@ -94,7 +97,10 @@ public sealed class ForcedClusterTests
         AssertData(survivor);
     }
 
-    /// <summary>The flag is still there when the member that begins again alone was told new addresses and loses its power at once.</summary>
+    /// <summary>
+    /// The flag is still there when the member that begins again alone was told new addresses and loses its power at
+    /// once.
+    /// </summary>
     [Fact]
     public void MembershipChangeOfAMemberThatVotesAlone_IsCarriedOut()
     {
@@ -201,8 +207,9 @@ public sealed class ForcedClusterTests
     }
 
     /// <summary>
-    /// A leader that was cut off comes back with a long end of its log that nobody knows, is sent a store that stands before that end, and dies at
-    /// the nth call of its disk: forced to begin alone it has the store it had, with that end, or the store it was sent, without.
+    /// A leader that was cut off comes back with a long end of its log that nobody knows, is sent a store that stands
+    /// before that end, and dies at the nth call of its disk: forced to begin alone it has the store it had, with that
+    /// end, or the store it was sent, without.
     /// </summary>
     [Fact]
     public void LogThatDoesNotBelongToTheStore_IsNotAppliedToIt()

@@ -8,8 +8,8 @@ namespace KvStore.Node.Tests;
 public sealed class FoundingTests
 {
     /// <summary>
-    /// C10, D7: a founder dies at the nth call of its very first start, for every n, and loses power by each rule. It comes back as
-    /// one of three: never alone, never without the others.
+    /// C10, D7: a founder dies at the nth call of its very first start, for every n, and loses power by each rule. It
+    /// comes back as one of three: never alone, never without the others.
     /// </summary>
     [Theory]
     [InlineData(PowerLoss.LoseAll)]
@@ -41,7 +41,10 @@ public sealed class FoundingTests
         }
     }
 
-    /// <summary>Part of the founding on disk and no hard state: nobody was told of it. The founder begins again, or waits, but never leads alone.</summary>
+    /// <summary>
+    /// Part of the founding on disk and no hard state: nobody was told of it. The founder begins again, or waits, but
+    /// never leads alone.
+    /// </summary>
     [Theory]
     [InlineData(1, true)]
     [InlineData(2, true)]

@@ -5,7 +5,10 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A copy of the store needs more space as the store changes. If the disk is too full, the member keeps serving without the copy.</summary>
+/// <summary>
+/// A copy of the store needs more space as the store changes. If the disk is too full, the member keeps serving without
+/// the copy.
+/// </summary>
 public sealed class FullDiskTests
 {
     public enum Place

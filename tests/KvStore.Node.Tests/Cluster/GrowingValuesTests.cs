@@ -6,7 +6,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A transaction rewrites values that entries just before it make large. No member's store has them when it is proposed.</summary>
+/// <summary>
+/// A transaction rewrites values that entries just before it make large. No member's store has them when it is
+/// proposed.
+/// </summary>
 public sealed class GrowingValuesTests
 {
     private const int Keys = 10;

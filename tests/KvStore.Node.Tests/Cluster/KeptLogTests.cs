@@ -7,8 +7,9 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A busy cluster in small: a store of 400 KB that does not compress, writes of 40 KB a second, and a usual log of 32 KB. The link to the
-/// member that is behind carries 80 KB a second, so the writes during one snapshot are six times the usual log.
+/// A busy cluster in small: a store of 400 KB that does not compress, writes of 40 KB a second, and a usual log of 32
+/// KB. The link to the member that is behind carries 80 KB a second, so the writes during one snapshot are six times
+/// the usual log.
 /// </summary>
 public sealed class KeptLogTests
 {
@@ -141,7 +142,10 @@ public sealed class KeptLogTests
             .Be(4, "syncs go on meanwhile");
     }
 
-    /// <summary>The simulated store takes no room on the disk, so this one has just the room for a merge and a snapshot, and 300 KB more.</summary>
+    /// <summary>
+    /// The simulated store takes no room on the disk, so this one has just the room for a merge and a snapshot, and 300
+    /// KB more.
+    /// </summary>
     [Fact]
     public void MemberDownForGood_TakesHalfOfASmallDisksSpareRoom()
     {

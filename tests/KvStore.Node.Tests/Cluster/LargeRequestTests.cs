@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A request that one member accepts fits every later stage: peer messages, logs, batches and snapshots.</summary>
+/// <summary>
+/// A request that one member accepts fits every later stage: peer messages, logs, batches and snapshots.
+/// </summary>
 public sealed class LargeRequestTests
 {
     [Fact]
@@ -41,7 +43,9 @@ public sealed class LargeRequestTests
             .BeInRange(0, RequestSizes.FrameBytesMax - PeerCodec.AroundOneEntryBytesMax);
     }
 
-    /// <summary>A rolling upgrade: an entry that one member can never be sent would keep it from all that follow.</summary>
+    /// <summary>
+    /// A rolling upgrade: an entry that one member can never be sent would keep it from all that follow.
+    /// </summary>
     [Fact]
     public void MemberThatTakesSmallerFrames_LargeRequestIsRefused_WritesGoOn()
     {

@@ -6,7 +6,9 @@ namespace KvStore.Node.Tests;
 
 public sealed class LeaseEndTests
 {
-    /// <summary>A client that waits for a lease to expire (a lock, a session) continues within a tenth of a second.</summary>
+    /// <summary>
+    /// A client that waits for a lease to expire (a lock, a session) continues within a tenth of a second.
+    /// </summary>
     [Fact]
     public void Leases_BeginningAtAnyTime_EndOnTime()
     {

@@ -59,7 +59,10 @@ public sealed class LeaseTests
         leases.Leases.Single().ID.Should().Be(Lease);
     }
 
-    /// <summary>L1, L2, L5: the leader is stopped past its lease's end and deposed. The new one starts the time again; the revokes of the old one go nowhere.</summary>
+    /// <summary>
+    /// L1, L2, L5: the leader is stopped past its lease's end and deposed. The new one starts the time again; the
+    /// revokes of the old one go nowhere.
+    /// </summary>
     [Fact]
     public void DeposedLeader_RevokesNothing()
     {
@@ -163,7 +166,9 @@ public sealed class LeaseTests
         KeepAlive(cluster, leader).TTL.Should().Be(0);
     }
 
-    /// <summary>L11: a follower answers the grant before the leader has applied it, and passes the first renewal to that leader.</summary>
+    /// <summary>
+    /// L11: a follower answers the grant before the leader has applied it, and passes the first renewal to that leader.
+    /// </summary>
     [Fact]
     public void KeepAlive_RightAfterAGrantThroughAFollower_FindsTheLease()
     {
@@ -178,7 +183,9 @@ public sealed class LeaseTests
         KeepAlive(cluster, leader).TTL.Should().Be(60);
     }
 
-    /// <summary>L5: the time was last saved after ten minutes. The minute since then is given again, and an election timeout.</summary>
+    /// <summary>
+    /// L5: the time was last saved after ten minutes. The minute since then is given again, and an election timeout.
+    /// </summary>
     [Fact]
     public void RemainingTime_AfterAllLosePower_IsThatOfTheLastFiveMinutes()
     {
@@ -199,8 +206,8 @@ public sealed class LeaseTests
     }
 
     /// <summary>
-    /// L10: a new leader lets all leases end in the same instant. Consensus gets their revocations a group at a time, so its work between
-    /// two heartbeats does not grow with their number.
+    /// L10: a new leader lets all leases end in the same instant. Consensus gets their revocations a group at a time,
+    /// so its work between two heartbeats does not grow with their number.
     /// </summary>
     [Theory]
     [InlineData(0.05)]
@@ -240,7 +247,9 @@ public sealed class LeaseTests
         (leader.Status.IsLeader, leader.Status.Term).Should().Be((true, term));
     }
 
-    /// <summary>L5: leader after leader, restart after restart: the lease lives while it is kept, and ends when it is not.</summary>
+    /// <summary>
+    /// L5: leader after leader, restart after restart: the lease lives while it is kept, and ends when it is not.
+    /// </summary>
     [Fact]
     public void Lease_SurvivesLeadersAndRestarts()
     {
@@ -261,7 +270,10 @@ public sealed class LeaseTests
         TimeToLive(cluster, cluster.Leader()).TTL.Should().Be(-1);
     }
 
-    /// <summary>L10 in small: many leases end in one second; all go as fast as they are applied, not a slice a tick, and the leader keeps leading.</summary>
+    /// <summary>
+    /// L10 in small: many leases end in one second; all go as fast as they are applied, not a slice a tick, and the
+    /// leader keeps leading.
+    /// </summary>
     [Fact]
     public void ManyLeasesAtOnce_AllGo_UnderTheSameLeader()
     {
@@ -282,7 +294,9 @@ public sealed class LeaseTests
         leader.Status.Term.Should().Be(term);
     }
 
-    /// <summary>L5: a keep-alive that is handled after a stall, before the tick that tells of it, counts from when it came.</summary>
+    /// <summary>
+    /// L5: a keep-alive that is handled after a stall, before the tick that tells of it, counts from when it came.
+    /// </summary>
     [Fact]
     public void KeepAlive_BeforeTheTickAfterAStall_CountsInFull()
     {
@@ -293,7 +307,8 @@ public sealed class LeaseTests
             Grant(cluster, member, ttl: 10);
             cluster.AwaitOk(member, member.Put("a", "1", Lease));
             cluster.Run(TimeSpan.FromSeconds(1));
-            // Two in a row: the tick that waits for the end of the first goes behind the call that waits for that of the second.
+            // Two in a row: the tick that waits for the end of the first goes behind the call that waits for that of
+            // the second.
             member.Process.Pause(TimeSpan.FromSeconds(3));
             cluster.Run(TimeSpan.FromSeconds(2.9));
             member.Process.Pause(TimeSpan.FromSeconds(3));

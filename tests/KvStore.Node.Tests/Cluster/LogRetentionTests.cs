@@ -5,8 +5,9 @@ namespace KvStore.Node.Tests;
 public sealed class LogRetentionTests
 {
     /// <summary>
-    /// N-1's other side: what the store holds durably does leave the disk, also on a member that is never idle. The entries kept for
-    /// catching up are fewer here than those that come in between a flush and the news of it, as on a busy member with large values.
+    /// N-1's other side: what the store holds durably does leave the disk, also on a member that is never idle. The
+    /// entries kept for catching up are fewer here than those that come in between a flush and the news of it, as on a
+    /// busy member with large values.
     /// </summary>
     [Fact]
     public void Log_UnderSteadyLoad_IsCutOnDisk()

@@ -5,7 +5,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>N-9: a member says that it answers alone only while its views show everything that any client was told.</summary>
+/// <summary>
+/// N-9: a member says that it answers alone only while its views show everything that any client was told.
+/// </summary>
 public sealed class LoneReadTests
 {
     private static readonly TimeSpan SlowApply = TimeSpan.FromMilliseconds(50);
@@ -52,7 +54,10 @@ public sealed class LoneReadTests
         member.Status.AnswersAlone.Should().BeFalse();
     }
 
-    /// <summary>The leader applies slowly, so the other member answers puts that follow its own removal in the log before the leader has them.</summary>
+    /// <summary>
+    /// The leader applies slowly, so the other member answers puts that follow its own removal in the log before the
+    /// leader has them.
+    /// </summary>
     [Fact]
     public void AnswersAlone_AfterTheOtherMemberIsRemoved_WaitsForWhatThatMemberAnswered()
     {
@@ -83,7 +88,9 @@ public sealed class LoneReadTests
         cluster.AwaitOk(other, put);
     }
 
-    /// <summary>The list of leases is answered in the middle of a batch, when the views still have the key of the revoked lease.</summary>
+    /// <summary>
+    /// The list of leases is answered in the middle of a batch, when the views still have the key of the revoked lease.
+    /// </summary>
     [Fact]
     public void AnswersAlone_WhileARevocationIsApplied_IsWithdrawn()
     {

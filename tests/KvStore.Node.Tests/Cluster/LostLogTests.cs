@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// C8, D5: a store whose log is gone (a disk not mounted, a directory removed) is half a member. Begun anew it would forget votes and
-/// acknowledged writes; it is refused, as often as it is tried, until somebody decides.
+/// C8, D5: a store whose log is gone (a disk not mounted, a directory removed) is half a member. Begun anew it would
+/// forget votes and acknowledged writes; it is refused, as often as it is tried, until somebody decides.
 /// </summary>
 public sealed class LostLogTests
 {
@@ -37,8 +37,8 @@ public sealed class LostLogTests
     }
 
     /// <summary>
-    /// A snapshot was adopted, and no start has seen since that the log fits it: where the log is damaged then, the store of before may be the last sound
-    /// one, and the refused start leaves it there.
+    /// A snapshot was adopted, and no start has seen since that the log fits it: where the log is damaged then, the
+    /// store of before may be the last sound one, and the refused start leaves it there.
     /// </summary>
     [Fact]
     public void LogDamaged_AfterASnapshotWasAdopted_LeavesTheStoreOfBefore()
@@ -72,8 +72,9 @@ public sealed class LostLogTests
     }
 
     /// <summary>
-    /// A file of the log that was cut short (an interrupted copy, a repaired file system) looks like one that a crash tore; the store knows
-    /// better: nothing is applied that was not on disk. Only who forces a new cluster gets what is left.
+    /// A file of the log that was cut short (an interrupted copy, a repaired file system) looks like one that a crash
+    /// tore; the store knows better: nothing is applied that was not on disk. Only who forces a new cluster gets what
+    /// is left.
     /// </summary>
     [Theory]
     [InlineData(true)]

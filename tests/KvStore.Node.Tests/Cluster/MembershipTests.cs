@@ -52,7 +52,10 @@ public sealed class MembershipTests
         joined.Traced.Exists(static traced => traced.Kind == TraceKind.SnapshotInstalled).Should().Be(isTooLong);
     }
 
-    /// <summary>A cluster grows from one to three to one again, with a log too short for the newcomers: each begins with a snapshot.</summary>
+    /// <summary>
+    /// A cluster grows from one to three to one again, with a log too short for the newcomers: each begins with a
+    /// snapshot.
+    /// </summary>
     [Fact]
     public void GrowAndShrink_WithSnapshots()
     {
@@ -123,7 +126,9 @@ public sealed class MembershipTests
         next.Status.Members.Should().HaveCount(2);
     }
 
-    /// <summary>RAFT-16: it hears that the others' disks know of its removal, hands over, and is needed no more.</summary>
+    /// <summary>
+    /// RAFT-16: it hears that the others' disks know of its removal, hands over, and is needed no more.
+    /// </summary>
     [Theory]
     [InlineData(2)]
     [InlineData(3)]
@@ -140,7 +145,8 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// C7: either of two members may be removed, but not both. The second removal is checked after the first, even if different members receive them.
+    /// C7: either of two members may be removed, but not both. The second removal is checked after the first, even if
+    /// different members receive them.
     /// </summary>
     [Fact]
     public void RemovalsAtOnceAtTwoFollowers_TheSecondIsJudgedByTheLeader()
@@ -160,7 +166,9 @@ public sealed class MembershipTests
         cluster.AwaitOk(leader, leader.Put("a", "1"));
     }
 
-    /// <summary>C1, C2: a member removed while it was away is told so when it comes back with its old data, and disturbs nobody.</summary>
+    /// <summary>
+    /// C1, C2: a member removed while it was away is told so when it comes back with its old data, and disturbs nobody.
+    /// </summary>
     [Fact]
     public void RemovedWhileAway_IsTold()
     {
@@ -182,8 +190,8 @@ public sealed class MembershipTests
     }
 
     /// <summary>
-    /// C1: a member whose own store says that it was removed knows it when it starts. It cannot campaign any more, so nobody would
-    /// answer it, and those it served with may take their time to send it away.
+    /// C1: a member whose own store says that it was removed knows it when it starts. It cannot campaign any more, so
+    /// nobody would answer it, and those it served with may take their time to send it away.
     /// </summary>
     [Fact]
     public void RemovedAndFlushed_KnowsItAtItsStart()
@@ -240,7 +248,9 @@ public sealed class MembershipTests
         cluster.Until(() => leader.Status.Members.Count == 6, "six members");
     }
 
-    /// <summary>R14: a leader that has a change under way keeps what a follower forwards until it can take it.</summary>
+    /// <summary>
+    /// R14: a leader that has a change under way keeps what a follower forwards until it can take it.
+    /// </summary>
     [Fact]
     public void ChangesAtOnceAtAFollower_AreMadeInTurn()
     {

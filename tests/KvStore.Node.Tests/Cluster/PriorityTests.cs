@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The leadership moves to the highest priority, slowly, and priority never keeps a member from leading (RAFT-22).</summary>
+/// <summary>
+/// The leadership moves to the highest priority, slowly, and priority never keeps a member from leading (RAFT-22).
+/// </summary>
 public sealed class PriorityTests
 {
     private static readonly TimeSpan _second = TimeSpan.FromSeconds(1);

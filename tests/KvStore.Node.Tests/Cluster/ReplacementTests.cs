@@ -5,8 +5,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// A learner that the leader promotes by itself, alone or in a voter's place. Nobody asks a second time here: what a command began goes
-/// on without it.
+/// A learner that the leader promotes by itself, alone or in a voter's place. Nobody asks a second time here: what a
+/// command began goes on without it.
 /// </summary>
 public sealed class ReplacementTests
 {
@@ -26,7 +26,9 @@ public sealed class ReplacementTests
         joined.Status.IsLearner.Should().BeFalse();
     }
 
-    /// <summary>As a learner that is started again unchanged, and finds out a few ticks later that it is still full.</summary>
+    /// <summary>
+    /// As a learner that is started again unchanged, and finds out a few ticks later that it is still full.
+    /// </summary>
     [Fact]
     public void AutoPromoted_Learner_ThatIsSoundOnlyForMoments_GetsNoVote()
     {
@@ -87,7 +89,10 @@ public sealed class ReplacementTests
         cluster.AwaitOk(next, next.Put("after", "1"));
     }
 
-    /// <summary>Writes through a follower go on while the leader is replaced: it hands over first, so they wait no longer than an election.</summary>
+    /// <summary>
+    /// Writes through a follower go on while the leader is replaced: it hands over first, so they wait no longer than
+    /// an election.
+    /// </summary>
     [Fact]
     public void ReplacedLeader_WritesPauseNoLongerThanAnElection()
     {
@@ -108,7 +113,9 @@ public sealed class ReplacementTests
         old.Traced.Should().Contain(traced => traced.Kind == TraceKind.LeadershipTransferStarted);
     }
 
-    /// <summary>All lose their power in the middle of the joint change, whatever of it was flushed: it goes on from there.</summary>
+    /// <summary>
+    /// All lose their power in the middle of the joint change, whatever of it was flushed: it goes on from there.
+    /// </summary>
     [Theory]
     [InlineData(6, 1)]
     [InlineData(7, 1)]
@@ -140,8 +147,9 @@ public sealed class ReplacementTests
     }
 
     /// <summary>
-    /// The new member is the only incoming voter, and the old one has an entry more, so only that one can win an election. A new one that took itself
-    /// for alone would begin an election at every tick, and its terms would keep the other from ever beginning one.
+    /// The new member is the only incoming voter, and the old one has an entry more, so only that one can win an
+    /// election. A new one that took itself for alone would begin an election at every tick, and its terms would keep
+    /// the other from ever beginning one.
     /// </summary>
     [Fact]
     public void OnlyMember_CutOffInTheMiddle_IsReplacedWhenItIsBack()
@@ -186,7 +194,8 @@ public sealed class ReplacementTests
             () => leader.Status.Members.Any(static info => info.Stage != MemberStage.Settled),
             "the joint membership"
         );
-        // The incoming voters are without a majority until the one that was away is back: the change waits for it in its middle.
+        // The incoming voters are without a majority until the one that was away is back: the change waits for it in
+        // its middle.
         cluster.Network.Heal();
         cluster.Isolate(joined);
         cluster.Until(
@@ -229,7 +238,9 @@ public sealed class ReplacementTests
         UntilMembers(cluster, [.. cluster.Members.Where(member => member != old).Select(member => member.Id)]);
     }
 
-    /// <summary>The voter is removed by hand before its successor has caught up: then that one is only promoted.</summary>
+    /// <summary>
+    /// The voter is removed by hand before its successor has caught up: then that one is only promoted.
+    /// </summary>
     [Fact]
     public void ReplacedRemovedByHand_LearnerIsPromotedAlone()
     {

@@ -2,7 +2,10 @@ using KvStore.Protocol;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>C7: changes of the membership are checked against the members that answer now. A member that died a moment ago was heard a moment ago.</summary>
+/// <summary>
+/// C7: changes of the membership are checked against the members that answer now. A member that died a moment ago was
+/// heard a moment ago.
+/// </summary>
 public sealed class RollCallTests
 {
     [Fact]

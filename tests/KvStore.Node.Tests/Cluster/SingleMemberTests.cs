@@ -143,7 +143,10 @@ public sealed class SingleMemberTests
         }
     }
 
-    /// <summary>R11, M8, D7: the process ends at the nth call of the disk, for every n of a run; nothing answered is lost, nothing applied twice.</summary>
+    /// <summary>
+    /// R11, M8, D7: the process ends at the nth call of the disk, for every n of a run; nothing answered is lost,
+    /// nothing applied twice.
+    /// </summary>
     [Fact]
     public void Kill_AtAnyCallOfTheDisk_LosesNothingAnswered()
     {
@@ -171,7 +174,9 @@ public sealed class SingleMemberTests
         }
     }
 
-    /// <summary>D3: an error of the sync ends the process; what it should have made durable was never answered.</summary>
+    /// <summary>
+    /// D3: an error of the sync ends the process; what it should have made durable was never answered.
+    /// </summary>
     [Fact]
     public void FailedSync_EndsTheProcess_AndAnswersNothing()
     {
@@ -191,8 +196,8 @@ public sealed class SingleMemberTests
     }
 
     /// <summary>
-    /// A lane that could not post tries again at the latest with the next tick. Here the Consensus lane is full of reads at the moment
-    /// when the log has synced, and nothing else would call the Log lane again.
+    /// A lane that could not post tries again at the latest with the next tick. Here the Consensus lane is full of
+    /// reads at the moment when the log has synced, and nothing else would call the Log lane again.
     /// </summary>
     [Fact]
     public void FullConsensusLane_WhenTheLogHasSynced_DelaysTheCommitOnly()
@@ -214,7 +219,10 @@ public sealed class SingleMemberTests
         cluster.AwaitOk(member, request);
     }
 
-    /// <summary>The clock ticks while its vote is on the way to a slow disk: the election goes on, and no other begins in a higher term.</summary>
+    /// <summary>
+    /// The clock ticks while its vote is on the way to a slow disk: the election goes on, and no other begins in a
+    /// higher term.
+    /// </summary>
     [Fact]
     public void SlowDisk_IsElectedInTheFirstElection()
     {
@@ -231,7 +239,9 @@ public sealed class SingleMemberTests
         member.Status.Term.Should().Be(new Term(2));
     }
 
-    /// <summary>D5, D7: the log's own directory (--wal-dir) is new too; what is acknowledged must not vanish with its name.</summary>
+    /// <summary>
+    /// D5, D7: the log's own directory (--wal-dir) is new too; what is acknowledged must not vanish with its name.
+    /// </summary>
     [Fact]
     public void LogOnADirectoryOfItsOwn_AfterLossOfPower_KeepsWhatWasAnswered()
     {

@@ -171,7 +171,9 @@ public sealed class SnapshotTests
         }
     }
 
-    /// <summary>C10, D11: the data is read right after the start, before a second snapshot can hide what the crash left.</summary>
+    /// <summary>
+    /// C10, D11: the data is read right after the start, before a second snapshot can hide what the crash left.
+    /// </summary>
     [Fact]
     public void Receiver_DyingAtAnyCallOfItsDiskOrStore_HasTheOldOrTheNewData()
     {

@@ -31,7 +31,10 @@ public sealed class ThreeMemberTests
             member.Status.Members.Select(info => info.Name).Order().Should().Equal("m0", "m1", "m2");
     }
 
-    /// <summary>As in etcd, a proposal without a leader waits; one that finds none ends with the caller's deadline, not with "no leader".</summary>
+    /// <summary>
+    /// As in etcd, a proposal without a leader waits; one that finds none ends with the caller's deadline, not with "no
+    /// leader".
+    /// </summary>
     [Fact]
     public void Put_WithoutALeader_WaitsForOne_OrForTheDeadline()
     {
@@ -55,7 +58,10 @@ public sealed class ThreeMemberTests
         follower.Get("a").Should().BeNull();
     }
 
-    /// <summary>A follower that knows its leader cannot be reached forwards nothing to it: the put waits and goes to the successor.</summary>
+    /// <summary>
+    /// A follower that knows its leader cannot be reached forwards nothing to it: the put waits and goes to the
+    /// successor.
+    /// </summary>
     [Fact]
     public void Put_WhileTheLostLeaderIsStillBelievedIn_GoesToItsSuccessor()
     {
@@ -74,7 +80,9 @@ public sealed class ThreeMemberTests
         }
     }
 
-    /// <summary>R2, R4: a leader that was cut off answers no read, however long it waits and whatever comes late.</summary>
+    /// <summary>
+    /// R2, R4: a leader that was cut off answers no read, however long it waits and whatever comes late.
+    /// </summary>
     [Fact]
     public void IsolatedLeader_AnswersNoRead()
     {
@@ -122,7 +130,10 @@ public sealed class ThreeMemberTests
         first.CurrentRevision.Should().Be(second.CurrentRevision);
     }
 
-    /// <summary>R11 with everybody: the whole cluster loses power again and again, with stores flushed ahead of the recorded commit index.</summary>
+    /// <summary>
+    /// R11 with everybody: the whole cluster loses power again and again, with stores flushed ahead of the recorded
+    /// commit index.
+    /// </summary>
     [Fact]
     public void AllLosePower_NothingAnsweredIsLost()
     {
@@ -144,7 +155,10 @@ public sealed class ThreeMemberTests
         }
     }
 
-    /// <summary>C17: a stopping leader hands over, and a put asked for meanwhile anywhere else is answered without an election timeout.</summary>
+    /// <summary>
+    /// C17: a stopping leader hands over, and a put asked for meanwhile anywhere else is answered without an election
+    /// timeout.
+    /// </summary>
     [Fact]
     public void StoppingLeader_HandsOver_WithinAnElectionTimeout()
     {
@@ -167,7 +181,9 @@ public sealed class ThreeMemberTests
         cluster.Leader().Should().NotBe(leader);
     }
 
-    /// <summary>As when all members are told to stop together: the last one must not wait for a successor that is gone.</summary>
+    /// <summary>
+    /// As when all members are told to stop together: the last one must not wait for a successor that is gone.
+    /// </summary>
     [Fact]
     public void StoppingLeader_WhoseSuccessorIsGone_DoesNotWaitForIt()
     {
@@ -218,7 +234,10 @@ public sealed class ThreeMemberTests
         cluster.Leader().Should().Be(target);
     }
 
-    /// <summary>The strict check of a follower asks the leader who answers: a leader of this moment must not call the others dead.</summary>
+    /// <summary>
+    /// The strict check of a follower asks the leader who answers: a leader of this moment must not call the others
+    /// dead.
+    /// </summary>
     [Fact]
     public void NewLeader_BeforeItTicks_KnowsWhoAnswers()
     {
@@ -248,7 +267,9 @@ public sealed class ThreeMemberTests
         cluster.AwaitOk(leader, leader.Put("a", "1"));
     }
 
-    /// <summary>N-4: a transfer that a client asked for is answered too when the member stops, and not with what did not happen.</summary>
+    /// <summary>
+    /// N-4: a transfer that a client asked for is answered too when the member stops, and not with what did not happen.
+    /// </summary>
     [Fact]
     public void MoveLeader_OnAMemberThatStops_IsNotSaidToBeDone()
     {
@@ -265,7 +286,9 @@ public sealed class ThreeMemberTests
         cluster.Await(leader, move).Error.Should().Be(EtcdErrors.Stopped);
     }
 
-    /// <summary>Frames lost, doubled, damaged and late, members killed at random: answered puts stay, all agree at the end.</summary>
+    /// <summary>
+    /// Frames lost, doubled, damaged and late, members killed at random: answered puts stay, all agree at the end.
+    /// </summary>
     [Theory]
     [InlineData(100)]
     [InlineData(101)]

@@ -5,10 +5,14 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>When a write becomes visible: only after a majority has it on disk, and also if its caller has gone.</summary>
+/// <summary>
+/// When a write becomes visible: only after a majority has it on disk, and also if its caller has gone.
+/// </summary>
 public sealed class VisibleWriteTests
 {
-    /// <summary>M15: in the moment in which any member could serve the value, all lose power. Each majority must still have it.</summary>
+    /// <summary>
+    /// M15: in the moment in which any member could serve the value, all lose power. Each majority must still have it.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
@@ -20,7 +24,8 @@ public sealed class VisibleWriteTests
             var cluster = TestCluster.Found(3, seed);
             var leader = cluster.Leader();
             cluster.UntilConverged();
-            // The followers have the entry in memory long before it is on their disks. In every second run, the leader is as slow.
+            // The followers have the entry in memory long before it is on their disks. In every second run, the leader
+            // is as slow.
             foreach (var member in cluster.Members.Where(member => member != leader || seed % 2 == 0))
                 member.Process.LaneDelay = static lane => TimeSpan.FromMilliseconds(lane == "log" ? 50 : 0.05);
             leader.Put("a", "1");
@@ -39,7 +44,9 @@ public sealed class VisibleWriteTests
         }
     }
 
-    /// <summary>M6: a member builds no answer for a caller that has gone. The transaction's writes must not depend on that.</summary>
+    /// <summary>
+    /// M6: a member builds no answer for a caller that has gone. The transaction's writes must not depend on that.
+    /// </summary>
     [Fact]
     public void Txn_WhoseCallerHasGone_IsAppliedWholeOnEveryMember()
     {

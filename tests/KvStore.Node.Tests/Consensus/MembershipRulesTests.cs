@@ -5,7 +5,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>C7 and etcd's strict-reconfig-check, as a table: the started members, the responding members and the requested change.</summary>
+/// <summary>
+/// C7 and etcd's strict-reconfig-check, as a table: the started members, the responding members and the requested
+/// change.
+/// </summary>
 public sealed class MembershipRulesTests
 {
     private static readonly NodeOptions _strict = new() { DataDirectory = "x" };
@@ -33,7 +36,8 @@ public sealed class MembershipRulesTests
     [InlineData(3, 3, 3, 1, null)]
     [InlineData(3, 3, 2, 1, "unhealthy")] // an answering one goes while another is down
     [InlineData(3, 3, 2, 3, null)] // the one that is down may go
-    [InlineData(3, 3, 1, 3, "unhealthy")] // not while the leader is alone: the one that stays may be dead, and this one only slow
+    // not while the leader is alone: the one that stays may be dead, and this one only slow
+    [InlineData(3, 3, 1, 3, "unhealthy")]
     [InlineData(2, 2, 2, 2, "unhealthy-not")]
     [InlineData(1, 1, 1, 1, "started")]
     [InlineData(3, 2, 2, 1, "started")]
@@ -42,7 +46,9 @@ public sealed class MembershipRulesTests
             .Should()
             .Be(Expected(refusal == "unhealthy-not" ? null : refusal));
 
-    /// <summary>C7 of a follower: it makes the leader's checks with the leader's data, and none if it did not ask.</summary>
+    /// <summary>
+    /// C7 of a follower: it makes the leader's checks with the leader's data, and none if it did not ask.
+    /// </summary>
     [Theory]
     [InlineData(MembershipRequestKind.AddVoter, 9, 2, "unhealthy")]
     [InlineData(MembershipRequestKind.AddVoter, 9, 3, null)]
@@ -80,7 +86,9 @@ public sealed class MembershipRulesTests
             .BeNull();
     }
 
-    /// <summary>C5: a learner is promoted only when it has come nine tenths of the way, answers, and the leader is asked.</summary>
+    /// <summary>
+    /// C5: a learner is promoted only when it has come nine tenths of the way, answers, and the leader is asked.
+    /// </summary>
     [Theory]
     [InlineData(90, true, null)]
     [InlineData(89, true, "etcdserver: can only promote a learner member which is in sync with leader")]
@@ -122,7 +130,10 @@ public sealed class MembershipRulesTests
             .Be(EtcdErrors.MemberNotFound);
     }
 
-    /// <summary>C7: both majorities of the joint membership have to be there, without the one that goes and with the learner that comes.</summary>
+    /// <summary>
+    /// C7: both majorities of the joint membership have to be there, without the one that goes and with the learner
+    /// that comes.
+    /// </summary>
     [Theory]
     [InlineData(3, 3, 3, 3, null)]
     [InlineData(3, 3, 2, 3, null)] // the dead one is replaced

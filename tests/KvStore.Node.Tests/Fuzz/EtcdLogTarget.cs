@@ -8,12 +8,13 @@ using static KvStore.Node.Tests.EtcdLogWriter;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The log of an etcd member whose database has two entries. Each part is the type of a record and its data. A directory that a takeover accepts
-/// must be converted to a log that opens, with entries that can be applied.
+/// The log of an etcd member whose database has two entries. Each part is the type of a record and its data. A
+/// directory that a takeover accepts must be converted to a log that opens, with entries that can be applied.
 /// </summary>
 public sealed class EtcdLogTarget : FuzzTarget
 {
-    // Parts that are no records: the next file, the file of the v2 store, bytes after the last record, and a later etcd.
+    // Parts that are no records: the next file, the file of the v2 store, bytes after the last record, and a later
+    // etcd.
     private const byte Cut = 4;
     private const byte V2Store = 6;
     private const byte Tail = 7;

@@ -6,7 +6,9 @@ using KvStore.Testing;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A frame between members, without its IDs and its checksum. What is read must be written and read again as the same.</summary>
+/// <summary>
+/// A frame between members, without its IDs and its checksum. What is read must be written and read again as the same.
+/// </summary>
 public sealed class PeerMessagesTarget : FuzzTarget
 {
     private const int HeadBytes = 25;

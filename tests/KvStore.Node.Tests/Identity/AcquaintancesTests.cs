@@ -4,7 +4,10 @@ using static KvStore.Node.Tests.KnowingMember;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>C8, C11: which processes may listen to each other. All clusters here have the same IDs, as if started with the same flags.</summary>
+/// <summary>
+/// C8, C11: which processes may listen to each other. All clusters here have the same IDs, as if started with the same
+/// flags.
+/// </summary>
 public sealed class AcquaintancesTests
 {
     private const ulong First = 0x1111;
@@ -263,7 +266,9 @@ public sealed class AcquaintancesTests
         members[0].MayProposeAsLeader().Should().BeFalse();
     }
 
-    /// <summary>The leader ran an older release when the ID was applied, and the member that knows it is down or behind.</summary>
+    /// <summary>
+    /// The leader ran an older release when the ID was applied, and the member that knows it is down or behind.
+    /// </summary>
     [Fact]
     public void HistoryId_AfterAnUpgrade_IsProposedOnlyIfNoMemberCanKnowOne()
     {

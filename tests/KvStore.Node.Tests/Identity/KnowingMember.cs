@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A process as its <see cref="Acquaintances"/> see it: what its start found, and a status that the test sets.</summary>
+/// <summary>
+/// A process as its <see cref="Acquaintances"/> see it: what its start found, and a status that the test sets.
+/// </summary>
 internal sealed class KnowingMember
 {
     private readonly Prng _prng;
@@ -93,7 +95,9 @@ internal sealed class KnowingMember
             RemovedMembers = [.. others.Select(other => other.Id)],
         };
 
-    /// <summary>Another process on this directory, or on a copy whose log ends earlier. It has applied nothing yet.</summary>
+    /// <summary>
+    /// Another process on this directory, or on a copy whose log ends earlier. It has applied nothing yet.
+    /// </summary>
     public KnowingMember Restart(ulong? logEnd = null, bool isForced = false)
     {
         var opened = new OpenedData

@@ -9,8 +9,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Whatever another member sends, no lane ends, and the member starts again with what it took. The tests speak for the two other members of a cluster;
-/// a lane that throws fails the simulated world.
+/// Whatever another member sends, no lane ends, and the member starts again with what it took. The tests speak for the
+/// two other members of a cluster; a lane that throws fails the simulated world.
 /// </summary>
 public sealed class OddPeerTests
 {
@@ -96,7 +96,9 @@ public sealed class OddPeerTests
         Restart(cluster, member);
     }
 
-    /// <summary>A snapshot in which some records are missing, changed or too many: what is adopted is what a start can read.</summary>
+    /// <summary>
+    /// A snapshot in which some records are missing, changed or too many: what is adopted is what a start can read.
+    /// </summary>
     [Theory]
     [MemberData(nameof(Seeds))]
     public void OddSnapshot_IsRefusedOrRead(ulong seed)

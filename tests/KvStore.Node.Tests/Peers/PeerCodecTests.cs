@@ -24,7 +24,10 @@ public sealed class PeerCodecTests
         }
     }
 
-    /// <summary>Releases up to 0.2 refuse a message with flags above 3. They would ignore the term, and might append the command in another one.</summary>
+    /// <summary>
+    /// Releases up to 0.2 refuse a message with flags above 3. They would ignore the term, and might append the command
+    /// in another one.
+    /// </summary>
     [Fact]
     public void Proposal_ForOneTerm_HasAFlagThatOlderReleasesRefuse()
     {
@@ -122,8 +125,9 @@ public sealed class PeerCodecTests
     }
 
     /// <summary>
-    /// Members of two releases meet in a rolling upgrade. If you change a message's layout, raise the version of the peer protocol
-    /// (<c>PeerHandshake.ProtocolVersion</c>). The members then refuse each other with a clear error instead of misreading messages.
+    /// Members of two releases meet in a rolling upgrade. If you change a message's layout, raise the version of the
+    /// peer protocol (<c>PeerHandshake.ProtocolVersion</c>). The members then refuse each other with a clear error
+    /// instead of misreading messages.
     /// </summary>
     [Fact]
     public void Frames_OfVersionTwo_HaveTheseBytes()
@@ -203,7 +207,9 @@ public sealed class PeerCodecTests
             .Be("the frame has the wrong sender");
     }
 
-    /// <summary>Fuzz: any byte changed, any length cut, any bytes at all: refused, or a well-formed message; never an exception.</summary>
+    /// <summary>
+    /// Fuzz: any byte changed, any length cut, any bytes at all: refused, or a well-formed message; never an exception.
+    /// </summary>
     [Fact]
     public void DamagedFrames_NeverThrow_AndTheChecksumSeesThem()
     {
@@ -218,7 +224,9 @@ public sealed class PeerCodecTests
         }
     }
 
-    /// <summary>The same with a checksum that fits, as a peer with a defect would send it: what is accepted can be stepped.</summary>
+    /// <summary>
+    /// The same with a checksum that fits, as a peer with a defect would send it: what is accepted can be stepped.
+    /// </summary>
     [Fact]
     public void WrongFramesWithRightChecksum_NeverThrow()
     {

@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The checker of acknowledged entries asks the disks of those who voted, also when a member replays an old membership.</summary>
+/// <summary>
+/// The checker of acknowledged entries asks the disks of those who voted, also when a member replays an old membership.
+/// </summary>
 public sealed class AppliedVotersTests
 {
     private static readonly MemberId One = new(1);

@@ -2,12 +2,17 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>How long clients wait for the next leader. <c>./build.sh simulate --elections TIMES</c> shows the figures by delay.</summary>
+/// <summary>
+/// How long clients wait for the next leader. <c>./build.sh simulate --elections TIMES</c> shows the figures by delay.
+/// </summary>
 public sealed class ElectionRunTests
 {
     private static readonly TimeSpan Far = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Both who are left miss the leader at the same time, and an answer takes as long as a tick: still one of them stands, and at once.</summary>
+    /// <summary>
+    /// Both who are left miss the leader at the same time, and an answer takes as long as a tick: still one of them
+    /// stands, and at once.
+    /// </summary>
     [Theory]
     [InlineData(3)]
     [InlineData(5)]
@@ -39,7 +44,9 @@ public sealed class ElectionRunTests
         figures.UntilPut.Order().ElementAt(5).Should().BeLessThanOrEqualTo(TimeSpan.FromSeconds(1.2));
     }
 
-    /// <summary>Calls that require a leader wait for the next one only if the status says that the last was lost a moment ago.</summary>
+    /// <summary>
+    /// Calls that require a leader wait for the next one only if the status says that the last was lost a moment ago.
+    /// </summary>
     [Fact]
     public void LeaderKilled_TheStatusSaysSinceWhen_UntilTheNextLeads()
     {

@@ -3,14 +3,17 @@ using KvStore.Simulation;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Whole members in the simulated world. A failing seed is reproduced by <c>./build.sh simulate --seed N --lines</c>; a found
-/// defect leaves its seed here.
+/// Whole members in the simulated world. A failing seed is reproduced by <c>./build.sh simulate --seed N --lines</c>; a
+/// found defect leaves its seed here.
 /// </summary>
 public sealed class NodeRunTests
 {
     private const int Seeds = 200;
 
-    /// <summary>C18: besides being right, the seeds have to have done something. A sample of them gives the same transcript a second time.</summary>
+    /// <summary>
+    /// C18: besides being right, the seeds have to have done something. A sample of them gives the same transcript a
+    /// second time.
+    /// </summary>
     [Fact]
     public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()
     {

@@ -31,7 +31,9 @@ public sealed class FrozenLeaderTests
         cluster.Members.Should().OnlyContain(any => any.CurrentRevision.Value == before.Value + puts.Count);
     }
 
-    /// <summary>A client that gives up a lock deletes its key after the put. The key must not appear afterwards.</summary>
+    /// <summary>
+    /// A client that gives up a lock deletes its key after the put. The key must not appear afterwards.
+    /// </summary>
     [Fact]
     public void Write_ThatWasLostBeforeALaterOneWasApplied_IsNotRepeated()
     {
@@ -46,7 +48,9 @@ public sealed class FrozenLeaderTests
         followers[0].Get("a").Should().Be("later");
     }
 
-    /// <summary>Such a leader may pass the command on when it continues, so a second one could be applied as well.</summary>
+    /// <summary>
+    /// Such a leader may pass the command on when it continues, so a second one could be applied as well.
+    /// </summary>
     [Fact]
     public void Write_PassedToAFrozenLeaderOfAnOlderRelease_IsNotRepeated()
     {

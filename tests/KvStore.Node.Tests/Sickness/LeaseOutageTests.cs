@@ -34,7 +34,10 @@ public sealed class LeaseOutageTests
         leader.Get("lock").Should().BeNull();
     }
 
-    /// <summary>The leader notices only after one to two election timeouts that it has no quorum. Its log would keep a revocation.</summary>
+    /// <summary>
+    /// The leader notices only after one to two election timeouts that it has no quorum. Its log would keep a
+    /// revocation.
+    /// </summary>
     [Fact]
     public void Leader_WhoseFollowersAreFrozen_RevokesNothing()
     {

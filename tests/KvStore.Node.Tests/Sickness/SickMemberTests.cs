@@ -3,7 +3,9 @@ using KvStore.Protocol;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Who leads while members hang or are slow (RAFT-19), and how much a member that hangs keeps in memory (RAFT-20).</summary>
+/// <summary>
+/// Who leads while members hang or are slow (RAFT-19), and how much a member that hangs keeps in memory (RAFT-20).
+/// </summary>
 public sealed class SickMemberTests
 {
     private static readonly TimeSpan _minute = TimeSpan.FromMinutes(1);

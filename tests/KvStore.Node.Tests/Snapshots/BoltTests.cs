@@ -6,7 +6,9 @@ namespace KvStore.Node.Tests;
 
 public sealed class BoltTests
 {
-    /// <summary>Random buckets, from none to thousands of keys, small and larger than pages, come back as they went in.</summary>
+    /// <summary>
+    /// Random buckets, from none to thousands of keys, small and larger than pages, come back as they went in.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
@@ -39,7 +41,9 @@ public sealed class BoltTests
         }
     }
 
-    /// <summary>Each transaction has the same records in other pages, so every page that a reader still expects is overwritten.</summary>
+    /// <summary>
+    /// Each transaction has the same records in other pages, so every page that a reader still expects is overwritten.
+    /// </summary>
     [Theory]
     [InlineData(60)]
     [InlineData(101)]

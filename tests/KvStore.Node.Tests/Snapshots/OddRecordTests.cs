@@ -88,7 +88,10 @@ public sealed class OddRecordTests
         state.Auth.FindUser(@"j\xfc")!.PasswordHash.ToArray().Should().Equal("b"u8.ToArray());
     }
 
-    /// <summary>etcd's hash covers the empty record, wherever it stands. Members compare without it, because earlier releases drop it.</summary>
+    /// <summary>
+    /// etcd's hash covers the empty record, wherever it stands. Members compare without it, because earlier releases
+    /// drop it.
+    /// </summary>
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -14,7 +14,10 @@ public sealed class SnapshotFileTests
         return SnapshotFixture.Save(cluster, SnapshotFixture.Member(cluster, 60));
     });
 
-    /// <summary>Every record of keys, leases and alarms is there again byte for byte; what the file does not carry is made anew from it.</summary>
+    /// <summary>
+    /// Every record of keys, leases and alarms is there again byte for byte; what the file does not carry is made anew
+    /// from it.
+    /// </summary>
     [Fact]
     public void Store_SavedAndRestored_HasTheSameRecords()
     {
@@ -55,8 +58,8 @@ public sealed class SnapshotFileTests
     }
 
     /// <summary>
-    /// Keys of a lease that is not in the file, and is granted one day: it has them on a member that was restarted since as on one that was not,
-    /// but for those that were written again.
+    /// Keys of a lease that is not in the file, and is granted one day: it has them on a member that was restarted
+    /// since as on one that was not, but for those that were written again.
     /// </summary>
     [Fact]
     public void KeysOfALeaseThatIsNotThere_AreAttachedWhenItIsGranted_OnEveryMember()
@@ -122,7 +125,9 @@ public sealed class SnapshotFileTests
         ends.Distinct().Should().ContainSingle();
     }
 
-    /// <summary>The store has only names that are text: two others could be one name here. The import spells them first.</summary>
+    /// <summary>
+    /// The store has only names that are text: two others could be one name here. The import spells them first.
+    /// </summary>
     [Theory]
     [InlineData("0A02CF80", "CF80", true, true)] // name "π"
     [InlineData("0A01FF", "FF", false, false)]
@@ -136,7 +141,9 @@ public sealed class SnapshotFileTests
             StateTables.IsRole(name, bytes).Should().Be(expected);
     }
 
-    /// <summary>A caller who goes away ends the reading of a large store, and what it read from is closed with the member.</summary>
+    /// <summary>
+    /// A caller who goes away ends the reading of a large store, and what it read from is closed with the member.
+    /// </summary>
     [Fact]
     public void Image_NobodyWantsIt_IsReadNoFurther()
     {
@@ -204,8 +211,8 @@ public sealed class SnapshotFileTests
     }
 
     /// <summary>
-    /// Bytes are changed where the structure is (pages' heads, elements, keys), the sum is not looked at: the file is refused, or what
-    /// is left of it is a state that a member starts from. Nothing else ends it.
+    /// Bytes are changed where the structure is (pages' heads, elements, keys), the sum is not looked at: the file is
+    /// refused, or what is left of it is a state that a member starts from. Nothing else ends it.
     /// </summary>
     [Theory]
     [InlineData(1)]

@@ -10,7 +10,10 @@ public sealed class SnapshotRestoreTests
 
     private static readonly Lazy<byte[]> File = new(() => Make(keys: 200));
 
-    /// <summary>C4, C11: members of any number, each restored from the same file, form a cluster of their own with the same data.</summary>
+    /// <summary>
+    /// C4, C11: members of any number, each restored from the same file, form a cluster of their own with the same
+    /// data.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(3)]

@@ -4,7 +4,10 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>C10, D11: whatever call is the last one, the next start finds the old store or the new one, and nothing else remains.</summary>
+/// <summary>
+/// C10, D11: whatever call is the last one, the next start finds the old store or the new one, and nothing else
+/// remains.
+/// </summary>
 public sealed class StoreCatalogTests
 {
     private const string Folder = "data/member/snap";

@@ -7,7 +7,9 @@ using static KvStore.Node.Tests.EtcdMember;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What is read from the states in which etcd can leave its directory, and which of them are refused.</summary>
+/// <summary>
+/// What is read from the states in which etcd can leave its directory, and which of them are refused.
+/// </summary>
 public sealed class EtcdDirectoryTests
 {
     private const string Database = "data/member/snap/db";
@@ -190,7 +192,9 @@ public sealed class EtcdDirectoryTests
             .And.Contain(expected);
     }
 
-    /// <summary>The checksums are valid, so the bytes reach the translation. Every exception but a refusal fails the test.</summary>
+    /// <summary>
+    /// The checksums are valid, so the bytes reach the translation. Every exception but a refusal fails the test.
+    /// </summary>
     [Fact]
     public void DamagedRequests_AreRefusedOrTranslated()
     {

@@ -87,7 +87,10 @@ public sealed class EtcdLogTests
         refused.Should().BeGreaterThan(Seeds * 9);
     }
 
-    /// <summary>Records with valid checksums and any content, and any bytes at all. Every exception but a refusal fails the test.</summary>
+    /// <summary>
+    /// Records with valid checksums and any content, and any bytes at all. Every exception but a refusal fails the
+    /// test.
+    /// </summary>
     [Fact]
     public void Garbage_IsRefusedOrGivesALogWithoutGaps() =>
         ForSeeds(
@@ -142,7 +145,9 @@ public sealed class EtcdLogTests
         WithoutFirst().Should().Be(Describe(writer.State, 1, [(1, 2, [])]));
     }
 
-    /// <summary>Where a sector's part of a record has only zeros, no reader can tell damage from a torn write.</summary>
+    /// <summary>
+    /// Where a sector's part of a record has only zeros, no reader can tell damage from a torn write.
+    /// </summary>
     private static bool LooksTorn(byte[] segment, int end) =>
         Enumerable
             .Range(0, Math.Min(segment.Length, end) / 8)
@@ -188,7 +193,9 @@ public sealed class EtcdLogTests
     ) =>
         $"{state} after {snapshot}: {string.Join(' ', entries.Select(entry => $"{entry.Index}/{entry.Term}/{Crc32C.Of(entry.Data):x}"))}";
 
-    /// <summary>A follower that appends, has entries replaced, takes and receives snapshots, and crashes while it receives one.</summary>
+    /// <summary>
+    /// A follower that appends, has entries replaced, takes and receives snapshots, and crashes while it receives one.
+    /// </summary>
     private sealed class History
     {
         private readonly Prng _prng;

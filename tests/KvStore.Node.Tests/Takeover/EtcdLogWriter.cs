@@ -27,7 +27,9 @@ internal sealed class EtcdLogWriter
     /// <summary>The end of the last segment.</summary>
     public int Offset => _segments[^1].WrittenCount;
 
-    /// <summary>A protobuf message of numbers, texts and bytes. Like etcd's, it also has the fields that are zero.</summary>
+    /// <summary>
+    /// A protobuf message of numbers, texts and bytes. Like etcd's, it also has the fields that are zero.
+    /// </summary>
     public static byte[] Message(params (int Field, object Value)[] fields)
     {
         var message = new ByteWriter();

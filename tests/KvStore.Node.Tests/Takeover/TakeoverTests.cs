@@ -12,7 +12,9 @@ public sealed class TakeoverTests
     private const string Database = "data/member/snap/db";
     private const string OldDatabase = Database + ".before-takeover";
 
-    /// <summary>The first two have different terms, and learn the higher one from each other. The others have run on since.</summary>
+    /// <summary>
+    /// The first two have different terms, and learn the higher one from each other. The others have run on since.
+    /// </summary>
     [Fact]
     public void Minority_KeepsTheWayBackOpen_UntilTheOthersCome()
     {
@@ -84,7 +86,9 @@ public sealed class TakeoverTests
         member.Status.Term.Should().Be(new Term(4));
     }
 
-    /// <summary>Each call of a start and a first write goes wrong once. etcd's files stay, and the next start has every key.</summary>
+    /// <summary>
+    /// Each call of a start and a first write goes wrong once. etcd's files stay, and the next start has every key.
+    /// </summary>
     [Theory]
     [InlineData(DiskFault.CrashBefore)]
     [InlineData(DiskFault.CrashAfter)]

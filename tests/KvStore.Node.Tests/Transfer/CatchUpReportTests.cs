@@ -4,7 +4,9 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>What the leader and a member that is behind say, compared with what then happens on a simulated link.</summary>
+/// <summary>
+/// What the leader and a member that is behind say, compared with what then happens on a simulated link.
+/// </summary>
 public sealed class CatchUpReportTests
 {
     private const int LinkRate = 100_000;

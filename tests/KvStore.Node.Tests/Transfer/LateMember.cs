@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Members with an <see cref="Uplink"/> each. One of them is stopped, and misses what the test writes.</summary>
+/// <summary>
+/// Members with an <see cref="Uplink"/> each. One of them is stopped, and misses what the test writes.
+/// </summary>
 internal sealed class LateMember
 {
     /// <summary>What the release before compressed snapshots announces.</summary>

@@ -148,7 +148,10 @@ public sealed class SnapshotLinkTests
         (far.Status.AppliedIndex, scene.Late.IsAlive).Should().Be((scene.Leader.Status.AppliedIndex, true));
     }
 
-    /// <summary>The failure of the first snapshot must not make raft ask for a third one, which would replace the second, and so on.</summary>
+    /// <summary>
+    /// The failure of the first snapshot must not make raft ask for a third one, which would replace the second, and so
+    /// on.
+    /// </summary>
     [Fact]
     public void Leader_ElectedAgainMidway_SendsOneMoreSnapshot()
     {

@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The way out of one member: all its frames wait in one queue, as behind a slow link with a large buffer.</summary>
+/// <summary>
+/// The way out of one member: all its frames wait in one queue, as behind a slow link with a large buffer.
+/// </summary>
 internal sealed class Uplink(TestMember member, IPeerNetwork network) : IPeerNetwork
 {
     private Instant _freeAt;

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A stream's sink keeps credit until the lane asks for it. No watcher may wait for a tick because of that (WA-5).</summary>
+/// <summary>
+/// A stream's sink keeps credit until the lane asks for it. No watcher may wait for a tick because of that (WA-5).
+/// </summary>
 public sealed class KeptCreditTests
 {
     [Fact]

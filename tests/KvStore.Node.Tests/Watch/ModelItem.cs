@@ -6,8 +6,8 @@ using KeyValue = KvStore.Protocol.Mvcc.KeyValue;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// One recorded change. The replaced version was live just before the change. The previous version, for prev_kv, was live before the change's
-/// revision; a key created in that revision has no previous version.
+/// One recorded change. The replaced version was live just before the change. The previous version, for prev_kv, was
+/// live before the change's revision; a key created in that revision has no previous version.
 /// </summary>
 internal sealed class ModelItem
 {

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// The dumb store: every change ever made in one list, and beside it what a compaction leaves of it. Tests compare what watchers
-/// got with the list; the lane sees only what is left.
+/// The dumb store: every change ever made in one list, and beside it what a compaction leaves of it. Tests compare what
+/// watchers got with the list; the lane sees only what is left.
 /// </summary>
 internal sealed class ModelStore : IWatchHistory
 {

@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Clients that catch up and do not read: each holds past events that were read for it alone, and there is memory for two.</summary>
+/// <summary>
+/// Clients that catch up and do not read: each holds past events that were read for it alone, and there is memory for
+/// two.
+/// </summary>
 public sealed class PastEventsTests
 {
     private readonly WatchFixture _fixture = new(new WatchLaneOptions { Prng = new Prng(1), PastBytesMax = 1000 });

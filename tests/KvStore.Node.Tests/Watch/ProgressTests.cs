@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Progress by request and by interval (rows W2 to W4), and that an ended stream leaves nothing (W12).</summary>
+/// <summary>
+/// Progress by request and by interval (rows W2 to W4), and that an ended stream leaves nothing (W12).
+/// </summary>
 public sealed class ProgressTests
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
@@ -56,7 +58,9 @@ public sealed class ProgressTests
         stream.ReadAll().Where(static response => !response.Created).Show().Should().Equal("-1@51:");
     }
 
-    /// <summary>W3: the lane was full at the last commit, so the watcher starts at a revision that the lane has not seen.</summary>
+    /// <summary>
+    /// W3: the lane was full at the last commit, so the watcher starts at a revision that the lane has not seen.
+    /// </summary>
     [Fact]
     public void Request_AfterACommitThatTheLaneMissed_IsAnsweredWithinTwoTicks()
     {

@@ -6,7 +6,9 @@ using KvStore.Simulation;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>The real key space beside the dumb store: the same transactions in both, and the lane sees only the real one.</summary>
+/// <summary>
+/// The real key space beside the dumb store: the same transactions in both, and the lane sees only the real one.
+/// </summary>
 internal sealed class RealStore : ITraceSink
 {
     private readonly MvccStore _keys;

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Watchers that resume at different revisions, as those of an API server do after its connection broke.</summary>
+/// <summary>
+/// Watchers that resume at different revisions, as those of an API server do after its connection broke.
+/// </summary>
 public sealed class ResumingTests
 {
     private const int Revisions = 600;

@@ -7,7 +7,9 @@ namespace KvStore.Node.Tests;
 /// <summary>Responses as short texts, so that a test shows the whole of what a client got.</summary>
 internal static class Shown
 {
-    /// <summary>For example <c>0@7: a=1@6 b-@7</c>: watch id, header revision, and the events with their revisions.</summary>
+    /// <summary>
+    /// For example <c>0@7: a=1@6 b-@7</c>: watch id, header revision, and the events with their revisions.
+    /// </summary>
     public static string Show(this WatchResponse response)
     {
         var text = string.Create(CultureInfo.InvariantCulture, $"{response.WatchId}@{response.Header.Revision}:");

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Clients that do not read, gaps, compaction and snapshots: a watcher without credit is a cursor (rows W5 to W8, W14).</summary>
+/// <summary>
+/// Clients that do not read, gaps, compaction and snapshots: a watcher without credit is a cursor (rows W5 to W8, W14).
+/// </summary>
 public sealed class SlowStreamTests
 {
     private static WatchLaneOptions Options(int frames = 2, long bytes = 1 << 20) =>
@@ -47,7 +49,8 @@ public sealed class SlowStreamTests
         events.Should().Equal(Enumerable.Range(2, 100).Select(revision => (long)revision));
     }
 
-    // W8: a thousand clients that never read hold a thousand times their credit, whatever is written; others are not touched.
+    // W8: a thousand clients that never read hold a thousand times their credit, whatever is written; others are not
+    // touched.
     [Fact]
     public void StuckStreams_HoldTheirCreditAndNothingElse()
     {

@@ -3,7 +3,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>A client at the end of a stream: reads frames as whole responses when the test lets it, and returns the credit then.</summary>
+/// <summary>
+/// A client at the end of a stream: reads frames as whole responses when the test lets it, and returns the credit then.
+/// </summary>
 internal sealed class StreamProbe(WatchFixture fixture, WatchStreamId id) : IWatchStreamSink
 {
     private readonly Queue<WatchFrame> _frames = new();

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node.Tests;
 
-/// <summary>Creating, cancelling, ids, starts, filters, prev_kv: what etcd promises of one watcher (rows W10, W11).</summary>
+/// <summary>
+/// Creating, cancelling, ids, starts, filters, prev_kv: what etcd promises of one watcher (rows W10, W11).
+/// </summary>
 public sealed class WatchLaneTests
 {
     private readonly WatchFixture _fixture = new();
@@ -331,7 +333,8 @@ public sealed class WatchLaneTests
         (stream.Waiting, stream.Flushes, other.Flushes).Should().Be((10, before + 1, ofOther));
     }
 
-    // History and progress responses are produced after the lane handles its messages. They must be flushed too, or the client would wait forever.
+    // History and progress responses are produced after the lane handles its messages. They must be flushed too, or the
+    // client would wait forever.
     [Fact]
     public void WhatIsSentBehindTheMessages_IsFlushedToo()
     {

@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Node.Tests;
 
 /// <summary>
-/// Random writes, compactions, lost commits, watchers and slowness, against the dumb store. For every watcher: what came is
-/// ordered, unique, whole, atomic, resumable and bookmarkable (W1, W2, W4, W6, W7, W11) — checked by <see cref="WatcherChecker"/>.
+/// Random writes, compactions, lost commits, watchers and slowness, against the dumb store. For every watcher: what
+/// came is ordered, unique, whole, atomic, resumable and bookmarkable (W1, W2, W4, W6, W7, W11) — checked by
+/// <see cref="WatcherChecker"/>.
 /// </summary>
 public sealed class WatchPropertyTests
 {

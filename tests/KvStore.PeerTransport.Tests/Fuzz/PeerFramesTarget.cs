@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.PeerTransport.Tests;
 
-/// <summary>The bytes of a connection between members. Each frame is read as a call and as an answer, and written again.</summary>
+/// <summary>
+/// The bytes of a connection between members. Each frame is read as a call and as an answer, and written again.
+/// </summary>
 public sealed class PeerFramesTarget : FuzzTarget
 {
     private const int FrameBytesMax = 64 << 20;

@@ -1,6 +1,8 @@
 namespace KvStore.Platform.Linux.Tests;
 
-/// <summary>A new member syncs every directory above its data; some of them lie on file systems that have nothing to sync.</summary>
+/// <summary>
+/// A new member syncs every directory above its data; some of them lie on file systems that have nothing to sync.
+/// </summary>
 public sealed class DirectorySyncTests
 {
     [Fact]

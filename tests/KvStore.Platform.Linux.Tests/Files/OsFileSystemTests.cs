@@ -3,14 +3,19 @@ using KvStore.Testing;
 
 namespace KvStore.Platform.Linux.Tests;
 
-/// <summary>Tests the real disk's features beyond the contract: permissions, reserved space and the sync hook.</summary>
+/// <summary>
+/// Tests the real disk's features beyond the contract: permissions, reserved space and the sync hook.
+/// </summary>
 public sealed partial class OsFileSystemTests : IDisposable
 {
     private readonly TestFolder _folder = new();
 
     public void Dispose() => _folder.Dispose();
 
-    /// <summary>CVE-2020-15113: a directory that was there before and that others can enter is closed to them, and the caller is told.</summary>
+    /// <summary>
+    /// CVE-2020-15113: a directory that was there before and that others can enter is closed to them, and the caller is
+    /// told.
+    /// </summary>
     [Fact]
     public void PrepareDataDirectory_OpenToOthers_ClosedAndReported()
     {
@@ -26,7 +31,10 @@ public sealed partial class OsFileSystemTests : IDisposable
         OsFileSystem.PrepareDataDirectory(path).Should().Be(DirectoryAccess.Private);
     }
 
-    /// <summary>CVE-2020-15113: a user who cannot close a directory learns that it stays open. Only root can act as a second user.</summary>
+    /// <summary>
+    /// CVE-2020-15113: a user who cannot close a directory learns that it stays open. Only root can act as a second
+    /// user.
+    /// </summary>
     [Fact]
     public void PrepareDataDirectory_OfAnotherUser_IsReportedAsOpen()
     {

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Platform.Linux.Tests;
 
-/// <summary>A name server's answer. The services in it must be read as the same when the tests' name server writes them.</summary>
+/// <summary>
+/// A name server's answer. The services in it must be read as the same when the tests' name server writes them.
+/// </summary>
 public sealed class DnsTarget : FuzzTarget
 {
     private static readonly byte[] _question = DnsMessage.Ask(1, "_etcd-server._tcp.example.com");

@@ -52,7 +52,9 @@ public sealed class ThreadLaneTests
         seen.Messages.Should().Equal(1, 2, 3);
     }
 
-    /// <summary>A callback that schedules itself again, as the Apply lane does while it is full, must not nest.</summary>
+    /// <summary>
+    /// A callback that schedules itself again, as the Apply lane does while it is full, must not nest.
+    /// </summary>
     [Theory]
     [InlineData(0)]
     [InlineData(500)]
@@ -372,7 +374,9 @@ public sealed class ThreadLaneTests
         PostUntil(first, () => threads.Last == Environment.CurrentManagedThreadId);
     }
 
-    /// <summary>Apply posts to Watch and then to Consensus. If Watch hangs in the store, Consensus must not wait behind it.</summary>
+    /// <summary>
+    /// Apply posts to Watch and then to Consensus. If Watch hangs in the store, Consensus must not wait behind it.
+    /// </summary>
     [Fact]
     public void Post_ToALaneThatMayHangAndToAnother_TheOtherDoesNotWaitBehindIt()
     {

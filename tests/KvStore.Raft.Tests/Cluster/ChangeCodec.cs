@@ -4,7 +4,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>An encoding of membership changes for the tests, and their short form: +4 adds a voter, ?4 a learner, -4 removes, =4 updates.</summary>
+/// <summary>
+/// An encoding of membership changes for the tests, and their short form: +4 adds a voter, ?4 a learner, -4 removes, =4
+/// updates.
+/// </summary>
 internal static class ChangeCodec
 {
     private const int StepBytes = 9;

@@ -2,12 +2,17 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>Members that have never run, without the log entries that make members of them in the product (BootstrapPlan).</summary>
+/// <summary>
+/// Members that have never run, without the log entries that make members of them in the product (BootstrapPlan).
+/// </summary>
 internal static class FirstStates
 {
     extension(RaftState)
     {
-        /// <summary>All founding members start after the same first entry (index 1, term 1), which contains their membership and is never sent.</summary>
+        /// <summary>
+        /// All founding members start after the same first entry (index 1, term 1), which contains their membership and
+        /// is never sent.
+        /// </summary>
         public static RaftState Founding(Membership founders) =>
             new()
             {
@@ -18,7 +23,10 @@ internal static class FirstStates
                 Membership = founders,
             };
 
-        /// <summary>Joins a running cluster. Its log ends before the first entry of the founding members, so the leader sends it a snapshot first.</summary>
+        /// <summary>
+        /// Joins a running cluster. Its log ends before the first entry of the founding members, so the leader sends it
+        /// a snapshot first.
+        /// </summary>
         public static RaftState Joining() =>
             new()
             {

@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// One member as a node would run it, without threads: a core, a log on a disk that keeps what was synced, and a state machine
-/// that is a list of applied entries. Writes wait in a queue until <see cref="PersistNext"/>, so that a test decides when (or
-/// whether) the disk is done.
+/// One member as a node would run it, without threads: a core, a log on a disk that keeps what was synced, and a state
+/// machine that is a list of applied entries. Writes wait in a queue until <see cref="PersistNext"/>, so that a test
+/// decides when (or whether) the disk is done.
 /// </summary>
 internal sealed class TestMember
 {
@@ -36,7 +36,9 @@ internal sealed class TestMember
 
     public RaftCore Core { get; private set; }
 
-    /// <summary>The state machine: every applied entry since the beginning of the cluster (snapshots carry it along).</summary>
+    /// <summary>
+    /// The state machine: every applied entry since the beginning of the cluster (snapshots carry it along).
+    /// </summary>
     public List<LogEntry> Applied { get; private set; } = [];
 
     public LogIndex AppliedIndex { get; private set; }
@@ -61,7 +63,10 @@ internal sealed class TestMember
 
     public IReadOnlyList<LogEntry> DiskEntries => _diskEntries;
 
-    /// <summary>Takes one Ready: messages that may go at once are returned, everything else is queued. Null when no Ready is pending.</summary>
+    /// <summary>
+    /// Takes one Ready: messages that may go at once are returned, everything else is queued. Null when no Ready is
+    /// pending.
+    /// </summary>
     public Ready? TakeReady(Action<RaftMessage> send)
     {
         if (!Core.TryTakeReady(out var ready))
@@ -144,7 +149,8 @@ internal sealed class TestMember
         Applied = [.. state];
         AppliedIndex = snapshot.Index;
         Membership = snapshot.Membership;
-        // The log lane does its writes in turn: what was queued before the mark is in the file before it, and cut off by it.
+        // The log lane does its writes in turn: what was queued before the mark is in the file before it, and cut off
+        // by it.
         while (_writes.Count > 0)
             PersistNext(static _ => { });
         _diskStart = snapshot;
@@ -172,8 +178,8 @@ internal sealed class TestMember
     }
 
     /// <summary>
-    /// The process dies and starts again: of the writes not yet persisted only the first <paramref name="writesKept"/> survive, and
-    /// the store goes back to its last flush unless <paramref name="storeKept"/>.
+    /// The process dies and starts again: of the writes not yet persisted only the first <paramref name="writesKept"/>
+    /// survive, and the store goes back to its last flush unless <paramref name="storeKept"/>.
     /// </summary>
     public void Restart(int writesKept = 0, bool storeKept = true)
     {

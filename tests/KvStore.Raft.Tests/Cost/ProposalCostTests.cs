@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>Measures the hot path in bytes allocated per proposal, which is exact. Time is printed, not checked.</summary>
+/// <summary>
+/// Measures the hot path in bytes allocated per proposal, which is exact. Time is printed, not checked.
+/// </summary>
 public sealed class ProposalCostTests(ITestOutputHelper output)
 {
     private const int Batch = 2_000;

@@ -4,9 +4,10 @@ using KvStore.Primitives;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// A cluster in which everything that may go wrong does, by a seed: messages are lost, doubled, reordered and kept for long; disks
-/// finish late; processes die with what was not synced, and their stores go back to the last flush; the membership changes;
-/// leadership moves; logs are cut and snapshots cross each other. After every step the promises are checked.
+/// A cluster in which everything that may go wrong does, by a seed: messages are lost, doubled, reordered and kept for
+/// long; disks finish late; processes die with what was not synced, and their stores go back to the last flush; the
+/// membership changes; leadership moves; logs are cut and snapshots cross each other. After every step the promises are
+/// checked.
 /// </summary>
 internal sealed class FuzzedCluster
 {
@@ -53,7 +54,10 @@ internal sealed class FuzzedCluster
         }
     }
 
-    /// <summary>Nothing is lost any more. True when a leader is there, everything is applied, and all members it counts are equal.</summary>
+    /// <summary>
+    /// Nothing is lost any more. True when a leader is there, everything is applied, and all members it counts are
+    /// equal.
+    /// </summary>
     public bool Recover(int roundsMax)
     {
         _isolated.Clear();

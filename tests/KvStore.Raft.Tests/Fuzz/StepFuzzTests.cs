@@ -67,8 +67,8 @@ public sealed class StepFuzzTests
             Term = new Term(MessageRules.CarriesNoTerm(kind) && !prng.Chance(1, 30) ? 0 : term),
             Index = new LogIndex(index),
             LogTerm = new Term(logTerm),
-            // A true leader never tells a commit index the peer has not acknowledged; one that does quarantines the member, which
-            // would end the run too soon. That has a script of its own.
+            // A true leader never tells a commit index the peer has not acknowledged; one that does quarantines the
+            // member, which would end the run too soon. That has a script of its own.
             Commit = new LogIndex(
                 kind == RaftMessageKind.Heartbeat && !prng.Chance(1, 500)
                     ? prng.Below(core.LastIndex.Value + 1)

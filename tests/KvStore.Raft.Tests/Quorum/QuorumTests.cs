@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>The quorum functions against a second implementation that does nothing clever: it tries every value and every subset.</summary>
+/// <summary>
+/// The quorum functions against a second implementation that does nothing clever: it tries every value and every
+/// subset.
+/// </summary>
 public sealed class QuorumTests
 {
     private const int Rounds = 20_000;

@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Raft.Tests;
 
-/// <summary>Every file in testdata is a script with its transcript; set KVSTORE_REWRITE=1 to accept what comes out.</summary>
+/// <summary>
+/// Every file in testdata is a script with its transcript; set KVSTORE_REWRITE=1 to accept what comes out.
+/// </summary>
 public sealed class RaftScriptTests
 {
     private const string Project = "KvStore.Raft.Tests";

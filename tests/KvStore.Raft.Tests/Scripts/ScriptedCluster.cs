@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Raft.Tests;
 
 /// <summary>
-/// The cluster that the scripts in testdata drive. Members process their Readies when told (ready, stabilize), messages lie in one
-/// list until they are delivered or dropped; the order of everything is the order of the script.
+/// The cluster that the scripts in testdata drive. Members process their Readies when told (ready, stabilize), messages
+/// lie in one list until they are delivered or dropped; the order of everything is the order of the script.
 /// </summary>
 internal sealed class ScriptedCluster
 {
@@ -411,7 +411,10 @@ internal sealed class ScriptedCluster
                 : default,
         };
 
-    /// <summary>from to [lost=true]: the sender's present state goes over, is offered, and the sender is told. Installing is a step of its own.</summary>
+    /// <summary>
+    /// from to [lost=true]: the sender's present state goes over, is offered, and the sender is told. Installing is a
+    /// step of its own.
+    /// </summary>
     private void SendSnapshot(ScriptCommand command)
     {
         var sender = Member(command);
@@ -429,7 +432,10 @@ internal sealed class ScriptedCluster
         sender.Core.SnapshotSendFinished(receiver.Id, snapshot.Index, delivered: !lost);
     }
 
-    /// <summary>to from= term= index= log-term=: a snapshot out of nowhere, with the receiver's own membership unless voters= says otherwise.</summary>
+    /// <summary>
+    /// to from= term= index= log-term=: a snapshot out of nowhere, with the receiver's own membership unless voters=
+    /// says otherwise.
+    /// </summary>
     private void OfferSnapshot(ScriptCommand command)
     {
         var receiver = Member(command);

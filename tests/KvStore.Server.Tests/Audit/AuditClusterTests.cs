@@ -11,8 +11,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Two users per member make random calls, and give up on some. A lease expires, and the leadership moves. Then the three trails are
-/// compared with the history from a watch. A user's name begins with that of its member, and each value names its writer.
+/// Two users per member make random calls, and give up on some. A lease expires, and the leadership moves. Then the
+/// three trails are compared with the history from a watch. A user's name begins with that of its member, and each
+/// value names its writer.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class AuditClusterTests
@@ -192,7 +193,8 @@ public sealed class AuditClusterTests
             }
             catch (GrpcException) when (++failures < 100)
             {
-                // The history tells whether the call took effect. After many failures, a read waits until there is a leader.
+                // The history tells whether the call took effect. After many failures, a read waits until there is a
+                // leader.
                 if (failures % 10 == 0)
                     await RepeatAsync(channel, "KV/Range", new RangeRequest { Key = Bytes("a") });
             }
@@ -320,7 +322,9 @@ public sealed class AuditClusterTests
         return history;
     }
 
-    /// <summary>Repeats a call that an election has failed. The answer is empty for "exists", "not found" and "not leader".</summary>
+    /// <summary>
+    /// Repeats a call that an election has failed. The answer is empty for "exists", "not found" and "not leader".
+    /// </summary>
     private static async Task<ReadOnlyMemory<byte>> RepeatAsync(GrpcChannel channel, string method, IMessage request)
     {
         using var patience = new CancellationTokenSource(Patience);

@@ -8,8 +8,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Members catch up while clients write 4 MB a second, over links of 20 MB a second. KVSTORE_CATCH_UP_MB=2000 runs it with a store of that
-/// size; below 400, the usual log would cover the absence. The small disks are in memory, and mounting them needs root.
+/// Members catch up while clients write 4 MB a second, over links of 20 MB a second. KVSTORE_CATCH_UP_MB=2000 runs it
+/// with a store of that size; below 400, the usual log would cover the absence. The small disks are in memory, and
+/// mounting them needs root.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
@@ -63,7 +64,10 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         });
     }
 
-    /// <summary>The disks have room for the tables that wait for a merge, the merge and a snapshot, and little more. Clients write as much as was free when the member went.</summary>
+    /// <summary>
+    /// The disks have room for the tables that wait for a merge, the merge and a snapshot, and little more. Clients
+    /// write as much as was free when the member went.
+    /// </summary>
     [Fact(Skip = "set KVSTORE_CATCH_UP_MB", SkipUnless = nameof(IsAskedFor))]
     public async Task MemberDownForGood_DoesNotFillSmallDisks()
     {

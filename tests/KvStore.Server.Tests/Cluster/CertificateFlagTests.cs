@@ -68,7 +68,9 @@ public sealed class CertificateFlagTests
         }
     }
 
-    /// <summary>A member shows the others a certificate that names another address than the one it comes from.</summary>
+    /// <summary>
+    /// A member shows the others a certificate that names another address than the one it comes from.
+    /// </summary>
     [Fact]
     public async Task PeerClientCertFile_IsShown_AndItsAddressCheckedUnlessSkipped()
     {

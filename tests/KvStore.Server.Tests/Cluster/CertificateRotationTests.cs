@@ -6,8 +6,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// C16: authority, member and client certificates of a running cluster are replaced under load, in the order of etcd's own guide
-/// (both authorities, then the leaves, then the new authority alone), and nobody notices. Then what was replaced is proven to count.
+/// C16: authority, member and client certificates of a running cluster are replaced under load, in the order of etcd's
+/// own guide (both authorities, then the leaves, then the new authority alone), and nobody notices. Then what was
+/// replaced is proven to count.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class CertificateRotationTests
@@ -67,8 +68,8 @@ public sealed class CertificateRotationTests
                 .ThrowExactlyAsync<GrpcException>();
         }
 
-        // The streams between members are older than all of this. One that starts anew proves the other two in both directions: they
-        // accept its new certificate, and it, which never saw the old authority, accepts theirs.
+        // The streams between members are older than all of this. One that starts anew proves the other two in both
+        // directions: they accept its new certificate, and it, which never saw the old authority, accepts theirs.
         var restarted = cluster.Members[0];
         await restarted.KillAsync();
         restarted.Start();

@@ -6,7 +6,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Queries for tests: the current leader, the value of a key, and whether all members have the same data.</summary>
+/// <summary>
+/// Queries for tests: the current leader, the value of a key, and whether all members have the same data.
+/// </summary>
 internal static class ClusterQuestions
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
@@ -73,7 +75,9 @@ internal static class ClusterQuestions
             Patient
         );
 
-    /// <summary>Every acknowledged put is there at its revision, on every member, and the members' key spaces hash alike.</summary>
+    /// <summary>
+    /// Every acknowledged put is there at its revision, on every member, and the members' key spaces hash alike.
+    /// </summary>
     public static async Task AssertHoldsAsync(this TlsCluster cluster, IReadOnlyDictionary<string, long> acknowledged)
     {
         acknowledged.Count.Should().BeGreaterThan(500, $"the load ran, but for {acknowledged.Count} puts only");

@@ -4,8 +4,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Three members over mutual TLS under load, killed with -9 and stopped with SIGTERM in turn: nothing acknowledged is lost, all
-/// members end equal, and writes pause no longer than an election. KVSTORE_KILLS sets the number of kills (20 in the acceptance run).
+/// Three members over mutual TLS under load, killed with -9 and stopped with SIGTERM in turn: nothing acknowledged is
+/// lost, all members end equal, and writes pause no longer than an election. KVSTORE_KILLS sets the number of kills (20
+/// in the acceptance run).
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]

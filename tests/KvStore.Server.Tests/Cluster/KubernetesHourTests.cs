@@ -8,10 +8,11 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// An hour of Kubernetes' load on three members with an archive. In the first half, an API server restarts, the leader is killed, a member is
-/// replaced, and a snapshot is saved. KVSTORE_KUBERNETES_NODES is the size: two thirds of the most that `./build.sh bench kubernetes` finds.
-/// KVSTORE_KUBERNETES_MINUTES is the length of the run, which sets its periods. A quarter of the run must still hold several merges of the store, one for
-/// each 256 MB of writes, or the directories differ by chance.
+/// An hour of Kubernetes' load on three members with an archive. In the first half, an API server restarts, the leader
+/// is killed, a member is replaced, and a snapshot is saved. KVSTORE_KUBERNETES_NODES is the size: two thirds of the
+/// most that `./build.sh bench kubernetes` finds. KVSTORE_KUBERNETES_MINUTES is the length of the run, which sets its
+/// periods. A quarter of the run must still hold several merges of the store, one for each 256 MB of writes, or the
+/// directories differ by chance.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
@@ -20,7 +21,10 @@ public sealed class KubernetesHourTests(ITestOutputHelper output) : IDisposable
     /// <summary>Of five minutes each.</summary>
     private const int Periods = 12;
 
-    /// <summary>The means of two quarters differ by up to this factor, because each has another part of a cycle of merges and collections.</summary>
+    /// <summary>
+    /// The means of two quarters differ by up to this factor, because each has another part of a cycle of merges and
+    /// collections.
+    /// </summary>
     private const double Spread = 1.1;
 
     private static readonly string? Nodes = Environment.GetEnvironmentVariable("KVSTORE_KUBERNETES_NODES");

@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>systemd starts the next member of a rolling restart when this one says READY=1: by then it must have what the others have.</summary>
+/// <summary>
+/// systemd starts the next member of a rolling restart when this one says READY=1: by then it must have what the others
+/// have.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LaggingMemberTests : IDisposable
 {

@@ -5,15 +5,17 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>`kvctl member replace` and learners that are promoted by the leader, with processes over mutual TLS.</summary>
+/// <summary>
+/// `kvctl member replace` and learners that are promoted by the leader, with processes over mutual TLS.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MemberReplaceTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
     /// <summary>
-    /// From the first words to the last, by name; repeated when it is done; and what it refuses. C1: the replaced one ends by itself.
-    /// C5: while its learner is there, no other one is let in.
+    /// From the first words to the last, by name; repeated when it is done; and what it refuses. C1: the replaced one
+    /// ends by itself. C5: while its learner is there, no other one is let in.
     /// </summary>
     [Fact]
     public async Task Replace_EndsWithThreeVoters_AndSaysSoAgain()
@@ -116,7 +118,9 @@ public sealed class MemberReplaceTests
             .Contain(member => member.Name == joiner.Name && !member.IsLearner);
     }
 
-    /// <summary>Whichever member is asked, and however often: one learner, and the leader's word on how far it is.</summary>
+    /// <summary>
+    /// Whichever member is asked, and however often: one learner, and the leader's word on how far it is.
+    /// </summary>
     private static async Task AssertAddedOnceAsync(TlsCluster cluster)
     {
         using var all = cluster.Connect(cluster.Members);

@@ -14,7 +14,9 @@ public sealed class MembershipTests
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    /// <summary>A change of members is refused so, before it is proposed, while one member is too busy to answer in a second.</summary>
+    /// <summary>
+    /// A change of members is refused so, before it is proposed, while one member is too busy to answer in a second.
+    /// </summary>
     private const string Unhealthy = "etcdserver: unhealthy cluster";
 
     [Fact]
@@ -157,7 +159,10 @@ public sealed class MembershipTests
         );
     }
 
-    /// <summary>Repeats a change only after the named refusals, and only a few times, so that a refusal that stays fails the test.</summary>
+    /// <summary>
+    /// Repeats a change only after the named refusals, and only a few times, so that a refusal that stays fails the
+    /// test.
+    /// </summary>
     private static async Task<TAnswer> ChangeAsync<TRequest, TAnswer>(
         GrpcChannel channel,
         string method,

@@ -7,7 +7,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Fills a store with values that do not compress. Then overwrites them at a steady rate, and compacts, so that the store keeps its size.</summary>
+/// <summary>
+/// Fills a store with values that do not compress. Then overwrites them at a steady rate, and compacts, so that the
+/// store keeps its size.
+/// </summary>
 internal sealed class OverwriteLoad(GrpcChannel channel, long storeBytes, long bytesPerSecond) : IAsyncDisposable
 {
     private const int ValueBytes = 20_000;

@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>R4: a leader that is stopped until the others have written without it, and then continued, believes that it leads; its reads must know better.</summary>
+/// <summary>
+/// R4: a leader that is stopped until the others have written without it, and then continued, believes that it leads;
+/// its reads must know better.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PausedLeaderTests
 {

@@ -9,8 +9,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Writers that put keys of their own at a common rate and keep book: what was acknowledged, at which revision, and the longest
-/// time in which nobody's put was acknowledged. Loads one after the other bear names, so that their keys differ. A put that failed is never repeated: its outcome is unknown and not in the book.
+/// Writers that put keys of their own at a common rate and keep book: what was acknowledged, at which revision, and the
+/// longest time in which nobody's put was acknowledged. Loads one after the other bear names, so that their keys
+/// differ. A put that failed is never repeated: its outcome is unknown and not in the book.
 /// </summary>
 internal sealed class PutLoad(
     GrpcChannel channel,
@@ -20,7 +21,9 @@ internal sealed class PutLoad(
     TimeSpan? attemptLimit = null
 ) : IDisposable
 {
-    /// <summary>An attempt is given up after this time, so that a writer stuck on a dead leader tries the next member.</summary>
+    /// <summary>
+    /// An attempt is given up after this time, so that a writer stuck on a dead leader tries the next member.
+    /// </summary>
     private readonly TimeSpan _attemptLimit = attemptLimit ?? TimeSpan.FromSeconds(1);
 
     private readonly ConcurrentDictionary<string, long> _acknowledged = new(StringComparer.Ordinal);

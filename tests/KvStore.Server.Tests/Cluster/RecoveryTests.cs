@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The ways to go on after a majority is lost, with real processes: --force-new-cluster, and `kvctl member recover`.</summary>
+/// <summary>
+/// The ways to go on after a majority is lost, with real processes: --force-new-cluster, and `kvctl member recover`.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RecoveryTests : IDisposable
 {

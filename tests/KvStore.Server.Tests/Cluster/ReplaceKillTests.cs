@@ -5,9 +5,10 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Replaces each of three members in turn under load. Each round kills one process with -9 at a random moment: the command, the old member, the new
-/// one, or the leader. The killed process is restarted, and the command repeated. It always ends with three voters that hold everything acknowledged.
-/// KVSTORE_REPLACEMENTS sets the number of rounds (20 in the acceptance run), KVSTORE_SEED the moments.
+/// Replaces each of three members in turn under load. Each round kills one process with -9 at a random moment: the
+/// command, the old member, the new one, or the leader. The killed process is restarted, and the command repeated. It
+/// always ends with three voters that hold everything acknowledged. KVSTORE_REPLACEMENTS sets the number of rounds (20
+/// in the acceptance run), KVSTORE_SEED the moments.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]

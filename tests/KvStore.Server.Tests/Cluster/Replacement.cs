@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// An operator who replaces a member: starts the new one when the command says how, starts again what was killed or ended, and repeats
-/// the command until it says that it is done.
+/// An operator who replaces a member: starts the new one when the command says how, starts again what was killed or
+/// ended, and repeats the command until it says that it is done.
 /// </summary>
 internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerProcess joiner) : IDisposable
 {
@@ -14,13 +14,18 @@ internal sealed class Replacement(TlsCluster cluster, ServerProcess old, ServerP
 
     private readonly TaskCompletionSource _joinerStarted = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Held by who ends or starts the new member: what kills it starts it again, and not who sees that it has ended.</summary>
+    /// <summary>
+    /// Held by who ends or starts the new member: what kills it starts it again, and not who sees that it has ended.
+    /// </summary>
     private readonly SemaphoreSlim _joinerTurn = new(1);
 
     private ChildProcess? _command;
     private int _commands;
 
-    /// <summary>Ends when the command has said that it is done and the members that are left are ready. The old one is no member then, and ends by itself.</summary>
+    /// <summary>
+    /// Ends when the command has said that it is done and the members that are left are ready. The old one is no member
+    /// then, and ends by itself.
+    /// </summary>
     public async Task<string> RunAsync(ReplacementVictim victim, PutLoad load, int killedAfterPuts)
     {
         string[] words =

@@ -8,7 +8,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>GHSA-3wh4-j44w-pg92: etcd forgot the revocation list on one listener, when gRPC and HTTP had separate ports.</summary>
+/// <summary>
+/// GHSA-3wh4-j44w-pg92: etcd forgot the revocation list on one listener, when gRPC and HTTP had separate ports.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RevocationTests
 {
@@ -106,7 +108,9 @@ public sealed class RevocationTests
         return serving;
     }
 
-    /// <summary>True if the server begins HTTP/2 after the handshake. It closes a refused connection without a word.</summary>
+    /// <summary>
+    /// True if the server begins HTTP/2 after the handshake. It closes a refused connection without a word.
+    /// </summary>
     private static async Task<bool> AnswersAsync(int port, X509Certificate2 certificate)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));

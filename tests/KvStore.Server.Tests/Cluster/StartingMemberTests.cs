@@ -9,14 +9,19 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A starting member accepts clients only once it can answer them. Clients that arrive earlier try the next member.</summary>
+/// <summary>
+/// A starting member accepts clients only once it can answer them. Clients that arrive earlier try the next member.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class StartingMemberTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private static readonly Metadata WantsLeader = new() { { "hasleader", "true" } };
 
-    /// <summary>A client that watches one member with a leader required, and comes back as soon as it is let in, hears of no lack of one.</summary>
+    /// <summary>
+    /// A client that watches one member with a leader required, and comes back as soon as it is let in, hears of no
+    /// lack of one.
+    /// </summary>
     [Fact]
     public async Task WatchThatWantsALeader_OnMembersThatRestart_IsOnlyEverDisconnected()
     {
@@ -42,7 +47,9 @@ public sealed class StartingMemberTests
         }
     }
 
-    /// <summary>Without a quorum a new member serves no clients. Its health endpoint shows why, and a signal stops it.</summary>
+    /// <summary>
+    /// Without a quorum a new member serves no clients. Its health endpoint shows why, and a signal stops it.
+    /// </summary>
     [Fact]
     public async Task MemberWithoutALeader_RefusesConnectionsShowsItsHealthAndStops()
     {
@@ -77,7 +84,9 @@ public sealed class StartingMemberTests
         alone.Process.Errors.Should().Contain("closed the member");
     }
 
-    /// <summary>A watch that was confirmed. Tries as often as the connection fails; any other refusal ends the test.</summary>
+    /// <summary>
+    /// A watch that was confirmed. Tries as often as the connection fails; any other refusal ends the test.
+    /// </summary>
     private static async Task<(GrpcChannel Channel, DuplexCall<WatchRequest, WatchResponse> Watch)> WatchAsync(
         TlsCluster cluster,
         ServerProcess member,

@@ -1,6 +1,9 @@
 namespace KvStore.Server.Tests;
 
-/// <summary>The one test of real members in <c>./build.sh test</c>: it shows that the program starts, speaks TLS, replicates and recovers.</summary>
+/// <summary>
+/// The one test of real members in <c>./build.sh test</c>: it shows that the program starts, speaks TLS, replicates and
+/// recovers.
+/// </summary>
 public sealed class ThreeMemberTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);

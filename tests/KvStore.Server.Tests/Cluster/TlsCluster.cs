@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Members over mutual TLS on loopback, each a process of its own, with certificates made by the script that operators use.</summary>
+/// <summary>
+/// Members over mutual TLS on loopback, each a process of its own, with certificates made by the script that operators
+/// use.
+/// </summary>
 internal sealed class TlsCluster : IDisposable
 {
     /// <summary>On loopback only a stopped process does not answer; TLS on a busy machine takes its time.</summary>
@@ -42,7 +45,10 @@ internal sealed class TlsCluster : IDisposable
         return cluster;
     }
 
-    /// <summary>Three members whose certificates kvctl has made, so that openssl is not needed. Their ports are not those that kvctl is told.</summary>
+    /// <summary>
+    /// Three members whose certificates kvctl has made, so that openssl is not needed. Their ports are not those that
+    /// kvctl is told.
+    /// </summary>
     public static async Task<TlsCluster> StartWithCertificatesOfKvctlAsync()
     {
         var cluster = new TlsCluster();
@@ -104,14 +110,18 @@ internal sealed class TlsCluster : IDisposable
         return joiner;
     }
 
-    /// <summary>Drops a removed member from the list. Its process runs until it exits or the cluster is disposed.</summary>
+    /// <summary>
+    /// Drops a removed member from the list. Its process runs until it exits or the cluster is disposed.
+    /// </summary>
     public void Retire(ServerProcess member)
     {
         Members = [.. Members.Where(other => other != member)];
         _retired.Add(member);
     }
 
-    /// <summary>kvctl as an administrator of this cluster starts it, with the endpoints of all members or of one.</summary>
+    /// <summary>
+    /// kvctl as an administrator of this cluster starts it, with the endpoints of all members or of one.
+    /// </summary>
     public IEnumerable<string> CtlFlags(ServerProcess? only = null)
     {
         var tls = ClientTls();
@@ -146,7 +156,10 @@ internal sealed class TlsCluster : IDisposable
             KeyFile = Path.Combine(certificates ?? Certificates, name + ".key"),
         };
 
-    /// <summary>Another authority of the same name, and certificates by it for every member and client, in a folder of their own.</summary>
+    /// <summary>
+    /// Another authority of the same name, and certificates by it for every member and client, in a folder of their
+    /// own.
+    /// </summary>
     public async Task<string> MakeNextCertificatesAsync()
     {
         var folder = _folder.Combine("next");

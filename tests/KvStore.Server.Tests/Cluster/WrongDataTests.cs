@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>C8, C11, C15 with real processes: directories that are emptied, copied or restored, and the last member of a cluster.</summary>
+/// <summary>
+/// C8, C11, C15 with real processes: directories that are emptied, copied or restored, and the last member of a
+/// cluster.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class WrongDataTests : IDisposable
 {
@@ -34,7 +37,9 @@ public sealed class WrongDataTests : IDisposable
         _folder.Dispose();
     }
 
-    /// <summary>The write is on two disks. If the emptied member could vote for the third, the write would be overwritten.</summary>
+    /// <summary>
+    /// The write is on two disks. If the emptied member could vote for the third, the write would be overwritten.
+    /// </summary>
     [Fact]
     public async Task EmptiedMember_ThatStartsBeforeTheOthers_StopsAndNoWriteIsLost()
     {

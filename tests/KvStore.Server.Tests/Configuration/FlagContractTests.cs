@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Every flag of etcd, by its three ways in: the command line, its variable, its key in the configuration file.</summary>
+/// <summary>
+/// Every flag of etcd, by its three ways in: the command line, its variable, its key in the configuration file.
+/// </summary>
 public sealed class FlagContractTests : IDisposable
 {
     private readonly TestFolder _folder = new();

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A member that an earlier version started with a file that it misread finds its data, or says where they are.</summary>
+/// <summary>
+/// A member that an earlier version started with a file that it misread finds its data, or says where they are.
+/// </summary>
 public sealed class FormerDataDirectoryTests : IDisposable
 {
     private readonly TestFolder _folder = new();

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Flags from manifests for etcd 3.5 and 3.6 are accepted, with one log line that names the replacement.</summary>
+/// <summary>
+/// Flags from manifests for etcd 3.5 and 3.6 are accepted, with one log line that names the replacement.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class OldNamesTests
 {

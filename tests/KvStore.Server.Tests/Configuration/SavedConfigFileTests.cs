@@ -4,8 +4,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A configuration file as people, editors, spreadsheets and word processors save it. Each change to a clean file gives what the clean one gives, or a refusal that
-/// names the line and the cause: never a member with defaults, or with another data directory.
+/// A configuration file as people, editors, spreadsheets and word processors save it. Each change to a clean file gives
+/// what the clean one gives, or a refusal that names the line and the cause: never a member with defaults, or with
+/// another data directory.
 /// </summary>
 public sealed class SavedConfigFileTests : IDisposable
 {

@@ -223,7 +223,9 @@ public sealed class ServerOptionsTests
         );
     }
 
-    /// <summary>etcd reads the files of clients' certificates where a listener speaks TLS; those of the members it reads always.</summary>
+    /// <summary>
+    /// etcd reads the files of clients' certificates where a listener speaks TLS; those of the members it reads always.
+    /// </summary>
     [Theory]
     [InlineData(false, "--cert-file=none")]
     [InlineData(false, "--key-file=none")]

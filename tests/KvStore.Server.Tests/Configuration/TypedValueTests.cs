@@ -165,7 +165,10 @@ public sealed class TypedValueTests
             .Contain("--v2-deprecation has no effect: KvStore has no v2 store");
     }
 
-    /// <summary>People write a thousand years for "never", and a nanosecond for "at once". Either is taken, or refused before anything starts.</summary>
+    /// <summary>
+    /// People write a thousand years for "never", and a nanosecond for "at once". Either is taken, or refused before
+    /// anything starts.
+    /// </summary>
     [Theory]
     [InlineData("2562047h47m16.854775807s")]
     [InlineData("1000000h")]
@@ -228,7 +231,9 @@ public sealed class TypedValueTests
             .Which.Message.Should()
             .Be("invalid value \"2562048h\" for flag -corrupt-check-time: parse error");
 
-    /// <summary>etcd reads the flags of a founding for a new member alone: after a change of address or name they are outdated.</summary>
+    /// <summary>
+    /// etcd reads the flags of a founding for a new member alone: after a change of address or name they are outdated.
+    /// </summary>
     [Theory]
     [InlineData("default=http://127.0.0.1:9")]
     [InlineData("a=http://localhost:2380")]

@@ -23,7 +23,9 @@ public sealed partial class AlertTests
         SubHeading().Matches(described).Select(match => match.Groups[1].Value).Should().Equal(alerts);
     }
 
-    /// <summary>Installed alerts and the `kvctl doctor` of earlier releases have these links. Never remove one.</summary>
+    /// <summary>
+    /// Installed alerts and the `kvctl doctor` of earlier releases have these links. Never remove one.
+    /// </summary>
     [Fact]
     public void LinksOfReleases_StillLeadToTheirTopics()
     {

@@ -4,7 +4,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What deploy/ says about the server is true: its variables are flags, its queries name metrics that are there.</summary>
+/// <summary>
+/// What deploy/ says about the server is true: its variables are flags, its queries name metrics that are there.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class DeploymentTests(SharedHttpMember shared)
 {

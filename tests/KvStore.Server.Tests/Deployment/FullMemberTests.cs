@@ -5,13 +5,18 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A member that is filled until it refuses writes: its figures say so, the alert rules see it in them, and the space comes back.</summary>
+/// <summary>
+/// A member that is filled until it refuses writes: its figures say so, the alert rules see it in them, and the space
+/// comes back.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class FullMemberTests
 {
     private const long Quota = 8_000_000;
 
-    /// <summary>Minutes for which Prometheus sees the same figures: longer than any rule waits, and than it looks back.</summary>
+    /// <summary>
+    /// Minutes for which Prometheus sees the same figures: longer than any rule waits, and than it looks back.
+    /// </summary>
     private const int StepMinutes = 30;
 
     private static readonly string RulesPath = Path.Combine(Checkout.Root, "deploy/monitoring/alerts.yml");
@@ -145,7 +150,10 @@ public sealed class FullMemberTests
             member.Process.Errors.Split('\n').Single(line => line.Contains(word, StringComparison.Ordinal))
         );
 
-    /// <summary>Each page as Prometheus scrapes it from a cluster of one, one page after the other, and the only alerts that fire at the end of it.</summary>
+    /// <summary>
+    /// Each page as Prometheus scrapes it from a cluster of one, one page after the other, and the only alerts that
+    /// fire at the end of it.
+    /// </summary>
     private static string AlertTest((MetricsPage Page, string[] Alerts)[] steps)
     {
         var text = new StringBuilder(
@@ -186,7 +194,9 @@ public sealed class FullMemberTests
         return text.ToString();
     }
 
-    /// <summary>Others would only take time: those that no rule asks for, and the many kinds of calls that nobody made.</summary>
+    /// <summary>
+    /// Others would only take time: those that no rule asks for, and the many kinds of calls that nobody made.
+    /// </summary>
     private static bool MattersTo((MetricsPage Page, string[] Alerts)[] steps, string sample) =>
         Rules.Contains(sample.Split('{')[0], StringComparison.Ordinal)
         && (!sample.StartsWith("grpc_", StringComparison.Ordinal) || steps.Any(step => step.Page[sample] > 0));

@@ -5,7 +5,9 @@ using YamlDotNet.RepresentationModel;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>What the chart renders. All that needs a cluster, such as keeping its Secrets, is in the machines' HelmTests.</summary>
+/// <summary>
+/// What the chart renders. All that needs a cluster, such as keeping its Secrets, is in the machines' HelmTests.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class HelmChartTests
 {

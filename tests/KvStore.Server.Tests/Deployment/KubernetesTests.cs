@@ -4,7 +4,10 @@ using YamlDotNet.RepresentationModel;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The manifests start a member: their variables are read by the server's own reader, and their probes ask paths that it answers.</summary>
+/// <summary>
+/// The manifests start a member: their variables are read by the server's own reader, and their probes ask paths that
+/// it answers.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class KubernetesTests(SharedHttpMember shared)
 {
@@ -54,7 +57,9 @@ public sealed class KubernetesTests(SharedHttpMember shared)
             .Contain(StatefulSet()["spec"]["serviceName"].ToString());
     }
 
-    /// <summary>Kubernetes refuses a change of these, so `kubectl apply` would fail on a cluster of an earlier release.</summary>
+    /// <summary>
+    /// Kubernetes refuses a change of these, so `kubectl apply` would fail on a cluster of an earlier release.
+    /// </summary>
     [Fact]
     public void ImmutableFields_AreTheReleasedOnes()
     {
@@ -83,7 +88,9 @@ public sealed class KubernetesTests(SharedHttpMember shared)
             .Equal("kvstore-peers True", "kvstore False");
     }
 
-    /// <summary>The whole environment of pod 1, as the kubelet puts it together, makes the options of that member.</summary>
+    /// <summary>
+    /// The whole environment of pod 1, as the kubelet puts it together, makes the options of that member.
+    /// </summary>
     [Fact]
     public async Task Environment_MakesTheMembersOptions()
     {

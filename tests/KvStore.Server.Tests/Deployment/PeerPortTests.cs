@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>In deploy/, members and applications have the same CA. An application must still not act as a member.</summary>
+/// <summary>
+/// In deploy/, members and applications have the same CA. An application must still not act as a member.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class PeerPortTests
 {

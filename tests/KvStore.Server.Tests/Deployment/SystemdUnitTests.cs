@@ -9,7 +9,9 @@ public sealed class SystemdUnitTests
 {
     private const string Analyzer = "/usr/bin/systemd-analyze";
 
-    /// <summary>Tenths of `systemd-analyze security`'s level; 20 and less is its own "OK". A directive lost shows.</summary>
+    /// <summary>
+    /// Tenths of `systemd-analyze security`'s level; 20 and less is its own "OK". A directive lost shows.
+    /// </summary>
     private const int ExposureMax = 20;
 
     private static readonly string Unit = Path.Combine(Checkout.Root, "deploy/systemd/kvstore.service");

@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Members that find each other in a cluster that runs (--discovery-token), which is one of ours or etcd's.</summary>
+/// <summary>
+/// Members that find each other in a cluster that runs (--discovery-token), which is one of ours or etcd's.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RegistryDiscoveryTests
 {
@@ -127,7 +129,9 @@ public sealed class RegistryDiscoveryTests
         await member.UntilReadyAsync();
     }
 
-    /// <summary>A service that demands certificates; a member that does not check the service's own still shows its.</summary>
+    /// <summary>
+    /// A service that demands certificates; a member that does not check the service's own still shows its.
+    /// </summary>
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

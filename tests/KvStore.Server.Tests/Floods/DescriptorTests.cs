@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A process without descriptors cannot write its log: connections meet their limit first, and the log says so.</summary>
+/// <summary>
+/// A process without descriptors cannot write its log: connections meet their limit first, and the log says so.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class DescriptorTests(ITestOutputHelper output)
 {

@@ -5,8 +5,9 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Hostile clients against a real process, on thirty connections at once. Goal: an honest client beside them is answered all the time, memory and
-/// processor time stay within a bound, and when the flood is over the processor is idle again. The cost of each flood is printed.
+/// Hostile clients against a real process, on thirty connections at once. Goal: an honest client beside them is
+/// answered all the time, memory and processor time stay within a bound, and when the flood is over the processor is
+/// idle again. The cost of each flood is printed.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
@@ -19,12 +20,16 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
     private const int PartBytes = 16 * 1024;
 
     /// <summary>
-    /// Memory beyond that of a warm member. The dearest were seen to cost 350 MiB: calls that are reset, most of it garbage that the
-    /// collector has not looked at yet, and answers that nobody takes. Resets that only the limit of streams bounds cost 940 MiB.
+    /// Memory beyond that of a warm member. The dearest were seen to cost 350 MiB: calls that are reset, most of it
+    /// garbage that the collector has not looked at yet, and answers that nobody takes. Resets that only the limit of
+    /// streams bounds cost 940 MiB.
     /// </summary>
     private const long GrownBytesMax = 512L << 20;
 
-    /// <summary>The limit for floods that should leave nothing in memory; 62 MiB were measured. It detects a leak of 350 bytes per frame.</summary>
+    /// <summary>
+    /// The limit for floods that should leave nothing in memory; 62 MiB were measured. It detects a leak of 350 bytes
+    /// per frame.
+    /// </summary>
     private const long GrownBytesOfDroppedMax = 150L << 20;
 
     /// <summary>Processor time in a quarter of a second.</summary>
@@ -63,7 +68,10 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
         await AssertIdleAsync(member);
     }
 
-    /// <summary>Sends its frames on one connection after the other: it reconnects when the server closes one. Answers are read and dropped; the last one stays open.</summary>
+    /// <summary>
+    /// Sends its frames on one connection after the other: it reconnects when the server closes one. Answers are read
+    /// and dropped; the last one stays open.
+    /// </summary>
     private static async Task<(long Sent, Http2Wire? Last)> FloodAsync(int port, Flood flood)
     {
         var sent = 0;
@@ -102,7 +110,10 @@ public sealed class FloodTests(ITestOutputHelper output, SharedFloodedMember sha
         await wire.UntilAnsweredAsync(1);
     }
 
-    /// <summary>Nothing that the flood left goes on working: soon there is a quarter of a second in which the server hardly does.</summary>
+    /// <summary>
+    /// Nothing that the flood left goes on working: soon there is a quarter of a second in which the server hardly
+    /// does.
+    /// </summary>
     private async Task AssertIdleAsync(FloodedMember member)
     {
         using var quarter = new PeriodicTimer(TimeSpan.FromMilliseconds(250));

@@ -44,8 +44,9 @@ internal sealed class FloodedMember : IDisposable
     public static byte[] RangeOfKey { get; } = new RangeRequest { Key = Bytes("key") }.ToByteArray();
 
     /// <summary>
-    /// Runs a flood while a normal client calls repeatedly, on a thread that the flood cannot starve. The client makes a few more calls while the
-    /// member still holds the flood's leftovers. Returns the measurements of the flood and the client.
+    /// Runs a flood while a normal client calls repeatedly, on a thread that the flood cannot starve. The client makes
+    /// a few more calls while the member still holds the flood's leftovers. Returns the measurements of the flood and
+    /// the client.
     /// </summary>
     public async Task<Toll> MeasureAsync(ITestOutputHelper output, string name, Func<Task<long>> flood)
     {

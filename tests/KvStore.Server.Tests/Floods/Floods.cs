@@ -9,7 +9,9 @@ internal static class Floods
 {
     private const int Many = 15_000;
 
-    /// <summary>Frames that are looked at and dropped cost a microsecond or two here; a call that is begun costs tens.</summary>
+    /// <summary>
+    /// Frames that are looked at and dropped cost a microsecond or two here; a call that is begun costs tens.
+    /// </summary>
     private const double Cheap = 20;
 
     private const double OfACall = 200;

@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Floods the client and peer ports with connections that never finish their TLS handshake. Callers with a certificate still connect. The stalled
-/// connections time out, and their cost is bounded.
+/// Floods the client and peer ports with connections that never finish their TLS handshake. Callers with a certificate
+/// still connect. The stalled connections time out, and their cost is bounded.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class HandshakeFloodTests(ITestOutputHelper output)
@@ -66,7 +66,8 @@ public sealed class HandshakeFloodTests(ITestOutputHelper output)
                 // A busy machine takes so long for the second port that the first has closed what it held.
                 var now = ProcessFigures.Of(member.Process.Id);
                 await PutAsync(cluster);
-                // The kernel completes connections before the member accepts them. The put's connection was accepted after those of the flood.
+                // The kernel completes connections before the member accepts them. The put's connection was accepted
+                // after those of the flood.
                 during = new[] { during, now, ProcessFigures.Of(member.Process.Id) }.MaxBy(figures =>
                     figures.Descriptors
                 );

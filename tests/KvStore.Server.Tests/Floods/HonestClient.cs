@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Calls, waits for the answer and calls again, on a thread and a socket of its own, until told to stop.</summary>
+/// <summary>
+/// Calls, waits for the answer and calls again, on a thread and a socket of its own, until told to stop.
+/// </summary>
 internal sealed class HonestClient : IDisposable
 {
     /// <summary>Between two calls: it shows that the server answers, and must not be the load itself.</summary>

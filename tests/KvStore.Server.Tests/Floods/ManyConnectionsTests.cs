@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Ten thousand clients at once, as a large fleet has them: each calls once and stays, a thousand of them watch. Goal: everybody is
-/// answered, a connection costs little, and what it cost is given back.
+/// Ten thousand clients at once, as a large fleet has them: each calls once and stays, a thousand of them watch. Goal:
+/// everybody is answered, a connection costs little, and what it cost is given back.
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "e2e")]
@@ -20,8 +20,8 @@ public sealed class ManyConnectionsTests(ITestOutputHelper output)
     private const int Besides = 2500;
 
     /// <summary>
-    /// The memory limit for a connection with its HTTP/2 state. Measured: 30 to 40 KiB resident, with windows and buffers allocated on demand. The
-    /// limit is twice that, because the timing of garbage collection varies.
+    /// The memory limit for a connection with its HTTP/2 state. Measured: 30 to 40 KiB resident, with windows and
+    /// buffers allocated on demand. The limit is twice that, because the timing of garbage collection varies.
     /// </summary>
     private const long BytesPerConnection = 80 * 1024;
 

@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The kind of a file of settings, and its content. Values are read, but no file or host that they name is opened.</summary>
+/// <summary>
+/// The kind of a file of settings, and its content. Values are read, but no file or host that they name is opened.
+/// </summary>
 public sealed class SettingsTarget : FuzzTarget, IDisposable
 {
     private readonly TestFolder _folder = new();

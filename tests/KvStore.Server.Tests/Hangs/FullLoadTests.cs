@@ -43,7 +43,10 @@ public sealed class FullLoadTests(ITestOutputHelper output)
         await cluster.AssertAgreeAsync();
     }
 
-    /// <summary>Sends each call as soon as the last is answered: mostly small puts, some large ones, reads, and deletions of a thousand keys.</summary>
+    /// <summary>
+    /// Sends each call as soon as the last is answered: mostly small puts, some large ones, reads, and deletions of a
+    /// thousand keys.
+    /// </summary>
     private async Task CallAsync(GrpcChannel channel, CancellationToken until)
     {
         while (!until.IsCancellationRequested)

@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Watches all keys on one stream, and fails if a revision is skipped or repeated, or if the stream ends.</summary>
+/// <summary>
+/// Watches all keys on one stream, and fails if a revision is skipped or repeated, or if the stream ends.
+/// </summary>
 internal sealed class GaplessWatcher : IDisposable
 {
     private readonly DuplexCall<WatchRequest, WatchResponse> _call;

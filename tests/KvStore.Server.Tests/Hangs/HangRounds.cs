@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The log, the store or the process of a member hangs, while every member has a client. The clients of the sound members lose no lease and
-/// wait at most 3 s for any answer. No watch has a gap, and all members end equal.
+/// The log, the store or the process of a member hangs, while every member has a client. The clients of the sound
+/// members lose no lease and wait at most 3 s for any answer. No watch has a gap, and all members end equal.
 /// </summary>
 internal sealed class HangRounds(ITestOutputHelper output)
 {
@@ -81,7 +81,8 @@ internal sealed class HangRounds(ITestOutputHelper output)
         using var over = new CancellationTokenSource();
         var running = Task.WhenAll(clients.Select(client => client.RunAsync(over.Token)));
 
-        // The worst moment: the leases are at their oldest, and the renewals go to a leader that has just begun to hang.
+        // The worst moment: the leases are at their oldest, and the renewals go to a leader that has just begun to
+        // hang.
         await Task.Delay(MemberClient.RenewInterval * 0.9);
         var begun = BeginAsync(victim, part, cluster.Members.First(member => member != victim));
         await Task.Delay(hang);
@@ -109,7 +110,8 @@ internal sealed class HangRounds(ITestOutputHelper output)
                 return Task.CompletedTask;
             case Part.Store:
                 victim.Disk.HangStore();
-                // To apply this, every member must read a value from its files. Whether the call succeeds does not matter.
+                // To apply this, every member must read a value from its files. Whether the call succeeds does not
+                // matter.
                 var cold = ByteString.CopyFromUtf8(ColdKeys.Name(++_coldKey));
                 var txn = new TxnRequest
                 {

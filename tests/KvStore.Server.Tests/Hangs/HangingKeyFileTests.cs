@@ -213,7 +213,9 @@ public sealed class HangingKeyFileTests : IDisposable
             await poll.WaitForNextTickAsync(timeout.Token);
     }
 
-    /// <summary>Replaces the file with a key and a self-signed certificate without a common name. Returns its serial number.</summary>
+    /// <summary>
+    /// Replaces the file with a key and a self-signed certificate without a common name. Returns its serial number.
+    /// </summary>
     private static string WriteCertificate(string path)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

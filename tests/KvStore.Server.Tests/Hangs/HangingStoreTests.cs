@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Each read of a store that hangs blocks a thread. There are more such reads here than the pool could get threads for.</summary>
+/// <summary>
+/// Each read of a store that hangs blocks a thread. There are more such reads here than the pool could get threads for.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class HangingStoreTests
 {

@@ -7,8 +7,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// A client that stays with one member. It renews a lease of 3 s, writes, reads, and waits for the events of its writes. A refused call is
-/// repeated, and counts as one wait until it succeeds.
+/// A client that stays with one member. It renews a lease of 3 s, writes, reads, and waits for the events of its
+/// writes. A refused call is repeated, and counts as one wait until it succeeds.
 /// </summary>
 internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
 {
@@ -48,7 +48,9 @@ internal sealed class MemberClient(HangingMember member, GaplessWatcher watcher)
         await member.Channel.UnaryAsync("/etcdserverpb.KV/Put", put, PutResponse.Parser);
     }
 
-    /// <summary>Calls that have begun are finished after <paramref name="until"/>, so that every wait counts in full.</summary>
+    /// <summary>
+    /// Calls that have begun are finished after <paramref name="until"/>, so that every wait counts in full.
+    /// </summary>
     public Task RunAsync(CancellationToken until) =>
         Task.WhenAll(
             RepeatAsync(RenewInterval, RenewAsync, until),

@@ -13,7 +13,9 @@ public sealed class StopLimitTests
 
     private static readonly TimeSpan Stated = TimeSpan.FromSeconds(10);
 
-    /// <summary>For a machine that does not run the process, or this test, at once. Without the limit, the process never ends.</summary>
+    /// <summary>
+    /// For a machine that does not run the process, or this test, at once. Without the limit, the process never ends.
+    /// </summary>
     private static readonly TimeSpan Slack = TimeSpan.FromSeconds(2);
 
     // One test, so that all wait for the limit at the same time.

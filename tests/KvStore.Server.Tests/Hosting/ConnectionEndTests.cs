@@ -64,7 +64,9 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         }
     }
 
-    /// <summary>Nobody else notices a client that is gone without a word, since connections without calls are kept.</summary>
+    /// <summary>
+    /// Nobody else notices a client that is gone without a word, since connections without calls are kept.
+    /// </summary>
     [Fact]
     public async Task ConnectionOfAClient_IsProbedByTheKernel()
     {
@@ -74,7 +76,9 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         Assert.Equal(30, socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime));
     }
 
-    /// <summary>Clients keep a connection for their next call, which may come tomorrow. Kestrel's own limit is 130 s.</summary>
+    /// <summary>
+    /// Clients keep a connection for their next call, which may come tomorrow. Kestrel's own limit is 130 s.
+    /// </summary>
     [Fact]
     public void ConnectionWithoutCalls_IsKept()
     {

@@ -4,7 +4,9 @@ namespace KvStore.Server.Tests;
 
 public sealed class DescriptorBudgetTests
 {
-    /// <summary>Many shells and containers set 1,024, soft and hard. Three hundred clients are an ordinary cluster.</summary>
+    /// <summary>
+    /// Many shells and containers set 1,024, soft and hard. Three hundred clients are an ordinary cluster.
+    /// </summary>
     [Theory]
     [InlineData(1024, 300)]
     [InlineData(4096, 2000)]

@@ -10,7 +10,10 @@ public sealed class LatePeerNetworkTests
     private readonly LatePeerNetwork _late = new();
     private readonly Recorded _real = new();
 
-    /// <summary>C1: a restarted member names those that were removed before the transport exists; it must refuse them all the same.</summary>
+    /// <summary>
+    /// C1: a restarted member names those that were removed before the transport exists; it must refuse them all the
+    /// same.
+    /// </summary>
     [Fact]
     public void WhatWasSaidEarly_IsSaidToTheRealNetwork()
     {

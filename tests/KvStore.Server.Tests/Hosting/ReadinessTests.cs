@@ -62,7 +62,10 @@ public sealed class ReadinessTests
         looksAtRead.Should().Be(3);
     }
 
-    /// <summary>A member that has a leader, or still applies its log, will be ready soon: clients must go on to another one meanwhile.</summary>
+    /// <summary>
+    /// A member that has a leader, or still applies its log, will be ready soon: clients must go on to another one
+    /// meanwhile.
+    /// </summary>
     [Fact]
     public async Task Member_IsStrandedOnlyWithoutALeaderAndWithItsLogApplied()
     {

@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>CVE-2018-16886: over JSON nobody is who his certificate says, and is told so instead of being let in.</summary>
+/// <summary>
+/// CVE-2018-16886: over JSON nobody is who his certificate says, and is told so instead of being let in.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class GatewayTlsTests
 {

@@ -54,7 +54,9 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
             .ThrowExactlyAsync<GrpcException>();
     }
 
-    /// <summary>CVE-2018-1099 and CVE-2018-5702: a name that is not ours is refused, but only over clear-text HTTP.</summary>
+    /// <summary>
+    /// CVE-2018-1099 and CVE-2018-5702: a name that is not ours is refused, but only over clear-text HTTP.
+    /// </summary>
     [Fact]
     public async Task HostList_RefusesOtherNames_AndNeverGrpc()
     {
@@ -146,7 +148,10 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
         }
     }
 
-    /// <summary>The guard of the clients' port counts calls; a port without calls once stood still for 5 s after each 256 requests.</summary>
+    /// <summary>
+    /// The guard of the clients' port counts calls; a port without calls once stood still for 5 s after each 256
+    /// requests.
+    /// </summary>
     [Fact]
     public async Task ManyRequestsOnOneHttp2Connection_WithoutCalls_AreAnsweredWithoutAPause()
     {
@@ -199,7 +204,9 @@ public sealed class HttpListenerTests(SharedHttpMember shared)
     }
 }
 
-/// <summary>One member, with every flag of its HTTP side that lets the others' effect be seen, for all tests that only ask.</summary>
+/// <summary>
+/// One member, with every flag of its HTTP side that lets the others' effect be seen, for all tests that only ask.
+/// </summary>
 public sealed class SharedHttpMember : IAsyncLifetime
 {
     private readonly TestFolder _folder = new();

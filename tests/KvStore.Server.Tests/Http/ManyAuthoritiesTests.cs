@@ -8,7 +8,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A company's whole collection of authorities in the file of trusted ones: what a client's handshake costs the server then.</summary>
+/// <summary>
+/// A company's whole collection of authorities in the file of trusted ones: what a client's handshake costs the server
+/// then.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class ManyAuthoritiesTests(ITestOutputHelper output)
 {

@@ -4,13 +4,19 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Every family is there and moves when what it counts happens (TOB-010); etcd's dashboard and alerts find their series.</summary>
+/// <summary>
+/// Every family is there and moves when what it counts happens (TOB-010); etcd's dashboard and alerts find their
+/// series.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MetricsTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    /// <summary>An act of a client over the JSON gateway, and the samples that must have grown after it, by how much (0: by anything).</summary>
+    /// <summary>
+    /// An act of a client over the JSON gateway, and the samples that must have grown after it, by how much (0: by
+    /// anything).
+    /// </summary>
     private static readonly (string Path, string Body, (string Sample, double By)[] Grown)[] Acts =
     [
         (
@@ -396,7 +402,9 @@ public sealed class MetricsTests
         await UntilAsync(http, member, page => page["etcd_server_heartbeat_send_failures_total"] > 0);
     }
 
-    /// <summary>A client that watches a long history and reads nothing: its watcher lags, and what was sent to it is on its way.</summary>
+    /// <summary>
+    /// A client that watches a long history and reads nothing: its watcher lags, and what was sent to it is on its way.
+    /// </summary>
     [Fact]
     public async Task Watcher_WhoseClientDoesNotRead_IsSeenLagging()
     {

@@ -5,7 +5,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>CVE-2018-1099 and CVE-2018-5702: the requests that a browser sends for a web page without asking the server first.</summary>
+/// <summary>
+/// CVE-2018-1099 and CVE-2018-5702: the requests that a browser sends for a web page without asking the server first.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class WebPageTests
 {

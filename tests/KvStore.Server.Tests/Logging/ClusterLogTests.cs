@@ -157,7 +157,9 @@ public sealed class ClusterLogTests
         answer.EnsureSuccessStatusCode();
     }
 
-    /// <summary>A learner may not have caught up yet, and two voters on a busy machine may lose their leader for a moment.</summary>
+    /// <summary>
+    /// A learner may not have caught up yet, and two voters on a busy machine may lose their leader for a moment.
+    /// </summary>
     private static async Task RepeatAsync(Func<Task> change)
     {
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(2));

@@ -8,7 +8,9 @@ using Serilog.Events;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Alerts and runbooks made for etcd search its log lines: where the event is the same, so is the line.</summary>
+/// <summary>
+/// Alerts and runbooks made for etcd search its log lines: where the event is the same, so is the line.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class EtcdLineTests : ILogEventSink
 {
@@ -37,7 +39,9 @@ public sealed class EtcdLineTests : ILogEventSink
             );
     }
 
-    /// <summary>The start script of a widely used image waits for these lines, and then replaces the member's data.</summary>
+    /// <summary>
+    /// The start script of a widely used image waits for these lines, and then replaces the member's data.
+    /// </summary>
     [Fact]
     public void Peers_WithOtherIds()
     {

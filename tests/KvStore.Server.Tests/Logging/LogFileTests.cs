@@ -84,7 +84,9 @@ public sealed class LogFileTests : IDisposable
                 .Be(UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
-    /// <summary>Something stands where the full file is to go: it goes on, and tries again when it has grown by as much.</summary>
+    /// <summary>
+    /// Something stands where the full file is to go: it goes on, and tries again when it has grown by as much.
+    /// </summary>
     [Fact]
     public void FullFile_ThatCannotGiveWay_GoesOn()
     {

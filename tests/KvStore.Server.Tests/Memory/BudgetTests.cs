@@ -7,7 +7,10 @@ using static KvStore.Server.Tests.SmallCluster;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Members with small budgets. The heap limit is real; <see cref="ContainerTests"/> also limits the memory outside the heap.</summary>
+/// <summary>
+/// Members with small budgets. The heap limit is real; <see cref="ContainerTests"/> also limits the memory outside the
+/// heap.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BudgetTests
 {
@@ -24,7 +27,9 @@ public sealed class BudgetTests
         cluster.Members[0].Process.Errors.Should().Contain("not enough memory for all clients");
     }
 
-    /// <summary>The writes come through the large member. The small one never refuses an entry; it raises the alarm.</summary>
+    /// <summary>
+    /// The writes come through the large member. The small one never refuses an entry; it raises the alarm.
+    /// </summary>
     [Fact]
     public async Task KeysBeyondTheSmallestBudget_RaiseTheAlarm_AndCanAllBeDeleted()
     {

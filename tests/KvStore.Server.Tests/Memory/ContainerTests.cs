@@ -6,7 +6,9 @@ using static KvStore.Server.Tests.SmallCluster;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Members in control groups of their own, whose limits they must find themselves. Needs root and the native server.</summary>
+/// <summary>
+/// Members in control groups of their own, whose limits they must find themselves. Needs root and the native server.
+/// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
 public sealed class ContainerTests(ITestOutputHelper output)
@@ -73,7 +75,9 @@ public sealed class ContainerTests(ITestOutputHelper output)
         Array.ForEach(watches, static watch => watch.Dispose());
     }
 
-    /// <summary>The fixed seed has snapshots and slow watchers read large values while they are written, outside the heap.</summary>
+    /// <summary>
+    /// The fixed seed has snapshots and slow watchers read large values while they are written, outside the heap.
+    /// </summary>
     [Theory(Skip = Skipped, SkipUnless = nameof(IsAskedFor))]
     [InlineData(128, 1, 1688136543)]
     [InlineData(128, 1, null)]

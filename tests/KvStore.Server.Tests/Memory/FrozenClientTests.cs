@@ -5,7 +5,10 @@ using static KvStore.Server.Tests.SmallCluster;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A frozen client has asked for several times the heap, and reads nothing from its socket. Others must still get large answers.</summary>
+/// <summary>
+/// A frozen client has asked for several times the heap, and reads nothing from its socket. Others must still get large
+/// answers.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class FrozenClientTests
 {

@@ -14,7 +14,8 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Clients that each ask for more than a member's memory, in an order that a seed gives. Refusals and closed connections are expected.
+/// Clients that each ask for more than a member's memory, in an order that a seed gives. Refusals and closed
+/// connections are expected.
 /// </summary>
 /// <param name="cluster">Members without TLS.</param>
 /// <param name="scale">Multiplies the numbers of calls and connections; 1 is for 64 or 128 MiB.</param>
@@ -100,7 +101,9 @@ internal sealed class HostileMix(SmallCluster cluster, int scale)
         }
     }
 
-    /// <summary>On a fast machine, the versions of one round fill the memory for keys. The manual's steps must then help.</summary>
+    /// <summary>
+    /// On a fast machine, the versions of one round fill the memory for keys. The manual's steps must then help.
+    /// </summary>
     private async Task<PutResponse> EndRoundAsync(GrpcChannel channel)
     {
         try

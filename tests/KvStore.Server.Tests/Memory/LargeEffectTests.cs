@@ -7,7 +7,9 @@ using static KvStore.Server.Tests.SmallCluster;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Requests whose application needs much more memory than they have bytes. In the log, they would end every member.</summary>
+/// <summary>
+/// Requests whose application needs much more memory than they have bytes. In the log, they would end every member.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class LargeEffectTests
 {
@@ -74,7 +76,9 @@ public sealed class LargeEffectTests
         cluster.AssertAllLive();
     }
 
-    /// <summary>This budget keeps no memory for the deletion of all keys. An expiry is applied like a revocation.</summary>
+    /// <summary>
+    /// This budget keeps no memory for the deletion of all keys. An expiry is applied like a revocation.
+    /// </summary>
     [Fact]
     public async Task KeysOfOneLease_RaiseTheAlarm_WhileTheLeaseCanStillEnd()
     {

@@ -8,8 +8,9 @@ using static KvStore.Server.Tests.SmallCluster;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Three members whose keys nearly fill their memory, with the default election timeout. A budget of 4096 MiB takes about ten million keys.
-/// Sorted ranges and large values leave large arrays as garbage, so the whole heap is collected again and again (ADR 0048).
+/// Three members whose keys nearly fill their memory, with the default election timeout. A budget of 4096 MiB takes
+/// about ten million keys. Sorted ranges and large values leave large arrays as garbage, so the whole heap is collected
+/// again and again (ADR 0048).
 /// </summary>
 [Collection(nameof(WholeMachine))]
 [Trait("Tier", "soak")]
@@ -93,7 +94,10 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         return await load;
     }
 
-    /// <summary>Returns the number of keys. Each has 100 bytes. They come as fast as they can, so a write may time out, and is then repeated.</summary>
+    /// <summary>
+    /// Returns the number of keys. Each has 100 bytes. They come as fast as they can, so a write may time out, and is
+    /// then repeated.
+    /// </summary>
     private static async Task<long> FillAsync(GrpcChannel[] channels, Func<bool> isFull)
     {
         var keys = 0L;
@@ -140,7 +144,9 @@ public sealed class LargeHeapTests(ITestOutputHelper output)
         return lists;
     }
 
-    /// <summary>Scrapes a member five times a second. No pause is longer than the sum of those between two scrapes.</summary>
+    /// <summary>
+    /// Scrapes a member five times a second. No pause is longer than the sum of those between two scrapes.
+    /// </summary>
     private sealed class Meter(HttpClient http, ServerProcess member)
     {
         private double _collectionsBefore;

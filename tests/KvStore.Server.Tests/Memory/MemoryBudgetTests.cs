@@ -6,7 +6,9 @@ namespace KvStore.Server.Tests;
 
 public sealed class MemoryBudgetTests
 {
-    /// <summary>All in MiB, as in the manual. From 1 GiB on, the first three parts are those of earlier releases.</summary>
+    /// <summary>
+    /// All in MiB, as in the manual. From 1 GiB on, the first three parts are those of earlier releases.
+    /// </summary>
     [Theory]
     [InlineData(64, 4, 2, 38, 12)]
     [InlineData(128, 8, 4, 76, 25)]
@@ -22,7 +24,10 @@ public sealed class MemoryBudgetTests
         (budget.KeyBytes >> 20).Should().Be(keys);
     }
 
-    /// <summary>In MiB. The runtime's limit stays below three quarters of a container, which `DOTNET_GCHeapHardLimit` stands for.</summary>
+    /// <summary>
+    /// In MiB. The runtime's limit stays below three quarters of a container, which `DOTNET_GCHeapHardLimit` stands
+    /// for.
+    /// </summary>
     [Theory]
     [InlineData(64, 44, 48)]
     [InlineData(128, 88, 96)]

@@ -34,7 +34,8 @@ public sealed class OpenStreamTests
         var (channel, port) = (cluster.Connect(0), cluster.Members[0].ClientPort);
         await PutAsync(channel, "key", Noise(60_000));
         using var wire = await Http2Wire.ConnectAsync(port);
-        // They fit into one connection's share of the memory. If some had to wait, the member would end the stalled ones after five seconds.
+        // They fit into one connection's share of the memory. If some had to wait, the member would end the stalled
+        // ones after five seconds.
         var calls = Enumerable
             .Range(0, 25)
             .SelectMany(static call => Http2Wire.Call((2 * call) + 1, FloodedMember.Range, FloodedMember.RangeOfKey));

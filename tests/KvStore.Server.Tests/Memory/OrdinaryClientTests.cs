@@ -7,7 +7,9 @@ using static KvStore.Server.Tests.SmallCluster;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Clients that keep to the limits of the manual are served, although others use the member's memory.</summary>
+/// <summary>
+/// Clients that keep to the limits of the manual are served, although others use the member's memory.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class OrdinaryClientTests
 {

@@ -64,7 +64,8 @@ public sealed class OwnMemoryGuardTests
     [Fact]
     public void OwnMemory_LeavesOutThePagesOfFiles()
     {
-        // .NET's libraries alone are some megabytes of files. Other tests allocate and free meanwhile, so one look may be off.
+        // .NET's libraries alone are some megabytes of files. Other tests allocate and free meanwhile, so one look may
+        // be off.
         Enumerable
             .Range(0, 100)
             .Select(static _ => Environment.WorkingSet - OwnMemoryGuard.OfProcess())

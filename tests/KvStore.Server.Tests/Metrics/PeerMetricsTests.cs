@@ -6,7 +6,10 @@ namespace KvStore.Server.Tests;
 
 public sealed class PeerMetricsTests
 {
-    /// <summary>etcd counts a member among those it knows, and shows removed ones as 0: the series is there on a single member, too.</summary>
+    /// <summary>
+    /// etcd counts a member among those it knows, and shows removed ones as 0: the series is there on a single member,
+    /// too.
+    /// </summary>
     [Fact]
     public void KnownPeers_OfASingleMember_AreItselfAndThoseThatWereRemoved()
     {

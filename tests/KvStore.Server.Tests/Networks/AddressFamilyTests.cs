@@ -3,7 +3,9 @@ using static KvStore.Server.Tests.Ipv6Room;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Which families of addresses a listener accepts, and a client tries. Machine 1 has IPv4 on its loopback, too.</summary>
+/// <summary>
+/// Which families of addresses a listener accepts, and a client tries. Machine 1 has IPv4 on its loopback, too.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class AddressFamilyTests : IDisposable
 {
@@ -49,7 +51,10 @@ public sealed class AddressFamilyTests : IDisposable
             );
     }
 
-    /// <summary>Go's clients send the zone, and send it again after some dozens of calls. Here another zone forces that on the same connection.</summary>
+    /// <summary>
+    /// Go's clients send the zone, and send it again after some dozens of calls. Here another zone forces that on the
+    /// same connection.
+    /// </summary>
     [Fact]
     public async Task Zone_InTheAuthority_IsAcceptedOverTls_InEveryRequest()
     {
@@ -123,7 +128,9 @@ public sealed class AddressFamilyTests : IDisposable
         await member.UntilLoggedAsync("\"remote-addr\":\"127.0.0.1:");
     }
 
-    /// <summary>The first address is nearer to the client's, so the resolver keeps it first. What is sent there vanishes.</summary>
+    /// <summary>
+    /// The first address is nearer to the client's, so the resolver keeps it first. What is sent there vanishes.
+    /// </summary>
     [Fact]
     public async Task Name_WhoseFirstAddressIsSilent_IsReachedAtTheNext()
     {

@@ -14,7 +14,9 @@ public sealed class Ipv6ClusterTests : IDisposable
 
     private readonly Ipv6Room _room = new();
 
-    /// <summary>The blocks of the administrator's machine run as they are written. The test stands in for apt and systemd.</summary>
+    /// <summary>
+    /// The blocks of the administrator's machine run as they are written. The test stands in for apt and systemd.
+    /// </summary>
     [Theory]
     [InlineData("fd00::{0}")]
     [InlineData("kv{0}.test")]
@@ -100,7 +102,10 @@ public sealed class Ipv6ClusterTests : IDisposable
         }
     }
 
-    /// <summary>The test stands in for the kubelet and the cluster's DNS: it gives each machine the variables and Secrets of a pod.</summary>
+    /// <summary>
+    /// The test stands in for the kubelet and the cluster's DNS: it gives each machine the variables and Secrets of a
+    /// pod.
+    /// </summary>
     [Fact]
     public async Task Chart_AsRendered_StartsAndAnswersItsProbes()
     {

@@ -1,6 +1,9 @@
 namespace KvStore.Server.Tests;
 
-/// <summary>Machines that have only IPv6, not even 127.0.0.1. Machine N has the addresses fd00::N and fe80::N%Net0, and the name kvN.test.</summary>
+/// <summary>
+/// Machines that have only IPv6, not even 127.0.0.1. Machine N has the addresses fd00::N and fe80::N%Net0, and the name
+/// kvN.test.
+/// </summary>
 internal sealed class Ipv6Room() : NamespaceRoom("ip link set lo up && ip -6 address | grep -q ::1", Setup)
 {
     /// <summary>The administrator's machine. The members' machines are 1 to 4.</summary>

@@ -3,9 +3,13 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Machines that are network namespaces, from which nothing leads out. They share the files. Needs no root.</summary>
+/// <summary>
+/// Machines that are network namespaces, from which nothing leads out. They share the files. Needs no root.
+/// </summary>
 /// <param name="trial">Commands that fail if this host cannot make the room.</param>
-/// <param name="setup">Makes a namespace for each machine, named by its number. It then prints "ready", and runs until the room ends.</param>
+/// <param name="setup">
+/// Makes a namespace for each machine, named by its number. It then prints "ready", and runs until the room ends.
+/// </param>
 internal abstract class NamespaceRoom(string trial, string setup) : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(3);

@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>An application on one machine, which uses the members of its site: it writes, watches its writes, renews a lease and holds a lock.</summary>
+/// <summary>
+/// An application on one machine, which uses the members of its site: it writes, watches its writes, renews a lease and
+/// holds a lock.
+/// </summary>
 internal sealed class SiteClient
 {
     private readonly SiteRoom _room;
@@ -56,7 +59,9 @@ internal sealed class SiteClient
             await poll.WaitForNextTickAsync(patience.Token);
     }
 
-    /// <summary>Stops the writer, checks that nothing was lost, and returns the longest time between two acknowledged writes.</summary>
+    /// <summary>
+    /// Stops the writer, checks that nothing was lost, and returns the longest time between two acknowledged writes.
+    /// </summary>
     public async Task<TimeSpan> FinishAsync()
     {
         await _room.ShellAsync(_machine, $"touch stop{_prefix.Trim('/')}");

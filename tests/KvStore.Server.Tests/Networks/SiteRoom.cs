@@ -5,8 +5,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// Machines at several sites, for the blocks of docs/operate/sites.md. Machine 23 is at site 2, has the address 10.2.0.3, and runs the member m23.
-/// The test stands in for apt and systemd.
+/// Machines at several sites, for the blocks of docs/operate/sites.md. Machine 23 is at site 2, has the address
+/// 10.2.0.3, and runs the member m23. The test stands in for apt and systemd.
 /// </summary>
 internal sealed partial class SiteRoom(int millisecondsOneWay, params int[] machines)
     : NamespaceRoom(

@@ -4,7 +4,10 @@ using static KvStore.Server.Tests.SiteRoom;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The three procedures of docs/operate/sites.md, on real members in namespaces. `./build.sh soak sites` adds a link that flaps, and Kubernetes.</summary>
+/// <summary>
+/// The three procedures of docs/operate/sites.md, on real members in namespaces. `./build.sh soak sites` adds a link
+/// that flaps, and Kubernetes.
+/// </summary>
 [Trait("Tier", "e2e")]
 [Trait("Machine", "quiet")]
 public sealed class SiteTests(ITestOutputHelper output)
@@ -219,7 +222,9 @@ public sealed class SiteTests(ITestOutputHelper output)
         return server;
     }
 
-    /// <summary>The version 0 makes the API server answer from its cache, which only a working watch keeps up to date.</summary>
+    /// <summary>
+    /// The version 0 makes the API server answer from its cache, which only a working watch keeps up to date.
+    /// </summary>
     private static async Task ExpectKubernetesAsync(SiteRoom room, ChildProcess server)
     {
         // A write that timed out may have happened.

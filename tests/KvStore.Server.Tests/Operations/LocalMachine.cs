@@ -6,8 +6,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// The administrator's folder and one member over TLS, both on this machine. Blocks run in a shell without options. Only their paths and
-/// ports are adapted.
+/// The administrator's folder and one member over TLS, both on this machine. Blocks run in a shell without options.
+/// Only their paths and ports are adapted.
 /// </summary>
 internal sealed partial class LocalMachine : IDisposable
 {

@@ -33,7 +33,9 @@ public sealed class OneMachineTests : IDisposable
         (await _machine.RunBlockAsync("downgrade", "TARGET=3.6.0")).Should().Contain("Downgrade enable success");
     }
 
-    /// <summary>The member itself has sent a record that is longer than its place, so the file's hash is right.</summary>
+    /// <summary>
+    /// The member itself has sent a record that is longer than its place, so the file's hash is right.
+    /// </summary>
     [Fact]
     public async Task Backup_ThatNoRestoreAccepts_IsNotKept()
     {
@@ -118,7 +120,8 @@ public sealed class OneMachineTests : IDisposable
         differing.ExitCode.Should().Be(1);
         differing.Output.Should().ContainAll("\"bytes\"", "\"late\"").And.NotContain("the same");
 
-        // No mirror runs, and the keys with the prefix are equal. Only the other keys show that a mirror has missed writes.
+        // No mirror runs, and the keys with the prefix are equal. Only the other keys show that a mirror has missed
+        // writes.
         const string NoMirror =
             "systemctl() { echo kvstore-mirror.service; }; systemd-run() { echo turned around; }; export -f systemctl systemd-run";
         (await _machine.RunBlockAsync("compare", $"{settings} MOVE_PREFIX=a"))

@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Readers paste the blocks of these pages into a shell without <c>set -e</c>. Here no program runs: each call is only noted.</summary>
+/// <summary>
+/// Readers paste the blocks of these pages into a shell without <c>set -e</c>. Here no program runs: each call is only
+/// noted.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed partial class PastedBlockTests
 {

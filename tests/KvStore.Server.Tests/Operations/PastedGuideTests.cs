@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Readers paste the guide into a shell without <c>set -e</c>. Here no program runs: each call is only noted.</summary>
+/// <summary>
+/// Readers paste the guide into a shell without <c>set -e</c>. Here no program runs: each call is only noted.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class PastedGuideTests : IDisposable
 {
@@ -60,7 +62,10 @@ public sealed class PastedGuideTests : IDisposable
         bare.Calls.Should().Equal(whole.Calls[..bare.Calls.Length], "no command may run with an empty variable");
     }
 
-    /// <summary>A member without a majority stays in the state "activating". So does one that systemd is about to restart, but without a process.</summary>
+    /// <summary>
+    /// A member without a majority stays in the state "activating". So does one that systemd is about to restart, but
+    /// without a process.
+    /// </summary>
     [Theory]
     [InlineData("active", 4711, false)]
     [InlineData("activating", 4711, false)]

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The restore of the guide and that of members.sh, with real data in one folder. kubectl is a stand-in.</summary>
+/// <summary>
+/// The restore of the guide and that of members.sh, with real data in one folder. kubectl is a stand-in.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class RestoreTests : IDisposable
 {
@@ -36,7 +38,8 @@ public sealed class RestoreTests : IDisposable
                 await _machine.ShellAsync("kvctl snapshot save new.db");
             await _machine.WhileStoppedAsync(async () =>
             {
-                // A restore takes its revision from the clock, in whole seconds. Only a test can make two in one second.
+                // A restore takes its revision from the clock, in whole seconds. Only a test can make two in one
+                // second.
                 await _machine.ShellAsync($"until [ $(date +%s)000000 -gt {seen} ]; do sleep 0.05; done");
                 var result = await _machine.PasteAsync($"BACKUP={backup}\n{restore}");
                 result.ExitCode.Should().Be(0, result.ToString());

@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>The same words and files given to etcd and to this server: both start, or both refuse with the same text and exit code.</summary>
+/// <summary>
+/// The same words and files given to etcd and to this server: both start, or both refuse with the same text and exit
+/// code.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BesideEtcdTests
 {

@@ -7,7 +7,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>M19, with RocksDB: a member is killed while it writes, compacts, defragments and sends snapshots, all at once.</summary>
+/// <summary>
+/// M19, with RocksDB: a member is killed while it writes, compacts, defragments and sends snapshots, all at once.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class BusyDefragmentationTests
 {

@@ -12,7 +12,9 @@ public sealed class EverydayStartTests
     private const int FileSizeSignal = 25;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
-    /// <summary>USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR end a process by default, and no program written in Go.</summary>
+    /// <summary>
+    /// USR1, ALRM, USR2, XCPU, XFSZ, VTALRM, PROF, IO and PWR end a process by default, and no program written in Go.
+    /// </summary>
     private static readonly int[] _harmless = [10, 14, 12, 24, FileSizeSignal, 26, 27, 29, 30];
 
     /// <summary>The flags of the founding stay in the unit file when the member's address or name changes.</summary>
@@ -70,7 +72,9 @@ public sealed class EverydayStartTests
         }
     }
 
-    /// <summary>A shell lets what it starts with "&amp;" ignore interrupts; scripts end their members by one all the same.</summary>
+    /// <summary>
+    /// A shell lets what it starts with "&amp;" ignore interrupts; scripts end their members by one all the same.
+    /// </summary>
     [Fact]
     public async Task Signals_MeanWhatTheyMeanToEtcd()
     {
@@ -133,7 +137,10 @@ public sealed class EverydayStartTests
         }
     }
 
-    /// <summary>An operator who tries this server on the only copy of a cluster's data keeps that copy, and reads how to move it.</summary>
+    /// <summary>
+    /// An operator who tries this server on the only copy of a cluster's data keeps that copy, and reads how to move
+    /// it.
+    /// </summary>
     [Fact]
     public async Task DataDirectoryOfEtcd_IsNamedAndLeftAsItIs()
     {

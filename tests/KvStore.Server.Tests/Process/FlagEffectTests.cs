@@ -127,7 +127,10 @@ public sealed class FlagEffectTests
         (await lines.ReadLineAsync(limit.Token)).Should().Contain("\"revision\":\"8\"");
     }
 
-    /// <summary>Checks the connection flags in the HTTP/2 frames: the stream limit, the server's pings, and the limit on client pings.</summary>
+    /// <summary>
+    /// Checks the connection flags in the HTTP/2 frames: the stream limit, the server's pings, and the limit on client
+    /// pings.
+    /// </summary>
     [Fact]
     public async Task Connections_AreKeptAsTheFlagsSay()
     {

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Server.Tests;
 
 /// <summary>
-/// CVE-2020-15113: etcd used a directory that existed with the permissions that it had. Every directory that a member creates is
-/// private, too, so its data stays closed if the data directory is opened later.
+/// CVE-2020-15113: etcd used a directory that existed with the permissions that it had. Every directory that a member
+/// creates is private, too, so its data stays closed if the data directory is opened later.
 /// </summary>
 [UnsupportedOSPlatform("windows")]
 [Trait("Tier", "e2e")]

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>A member with a heap of 128 MiB gets writes whose responses do not fit, one by one and all at once.</summary>
+/// <summary>
+/// A member with a heap of 128 MiB gets writes whose responses do not fit, one by one and all at once.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class SmallHeapTests
 {

@@ -11,8 +11,8 @@ public sealed class StartAsInEtcdTests : IDisposable
     private const UnixFileMode Private = (UnixFileMode)0b111_000_000;
 
     /// <summary>
-    /// The words before a program, for env. The user has no name and no home, as in a pod. It may read all files, because the checkout may be
-    /// in root's home.
+    /// The words before a program, for env. The user has no name and no home, as in a pod. It may read all files,
+    /// because the checkout may be in root's home.
     /// </summary>
     private static readonly string[] _asStranger =
     [
@@ -162,7 +162,10 @@ public sealed class StartAsInEtcdTests : IDisposable
         script.Output.Should().Contain("_etcdutl", script.Errors);
     }
 
-    /// <summary>A start script keeps the data of a member that reports a connection. The others still know the removed member for a minute.</summary>
+    /// <summary>
+    /// A start script keeps the data of a member that reports a connection. The others still know the removed member
+    /// for a minute.
+    /// </summary>
     [Fact]
     public async Task MemberThatWasRemovedWhileDown_NeverReportsAConnection()
     {

@@ -6,7 +6,10 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>Tests the output of a member that cannot start: one record that names the flag or the file, the exit code, and no stack trace.</summary>
+/// <summary>
+/// Tests the output of a member that cannot start: one record that names the flag or the file, the exit code, and no
+/// stack trace.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class StartRefusalTests
 {
@@ -58,7 +61,9 @@ public sealed class StartRefusalTests
         Directory.GetFileSystemEntries(folder.Path).Should().BeEmpty();
     }
 
-    /// <summary>Two of its own listeners on one port: neither listens yet, and the kernel would let both be bound.</summary>
+    /// <summary>
+    /// Two of its own listeners on one port: neither listens yet, and the kernel would let both be bound.
+    /// </summary>
     [Theory]
     [InlineData("127.0.0.1")]
     [InlineData("0.0.0.0")]

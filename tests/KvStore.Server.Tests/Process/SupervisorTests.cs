@@ -34,8 +34,8 @@ public sealed class SupervisorTests
         using var folder = new TestFolder();
         using var plain = ServerProcess.OneMember(Checkout.Server, folder.Combine("data"));
         var words = string.Join(' ', plain.Arguments.Select(word => $"'{word}'"));
-        // script gives its command a terminal of its own and copies what appears there. A shell that runs the tests in the background has its
-        // children ignore SIGINT; an interactive shell does not.
+        // script gives its command a terminal of its own and copies what appears there. A shell that runs the tests in
+        // the background has its children ignore SIGINT; an interactive shell does not.
         using var terminal = ChildProcess.Start(
             "script",
             ["-qefc", $"exec env --default-signal=INT TERM=xterm {Checkout.Server} {words}", "/dev/null"]
@@ -117,7 +117,10 @@ public sealed class SupervisorTests
         await member.UntilReadyAsync(Patience);
     }
 
-    /// <summary>D6: a limit on the size of files stands for a full disk. The operator reads what failed where, and no trace of the program.</summary>
+    /// <summary>
+    /// D6: a limit on the size of files stands for a full disk. The operator reads what failed where, and no trace of
+    /// the program.
+    /// </summary>
     [Fact]
     public async Task DiskThatTakesNoMore_EndsTheProcessWithOneRecord()
     {

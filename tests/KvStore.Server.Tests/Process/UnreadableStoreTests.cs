@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Server.Tests;
 
-/// <summary>D10: a member whose files were emptied under it still knows its keys, but has nothing to answer with.</summary>
+/// <summary>
+/// D10: a member whose files were emptied under it still knows its keys, but has nothing to answer with.
+/// </summary>
 [Trait("Tier", "e2e")]
 public sealed class UnreadableStoreTests
 {
@@ -45,7 +47,8 @@ public sealed class UnreadableStoreTests
         foreach (var table in Directory.GetFiles(folder.Combine("data"), "*.sst", SearchOption.AllDirectories))
             await File.WriteAllBytesAsync(table, []);
 
-        // The process ends without an answer. If its last lines take over a second, the check first says that the store does not answer.
+        // The process ends without an answer. If its last lines take over a second, the check first says that the store
+        // does not answer.
         await Awaiting(() => http.GetStringAsync(new Uri($"http://{member.Endpoint}/readyz")))
             .Should()
             .ThrowExactlyAsync<HttpRequestException>();

@@ -44,7 +44,9 @@ public sealed class TracingTests
         );
     }
 
-    /// <summary>The rate is for those who bring no decision: with 0 nobody of them has a span, with a million all have.</summary>
+    /// <summary>
+    /// The rate is for those who bring no decision: with 0 nobody of them has a span, with a million all have.
+    /// </summary>
     [Fact]
     public async Task Call_WithoutAParent_IsSampledAtTheRate()
     {

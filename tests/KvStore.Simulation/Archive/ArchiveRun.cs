@@ -10,9 +10,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The archive of a <see cref="NodeRun"/>: a faulty store, members whose clocks differ, and restores at random times. Each restored state must
-/// be one that a member had at that time, a moment must stay restorable for the retention, a gap must have a cause, and in the end the archive
-/// must have everything.
+/// The archive of a <see cref="NodeRun"/>: a faulty store, members whose clocks differ, and restores at random times.
+/// Each restored state must be one that a member had at that time, a moment must stay restorable for the retention, a
+/// gap must have a cause, and in the end the archive must have everything.
 /// </summary>
 public sealed class ArchiveRun
 {
@@ -268,7 +268,9 @@ public sealed class ArchiveRun
                 CompareByTime(reader, spans[_sampling.Below(spans.Count)]);
         });
 
-    /// <summary>A time selects the state after the last change that is not later, whichever base and clocks are involved.</summary>
+    /// <summary>
+    /// A time selects the state after the last change that is not later, whichever base and clocks are involved.
+    /// </summary>
     private void CompareByTime(ArchiveReader reader, ArchiveSpan span)
     {
         var time = span.Start.Time.AddTicks((span.End.Time - span.Start.Time).Ticks * _sampling.Below(1000) / 1000);
@@ -283,7 +285,8 @@ public sealed class ArchiveRun
             || state != StateText.Of(ArchiveReplay.To(reader, new ArchiveMoment.AtIndex(reached.Index)))
         )
             World.Fail($"{ArchiveTimes.Text(time)} was restored as {reached}, which is not the state of that time");
-        // All that a client may have seen before that time must be there, however late the member that archived it has applied it.
+        // All that a client may have seen before that time must be there, however late the member that archived it has
+        // applied it.
         var applied = _appliedAt.LastOrDefault(entry => entry.Value < time - ClockErrorMax).Key;
         if (
             applied > reached.Index

@@ -2,7 +2,9 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>One member's way to the archive's store. It loses, delays and repeats requests, and loses their answers.</summary>
+/// <summary>
+/// One member's way to the archive's store. It loses, delays and repeats requests, and loses their answers.
+/// </summary>
 public sealed class FaultyArchiveStore(SimulatedWorld world, MemoryArchiveStore store) : IArchiveStore
 {
     /// <summary>Longer than a run keeps merged segments, so that late uploads find their names free again.</summary>

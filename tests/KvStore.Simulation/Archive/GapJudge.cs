@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Knows, without the archive's own queue, which changes one member may lack: those that it never applied, those that a kill or a loss of
-/// power took before they were in its files, and those that did not fit. A gap without such a change was needless. It outlives a process.
+/// Knows, without the archive's own queue, which changes one member may lack: those that it never applied, those that a
+/// kill or a loss of power took before they were in its files, and those that did not fit. A gap without such a change
+/// was needless. It outlives a process.
 /// </summary>
 public sealed class GapJudge(SimulatedWorld world, Archive.ArchiveOptions options, SimulatedDisk disk)
 {

@@ -5,7 +5,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>The archive of one process, as the server sets it up. It is the node's observer, and so knows the node's store.</summary>
+/// <summary>
+/// The archive of one process, as the server sets it up. It is the node's observer, and so knows the node's store.
+/// </summary>
 public sealed class SimulatedArchiver : IChangeObserver
 {
     public static readonly DateTime Epoch = new(2026, 3, 1, 10, 0, 0, DateTimeKind.Utc);

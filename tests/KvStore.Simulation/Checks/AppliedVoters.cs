@@ -5,8 +5,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Whose disks have to hold an entry: those of the voters at the time when a member first applied it. Not of the voters that a member names
-/// while it starts again or catches up: it applies many entries at once, and learns only afterwards who was added or removed by them.
+/// Whose disks have to hold an entry: those of the voters at the time when a member first applied it. Not of the voters
+/// that a member names while it starts again or catches up: it applies many entries at once, and learns only afterwards
+/// who was added or removed by them.
 /// </summary>
 public sealed class AppliedVoters
 {
@@ -22,13 +23,16 @@ public sealed class AppliedVoters
     }
 
     /// <summary>
-    /// True for a leader that has not applied the newest change of the members. As in etcd, it commits with a majority of the voters before
-    /// that change, and each majority of the later ones has one of those.
+    /// True for a leader that has not applied the newest change of the members. As in etcd, it commits with a majority
+    /// of the voters before that change, and each majority of the later ones has one of those.
     /// </summary>
     public bool LeadsEarlierVoters(NodeStatus status) =>
         status.IsLeader && !VotersOf(status.Members).SequenceEqual(VotersOf(_latest));
 
-    /// <summary>The voters for an entry that a member has applied, for the first time or again; empty where nobody outside can say.</summary>
+    /// <summary>
+    /// The voters for an entry that a member has applied, for the first time or again; empty where nobody outside can
+    /// say.
+    /// </summary>
     /// <param name="index">Of the entry.</param>
     /// <param name="isSettled">False while the membership changes: then the voters depend on the index.</param>
     public IReadOnlyList<MemberId> Of(LogIndex index, bool isSettled)

@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The history of client requests and replies. Every reply carries the position in the one order of writes at which it is true, so linearizability is
-/// two cheap questions: is the value right for that position, and does no call that began after another had ended have an earlier position.
+/// The history of client requests and replies. Every reply carries the position in the one order of writes at which it
+/// is true, so linearizability is two cheap questions: is the value right for that position, and does no call that
+/// began after another had ended have an earlier position.
 /// </summary>
 public sealed class ClientHistory
 {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The durable entries of one member's log, tracked by watching its Log lane. It outlives the member's processes. A crash drops unsynced entries. The
-/// checkers ask here whether an acknowledged entry is where it must be.
+/// The durable entries of one member's log, tracked by watching its Log lane. It outlives the member's processes. A
+/// crash drops unsynced entries. The checkers ask here whether an acknowledged entry is where it must be.
 /// </summary>
 public sealed class DurableLog
 {
@@ -45,7 +45,9 @@ public sealed class DurableLog
             Append(entry.Index, entry.Term);
     }
 
-    /// <summary>True when the entry is in the log, or replaced by a snapshot (which holds committed entries only).</summary>
+    /// <summary>
+    /// True when the entry is in the log, or replaced by a snapshot (which holds committed entries only).
+    /// </summary>
     public bool Holds(LogIndex index, Term term) =>
         index <= _start || (_synced.TryGetValue(index, out var found) && found == term);
 

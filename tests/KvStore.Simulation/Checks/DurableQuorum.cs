@@ -10,7 +10,9 @@ namespace KvStore.Simulation;
 /// </summary>
 public sealed class DurableQuorum(SimulatedWorld world, string walDirectory, WalOptions options)
 {
-    /// <summary>Opening every log costs as much as hundreds of entries; a mistake lasts longer than one batch.</summary>
+    /// <summary>
+    /// Opening every log costs as much as hundreds of entries; a mistake lasts longer than one batch.
+    /// </summary>
     private const int OneOf = 25;
 
     public void OnApplied(LogIndex index, IReadOnlyCollection<SimulatedDisk> voters, Prng chance)

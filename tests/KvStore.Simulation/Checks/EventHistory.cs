@@ -5,12 +5,13 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Everything that ever happened to the key space, read from whichever member publishes a revision first. Watchers, serializable
-/// reads and acknowledged writes are held against it. That the members agree with each other is <see cref="StateChecks"/>' matter.
+/// Everything that ever happened to the key space, read from whichever member publishes a revision first. Watchers,
+/// serializable reads and acknowledged writes are held against it. That the members agree with each other is
+/// <see cref="StateChecks"/>' matter.
 /// </summary>
 /// <remarks>
-/// Revisions that are compacted in the batch that made them are read from nobody. They form a gap, and questions that touch it
-/// are not checked.
+/// Revisions that are compacted in the batch that made them are read from nobody. They form a gap, and questions that
+/// touch it are not checked.
 /// </remarks>
 public sealed class EventHistory(SimulatedWorld world)
 {
@@ -74,7 +75,9 @@ public sealed class EventHistory(SimulatedWorld world)
     /// <summary>The change at a position; null at the end.</summary>
     public Change? At(int position) => position < _changes.Count ? _changes[position] : null;
 
-    /// <summary>An acknowledged write has to be where its answer said; a lost one is found here, deletes like puts.</summary>
+    /// <summary>
+    /// An acknowledged write has to be where its answer said; a lost one is found here, deletes like puts.
+    /// </summary>
     public void MustContain(Revision revision, string key, bool isDelete)
     {
         if (!IsWhole(revision))

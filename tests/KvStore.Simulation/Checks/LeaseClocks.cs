@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// No lease ends early (L1, L2, L5). A client that was granted or renewed a lease owns it for its time to live from the moment it
-/// asked; nobody asks for a revoke in these runs, so every end is an expiry. Clocks may run wrong by what the plan says, and no more.
+/// No lease ends early (L1, L2, L5). A client that was granted or renewed a lease owns it for its time to live from the
+/// moment it asked; nobody asks for a revoke in these runs, so every end is an expiry. Clocks may run wrong by what the
+/// plan says, and no more.
 /// </summary>
 public sealed class LeaseClocks(SimulatedWorld world)
 {
@@ -16,7 +17,9 @@ public sealed class LeaseClocks(SimulatedWorld world)
 
     public long Judged { get; private set; }
 
-    /// <summary>An answer said that the lease lives for so long; it was asked for at <paramref name="asked"/>, true time.</summary>
+    /// <summary>
+    /// An answer said that the lease lives for so long; it was asked for at <paramref name="asked"/>, true time.
+    /// </summary>
     public void OnRenewed(LeaseId lease, Instant asked, long ttlSeconds)
     {
         var until = asked + (TimeSpan.FromSeconds(ttlSeconds) * (100 - FastestPercent) / 100);

@@ -3,10 +3,11 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The history of client requests and replies for whole members. The revisions in the replies order the writes, so linearizability needs no search:
-/// (1) no call that began after another had ended is answered as of an earlier revision, and a write comes after it; (2) a revision belongs to one
-/// write and a written value to one revision; (3) a client that saw a key at a revision saw its last write up to there, deletes too, among all writes
-/// that any client observed; (4) every acknowledged write has happened.
+/// The history of client requests and replies for whole members. The revisions in the replies order the writes, so
+/// linearizability needs no search: (1) no call that began after another had ended is answered as of an earlier
+/// revision, and a write comes after it; (2) a revision belongs to one write and a written value to one revision; (3) a
+/// client that saw a key at a revision saw its last write up to there, deletes too, among all writes that any client
+/// observed; (4) every acknowledged write has happened.
 /// </summary>
 public sealed class RevisionHistory
 {
@@ -66,7 +67,9 @@ public sealed class RevisionHistory
         Record(key, at, value);
     }
 
-    /// <summary>Somebody saw a key as of a revision: written at <paramref name="modified"/>, or absent (zero).</summary>
+    /// <summary>
+    /// Somebody saw a key as of a revision: written at <paramref name="modified"/>, or absent (zero).
+    /// </summary>
     public void OnSeen(int key, Revision at, Revision modified, ulong value)
     {
         if (modified > Revision.Zero)

@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The invariants that must hold at every moment of every run, seen from outside the members: one leader per term; one entry per index, once
-/// committed; equal state at equal index; nothing applied that a quorum does not have on disk; nothing committed taken back.
+/// The invariants that must hold at every moment of every run, seen from outside the members: one leader per term; one
+/// entry per index, once committed; equal state at equal index; nothing applied that a quorum does not have on disk;
+/// nothing committed taken back.
 /// </summary>
 public sealed class SafetyChecks
 {

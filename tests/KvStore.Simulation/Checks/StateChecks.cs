@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// M3, R1 of whole members: one leader per term; the same state at the same applied index on every member, regardless of batches and restarts;
-/// revisions never go back while a process runs.
+/// M3, R1 of whole members: one leader per term; the same state at the same applied index on every member, regardless
+/// of batches and restarts; revisions never go back while a process runs.
 /// </summary>
 public sealed class StateChecks
 {

@@ -6,8 +6,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Checks each response of one watcher, across all its streams and members: no gap, no reorder, no duplicate, no revision split, nothing before its
-/// start, prev_kv right, progress true (W1 to W5).
+/// Checks each response of one watcher, across all its streams and members: no gap, no reorder, no duplicate, no
+/// revision split, nothing before its start, prev_kv right, progress true (W1 to W5).
 /// </summary>
 public sealed class WatchChecker(
     SimulatedWorld world,
@@ -31,7 +31,9 @@ public sealed class WatchChecker(
 
     public bool WantsPrevious => wantsPrevious;
 
-    /// <summary>The first revision of which something may still come; zero before the first stream said from where it starts.</summary>
+    /// <summary>
+    /// The first revision of which something may still come; zero before the first stream said from where it starts.
+    /// </summary>
     public Revision Next { get; private set; }
 
     public long Events { get; private set; }

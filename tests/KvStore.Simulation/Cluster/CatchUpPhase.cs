@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A member always catches up. In a cluster that has healed, a follower is away for long, and returns behind a link that is only a few
-/// times as fast as the writes. It must catch up while they go on, with at most one snapshot, even if the leader changes after that one.
-/// It must need none if the entries that it missed are smaller than a snapshot.
+/// A member always catches up. In a cluster that has healed, a follower is away for long, and returns behind a link
+/// that is only a few times as fast as the writes. It must catch up while they go on, with at most one snapshot, even
+/// if the leader changes after that one. It must need none if the entries that it missed are smaller than a snapshot.
 /// </summary>
 internal sealed class CatchUpPhase(NodeRun run)
 {
@@ -71,7 +71,9 @@ internal sealed class CatchUpPhase(NodeRun run)
         run.Options is { CatchUpEntries: null } options
         && _neededBytes <= options.CatchUpBytes + leader.Applied.DatabaseBytes;
 
-    /// <summary>These segments have other entries, too, also overwritten ones. The name of a segment ends with its first index.</summary>
+    /// <summary>
+    /// These segments have other entries, too, also overwritten ones. The name of a segment ends with its first index.
+    /// </summary>
     private long SegmentBytesFrom(NodeMember member, LogIndex first)
     {
         var (disk, folder) = (member.Disk.CopyOfDurable(), run.Options.WalDirectory);

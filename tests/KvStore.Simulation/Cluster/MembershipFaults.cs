@@ -5,9 +5,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// An operator who adds learners, promotes and removes members, and replaces one by another (a joint change, which the leader makes by
-/// itself), by chance and while everything else fails. A member that was removed is switched off some time after a leader that
-/// stays knows of it, and for good.
+/// An operator who adds learners, promotes and removes members, and replaces one by another (a joint change, which the
+/// leader makes by itself), by chance and while everything else fails. A member that was removed is switched off some
+/// time after a leader that stays knows of it, and for good.
 /// </summary>
 internal sealed class MembershipFaults(NodeRun run)
 {
@@ -16,7 +16,10 @@ internal sealed class MembershipFaults(NodeRun run)
 
     private const ulong FirstAdded = 101;
 
-    /// <summary>A change without an answer after so long was lost with its leader: later than a member ends the waiting of what it holds.</summary>
+    /// <summary>
+    /// A change without an answer after so long was lost with its leader: later than a member ends the waiting of what
+    /// it holds.
+    /// </summary>
     private static readonly TimeSpan AnsweredWithin = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(500);
@@ -27,7 +30,10 @@ internal sealed class MembershipFaults(NodeRun run)
     private int _joining;
     private Instant _lastAsked;
 
-    /// <summary>When the last change was asked for, or was seen to be under way: until it has settled, nobody outside can say who the voters are.</summary>
+    /// <summary>
+    /// When the last change was asked for, or was seen to be under way: until it has settled, nobody outside can say
+    /// who the voters are.
+    /// </summary>
     public Instant LastChange { get; private set; }
 
     private SimulatedWorld World => run.World;
@@ -80,8 +86,8 @@ internal sealed class MembershipFaults(NodeRun run)
     }
 
     /// <summary>
-    /// Nothing is left in the middle: no answer that may still let a process join, no process that is about to, no joint membership, and no member
-    /// that runs waits for its promotion.
+    /// Nothing is left in the middle: no answer that may still let a process join, no process that is about to, no
+    /// joint membership, and no member that runs waits for its promotion.
     /// </summary>
     public bool IsDone =>
         _joining == 0
@@ -108,7 +114,8 @@ internal sealed class MembershipFaults(NodeRun run)
                     )
                 )
                     LastChange = World.Now;
-                // As kvctl's word: a leader that stays. In a cluster of one, the successor alone may still need the vote of who goes.
+                // As kvctl's word: a leader that stays. In a cluster of one, the successor alone may still need the
+                // vote of who goes.
                 if (!node.Status.IsLeader || node.Status.RemovedMembers.Contains(node.Status.Self))
                     continue;
                 foreach (var removed in node.Status.RemovedMembers)

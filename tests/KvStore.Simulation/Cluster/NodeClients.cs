@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>The clients that write and read: what they ask for, by chance, and what they hold against the answers.</summary>
+/// <summary>
+/// The clients that write and read: what they ask for, by chance, and what they hold against the answers.
+/// </summary>
 internal sealed class NodeClients(NodeRun run)
 {
     public const int Keys = 8;
@@ -195,7 +197,8 @@ internal sealed class NodeClients(NodeRun run)
     private void Get(NodeMember asked, int key)
     {
         var request = History.Begin(isWrite: false);
-        // A linearizable read is a confirmation by a quorum, unless the member answers alone, and then a view of that member.
+        // A linearizable read is a confirmation by a quorum, unless the member answers alone, and then a view of that
+        // member.
         _calls[request] = (member, _) =>
         {
             using var view = member.Node!.OpenView();
@@ -211,7 +214,9 @@ internal sealed class NodeClients(NodeRun run)
             GiveUp(request);
     }
 
-    /// <summary>Without asking anybody: the state of some revision that was, and never an older one than this process has shown.</summary>
+    /// <summary>
+    /// Without asking anybody: the state of some revision that was, and never an older one than this process has shown.
+    /// </summary>
     private void ReadSerializable(NodeMember member)
     {
         using var view = member.Node!.OpenView();

@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>Faults that only whole members have, drawn like those of <see cref="KvStore.Simulation.FaultPlan"/>: each present or absent on its own.</summary>
+/// <summary>
+/// Faults that only whole members have, drawn like those of <see cref="KvStore.Simulation.FaultPlan"/>: each present or
+/// absent on its own.
+/// </summary>
 internal sealed record NodeFaults
 {
     /// <summary>Mean time between two events of a class; null: the class is absent.</summary>

@@ -192,9 +192,9 @@ internal sealed class NodeMember : IReplies<Reply>
     }
 
     /// <summary>
-    /// One bit of a sealed segment turns. The log must refuse to open or not need that bit; after a refusal the operator's
-    /// copy brings it back, so that no majority is lost for good. The last segment is left alone: damage in its last record
-    /// cannot be told from a torn write.
+    /// One bit of a sealed segment turns. The log must refuse to open or not need that bit; after a refusal the
+    /// operator's copy brings it back, so that no majority is lost for good. The last segment is left alone: damage in
+    /// its last record cannot be told from a torn write.
     /// </summary>
     private void RotBit()
     {

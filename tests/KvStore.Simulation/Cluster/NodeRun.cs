@@ -5,9 +5,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One run of whole members: everything but gRPC and RocksDB. First anything may fail; then everything heals, and the cluster has
-/// to elect, answer and converge, with every acknowledged write in it. Last, a member has to catch up after a long absence,
-/// and the cluster has to go on serving while a minority hangs.
+/// One run of whole members: everything but gRPC and RocksDB. First anything may fail; then everything heals, and the
+/// cluster has to elect, answer and converge, with every acknowledged write in it. Last, a member has to catch up after
+/// a long absence, and the cluster has to go on serving while a minority hangs.
 /// </summary>
 public sealed class NodeRun
 {
@@ -113,7 +113,9 @@ public sealed class NodeRun
 
     internal bool IsHealed { get; private set; }
 
-    /// <summary>Some member that takes itself for the leader; which one is a matter of chance while there are two.</summary>
+    /// <summary>
+    /// Some member that takes itself for the leader; which one is a matter of chance while there are two.
+    /// </summary>
     internal NodeMember? Leader => _active.Find(static m => m is { IsUp: true, Node.Status.IsLeader: true });
 
     private RevisionHistory History => Clients.History;
@@ -167,7 +169,8 @@ public sealed class NodeRun
     {
         foreach (var other in _members.Values)
             LearnVoters(other);
-        // While the membership changes it depends on the index who is a voter, and the members know that better than we do.
+        // While the membership changes it depends on the index who is a voter, and the members know that better than we
+        // do.
         var isSettled = World.Now >= _operator.LastChange + MembershipSettled && World.Now >= _leadersSettled;
         var voters = _voters.Of(index, isSettled).Select(id => _members[id].Disk).ToList();
         _disks.OnApplied(index, voters, _sampling);
@@ -312,7 +315,10 @@ public sealed class NodeRun
         && _active.TrueForAll(m => m.Node!.Status.AppliedIndex == m.Node.Status.CommitIndex)
         && _active.Select(m => m.Node!.Status.AppliedIndex).Distinct().Count() == 1;
 
-    /// <summary>True if all members follow one leader, no replacement goes on, the removed ones are switched off, and no earlier fault will have an effect any more.</summary>
+    /// <summary>
+    /// True if all members follow one leader, no replacement goes on, the removed ones are switched off, and no earlier
+    /// fault will have an effect any more.
+    /// </summary>
     private bool HasSettled() =>
         World.Now > _faultsEnd
         && _operator.IsDone

@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>A member's events: lines of the transcript, rare paths reached, and the moments at which the checkers look.</summary>
+/// <summary>
+/// A member's events: lines of the transcript, rare paths reached, and the moments at which the checkers look.
+/// </summary>
 internal sealed class NodeTrace(NodeMember member, NodeRun run) : ITraceSink
 {
     private readonly HashSet<RequestId> _applied = [];

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A member's addresses in a member list: a valid one, one that cannot be dialled, or both. The services refuse invalid addresses, but lists written
-/// by an older version contain them.
+/// A member's addresses in a member list: a valid one, one that cannot be dialled, or both. The services refuse invalid
+/// addresses, but lists written by an older version contain them.
 /// </summary>
 internal static class OddAddresses
 {

@@ -4,8 +4,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Liveness while a fault lasts (D9). In a cluster that has healed, a minority hangs or can be reached only one way, or all members are slow
-/// or hang. The clients of the sound members must get their answers within a bound, and no lease that is renewed may end.
+/// Liveness while a fault lasts (D9). In a cluster that has healed, a minority hangs or can be reached only one way, or
+/// all members are slow or hang. The clients of the sound members must get their answers within a bound, and no lease
+/// that is renewed may end.
 /// </summary>
 internal sealed class SickPhase(NodeRun run)
 {
@@ -16,8 +17,8 @@ internal sealed class SickPhase(NodeRun run)
     private static readonly TimeSpan _waitMaxWithoutPreVote = TimeSpan.FromSeconds(12);
 
     /// <summary>
-    /// A leader that hears nobody needs two timeouts to step down, and the others one to miss it. They give way to it in vain, and then wait
-    /// for up to two more, twice at most.
+    /// A leader that hears nobody needs two timeouts to step down, and the others one to miss it. They give way to it
+    /// in vain, and then wait for up to two more, twice at most.
     /// </summary>
     private static readonly TimeSpan _waitMaxOneWay = TimeSpan.FromSeconds(8);
 

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// In a third of the runs, the members are at three sites and have priorities, and some added members are read replicas. It draws from a
-/// generator of its own, so that the other runs stay as they are.
+/// In a third of the runs, the members are at three sites and have priorities, and some added members are read
+/// replicas. It draws from a generator of its own, so that the other runs stay as they are.
 /// </summary>
 internal sealed class Sites
 {
@@ -55,7 +55,9 @@ internal sealed class Sites
         }
     }
 
-    /// <summary>In a cluster without faults, the leadership must come to the highest priority, and stay there.</summary>
+    /// <summary>
+    /// In a cluster without faults, the leadership must come to the highest priority, and stay there.
+    /// </summary>
     public void MustComeToRest()
     {
         if (!AreUsed)

@@ -6,8 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A client of one member that writes, and renews a lease, again and again. A write waits for its answer up to the request timeout. A renewal
-/// goes to the leader that its member knows, and to the next one as soon as that changes, as the services do it.
+/// A client of one member that writes, and renews a lease, again and again. A write waits for its answer up to the
+/// request timeout. A renewal goes to the leader that its member knows, and to the next one as soon as that changes, as
+/// the services do it.
 /// </summary>
 internal sealed class SteadyClient(NodeRun run, NodeMember member)
 {

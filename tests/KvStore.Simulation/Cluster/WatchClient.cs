@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// A client with a few watchers on one stream. When the stream is lost, by the end of the member or by the client's own whim, it
-/// resumes all of them on some member, from where each of them is.
+/// A client with a few watchers on one stream. When the stream is lost, by the end of the member or by the client's own
+/// whim, it resumes all of them on some member, from where each of them is.
 /// </summary>
 internal sealed class WatchClient(NodeRun run, int number)
 {
@@ -21,7 +21,9 @@ internal sealed class WatchClient(NodeRun run, int number)
     private long _made;
     private long _attempts;
 
-    /// <summary>How slow the client reads until the faults have healed: the time until it gives the credit of a frame back.</summary>
+    /// <summary>
+    /// How slow the client reads until the faults have healed: the time until it gives the credit of a frame back.
+    /// </summary>
     private TimeSpan _slowness;
 
     private SimulatedWorld World => _run.World;
@@ -233,7 +235,9 @@ internal sealed class WatchClient(NodeRun run, int number)
                 act
             );
 
-        /// <summary>A member that refuses a message of a stream loses the stream: nothing on it may be missing.</summary>
+        /// <summary>
+        /// A member that refuses a message of a stream loses the stream: nothing on it may be missing.
+        /// </summary>
         private void Post(in WatchMessage message)
         {
             if (IsOver || _node.TryPost(message))

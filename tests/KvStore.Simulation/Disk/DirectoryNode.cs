@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>The names in a directory, as the process sees them and as they were last synced, with the changes between the two.</summary>
+/// <summary>
+/// The names in a directory, as the process sees them and as they were last synced, with the changes between the two.
+/// </summary>
 internal sealed class DirectoryNode : DiskNode
 {
     private readonly List<Change> _unsynced = [];

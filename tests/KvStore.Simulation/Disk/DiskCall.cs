@@ -1,6 +1,8 @@
 namespace KvStore.Simulation;
 
-/// <summary>The calls of the file system that can fail. Read-only questions (exists, list, length) are not among them.</summary>
+/// <summary>
+/// The calls of the file system that can fail. Read-only questions (exists, list, length) are not among them.
+/// </summary>
 public enum DiskCall
 {
     Open,

@@ -11,7 +11,9 @@ public enum DiskFault
     /// <summary>The process ends when the call has had its effect, before it returns.</summary>
     CrashAfter,
 
-    /// <summary>The call fails with an I/O error and has no effect; a failed sync loses what it should have written (fsyncgate).</summary>
+    /// <summary>
+    /// The call fails with an I/O error and has no effect; a failed sync loses what it should have written (fsyncgate).
+    /// </summary>
     FailIo,
 
     /// <summary>The call fails for lack of space, without effect.</summary>

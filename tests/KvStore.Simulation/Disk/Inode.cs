@@ -3,7 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The content of a file, twice: as the process sees it (page cache) and as it was last synced, with the changes between the two.
+/// The content of a file, twice: as the process sees it (page cache) and as it was last synced, with the changes
+/// between the two.
 /// </summary>
 internal sealed class Inode : DiskNode
 {
@@ -35,7 +36,9 @@ internal sealed class Inode : DiskNode
         Apply(_unsynced[^1], ref _cached, ref _length);
     }
 
-    /// <summary>Makes the changes since the last sync durable: not the cache, which may show what a failed sync lost.</summary>
+    /// <summary>
+    /// Makes the changes since the last sync durable: not the cache, which may show what a failed sync lost.
+    /// </summary>
     public void Sync()
     {
         foreach (var change in _unsynced)

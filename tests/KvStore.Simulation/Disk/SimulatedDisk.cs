@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The disk of one simulated member. It outlives the member's processes: <see cref="Kill"/> ends a process and keeps the page
-/// cache, <see cref="LosePower"/> keeps what was synced and, by its rule and the seed, some of the rest. Any call can be made the
-/// last of a process or made to fail.
+/// The disk of one simulated member. It outlives the member's processes: <see cref="Kill"/> ends a process and keeps
+/// the page cache, <see cref="LosePower"/> keeps what was synced and, by its rule and the seed, some of the rest. Any
+/// call can be made the last of a process or made to fail.
 /// </summary>
 public sealed class SimulatedDisk : IFileSystem
 {
@@ -51,8 +51,8 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <summary>
-    /// Something goes wrong at one of the next calls. Renames and syncs of directories are few among writes and syncs: they are
-    /// aimed at, or they would hardly ever be met.
+    /// Something goes wrong at one of the next calls. Renames and syncs of directories are few among writes and syncs:
+    /// they are aimed at, or they would hardly ever be met.
     /// </summary>
     public void FaultSoon(Prng chance)
     {
@@ -87,7 +87,9 @@ public sealed class SimulatedDisk : IFileSystem
         LosePowerIn(_root, loss);
     }
 
-    /// <summary>Copies the disk as a power loss would leave it, without unsynced data or bit flips. This disk is unchanged.</summary>
+    /// <summary>
+    /// Copies the disk as a power loss would leave it, without unsynced data or bit flips. This disk is unchanged.
+    /// </summary>
     public SimulatedDisk CopyOfDurable()
     {
         var copy = new SimulatedDisk(new Prng(0));
@@ -111,7 +113,9 @@ public sealed class SimulatedDisk : IFileSystem
 
     public void FlipBit(string path, long offset, int bit) => Find<Inode>(path).FlipBit(offset, bit);
 
-    /// <summary>As <see cref="FlipBit"/>, until <see cref="MendRot"/> puts it back (an operator's copy of the file).</summary>
+    /// <summary>
+    /// As <see cref="FlipBit"/>, until <see cref="MendRot"/> puts it back (an operator's copy of the file).
+    /// </summary>
     public void Rot(string path, long offset, int bit) => Find<Inode>(path).Rot(offset, bit);
 
     /// <summary>Puts back every bit that turned in a file which is still there.</summary>

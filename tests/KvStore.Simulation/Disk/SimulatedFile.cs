@@ -2,7 +2,9 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>An open file of a <see cref="SimulatedDisk"/>; dead after the crash of the process that opened it.</summary>
+/// <summary>
+/// An open file of a <see cref="SimulatedDisk"/>; dead after the crash of the process that opened it.
+/// </summary>
 internal sealed class SimulatedFile : IFile
 {
     private readonly SimulatedDisk _disk;

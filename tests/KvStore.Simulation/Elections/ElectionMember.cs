@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Simulation;
 
-/// <summary>A whole member that does nothing but lead, follow and take puts. It lives once: its disk keeps what it must sync.</summary>
+/// <summary>
+/// A whole member that does nothing but lead, follow and take puts. It lives once: its disk keeps what it must sync.
+/// </summary>
 internal sealed class ElectionMember : IReplies<Reply>, ITraceSink
 {
     private readonly ElectionRun _run;

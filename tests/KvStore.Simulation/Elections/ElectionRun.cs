@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One cluster of sound members that loses its leader, over and over. Shows how long clients wait, and how often a vote is split.
+/// One cluster of sound members that loses its leader, over and over. Shows how long clients wait, and how often a vote
+/// is split.
 /// </summary>
 public sealed class ElectionRun
 {

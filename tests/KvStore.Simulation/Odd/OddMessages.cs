@@ -6,8 +6,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Messages that no client or member would send: fields at random, numbers at their edges, enums without a meaning, parts missing. Few
-/// names and small numbers, so that the messages meet what others before them have made.
+/// Messages that no client or member would send: fields at random, numbers at their edges, enums without a meaning,
+/// parts missing. Few names and small numbers, so that the messages meet what others before them have made.
 /// </summary>
 public sealed class OddMessages(Prng prng)
 {

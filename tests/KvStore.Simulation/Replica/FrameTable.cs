@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Frames of replicas: the object stays in a table and its number, with a checksum, travels. The codec of real members has
-/// tests of its own; here a damaged frame only has to be noticed.
+/// Frames of replicas: the object stays in a table and its number, with a checksum, travels. The codec of real members
+/// has tests of its own; here a damaged frame only has to be noticed.
 /// </summary>
 internal sealed class FrameTable
 {

@@ -6,8 +6,9 @@ using KvStore.Wal;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One life of a member made of nothing but consensus, log and disk, on two lanes: the level between scripts for the core and
-/// whole members. Small enough to run thousands of seeds, real enough to find what the core and the log get wrong together.
+/// One life of a member made of nothing but consensus, log and disk, on two lanes: the level between scripts for the
+/// core and whole members. Small enough to run thousands of seeds, real enough to find what the core and the log get
+/// wrong together.
 /// </summary>
 internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
 {
@@ -85,7 +86,10 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
 
     public bool TryPost(ReplicaMessage message) => _consensus.TryPost(message);
 
-    /// <summary>Posts a message from the replica's own lanes, retrying while the inbox is full. Only clients and peers are refused.</summary>
+    /// <summary>
+    /// Posts a message from the replica's own lanes, retrying while the inbox is full. Only clients and peers are
+    /// refused.
+    /// </summary>
     public void MustPost(ReplicaMessage message)
     {
         if (!_consensus.TryPost(message))
@@ -296,7 +300,8 @@ internal sealed class RaftReplica : ILaneHandler<ReplicaMessage>, IPeerInbox
         );
     }
 
-    // When the state is ahead of the log (a crash between installing a snapshot and marking it in the log), the state wins.
+    // When the state is ahead of the log (a crash between installing a snapshot and marking it in the log), the state
+    // wins.
     private RaftState Restored(WriteAheadLog log, DurableLog durable, WalRecovery recovered, Membership membership)
     {
         var snapshot = _state.Mark(membership);

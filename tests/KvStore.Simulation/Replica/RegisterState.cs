@@ -4,7 +4,9 @@ using KvStore.Raft;
 
 namespace KvStore.Simulation;
 
-/// <summary>The smallest state machine that can be wrong: registers, and a hash over everything that was ever applied.</summary>
+/// <summary>
+/// The smallest state machine that can be wrong: registers, and a hash over everything that was ever applied.
+/// </summary>
 internal sealed class RegisterState
 {
     public const int KeysMax = 8;
@@ -16,7 +18,9 @@ internal sealed class RegisterState
 
     public Term AppliedTerm { get; private set; }
 
-    /// <summary>The initial state of founding members. Their common first entry, which is never sent, is already applied.</summary>
+    /// <summary>
+    /// The initial state of founding members. Their common first entry, which is never sent, is already applied.
+    /// </summary>
     public static RegisterState Founding() => new() { Applied = new LogIndex(1), AppliedTerm = new Term(1) };
 
     /// <summary>Depends on every entry up to <see cref="Applied"/> and on nothing else.</summary>

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>A member over all its lives: its disk, what it has durably, and the process that runs now, if one does.</summary>
+/// <summary>
+/// A member over all its lives: its disk, what it has durably, and the process that runs now, if one does.
+/// </summary>
 internal sealed class ReplicaMember
 {
     private readonly ReplicaRun _run;

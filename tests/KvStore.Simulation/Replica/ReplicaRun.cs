@@ -4,8 +4,8 @@ using KvStore.Raft;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One run: members, clients and faults by a seed. First the safety phase, in which anything may fail; then everything heals and
-/// the liveness phase asks that the cluster elects, answers and converges.
+/// One run: members, clients and faults by a seed. First the safety phase, in which anything may fail; then everything
+/// heals and the liveness phase asks that the cluster elects, answers and converges.
 /// </summary>
 public sealed class ReplicaRun
 {

@@ -2,7 +2,9 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>The saved state of a replica: written beside the old one, synced, renamed over it, directory synced (C10, D11).</summary>
+/// <summary>
+/// The saved state of a replica: written beside the old one, synced, renamed over it, directory synced (C10, D11).
+/// </summary>
 internal sealed class SnapshotFile(IFileSystem files, string directory)
 {
     private readonly string _path = directory + "/snapshot";
@@ -16,7 +18,8 @@ internal sealed class SnapshotFile(IFileSystem files, string directory)
         using var file = files.Open(_path);
         var bytes = new byte[file.Length];
         file.ReadAt(0, bytes);
-        // The process before this one may have died between its rename and the sync: nothing may rely on the name until it is durable.
+        // The process before this one may have died between its rename and the sync: nothing may rely on the name until
+        // it is durable.
         files.SyncDirectory(directory);
         return RegisterState.Load(bytes) ?? throw new StorageException(StorageFailure.Corrupt, $"{_path} is damaged");
     }

@@ -3,7 +3,9 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>A sorted map with a flush line. Reads from any thread see the last written picture; a crash of its provider ends it.</summary>
+/// <summary>
+/// A sorted map with a flush line. Reads from any thread see the last written picture; a crash of its provider ends it.
+/// </summary>
 public sealed class SimulatedStore : IOrderedStore
 {
     private readonly SimulatedStoreProvider _provider;
@@ -62,7 +64,10 @@ public sealed class SimulatedStore : IOrderedStore
         _provider.AddCheckpoint(directory, picture);
     }
 
-    /// <summary>Closes the store. Unflushed writes can still be lost: the interface promises durability by <see cref="Flush"/> alone.</summary>
+    /// <summary>
+    /// Closes the store. Unflushed writes can still be lost: the interface promises durability by <see cref="Flush"/>
+    /// alone.
+    /// </summary>
     public void Dispose()
     {
         if (_ended)
@@ -71,7 +76,9 @@ public sealed class SimulatedStore : IOrderedStore
         _files.OpenedBy = null;
     }
 
-    /// <summary>The process that had the store open is gone; code that still holds this object must not reach the files.</summary>
+    /// <summary>
+    /// The process that had the store open is gone; code that still holds this object must not reach the files.
+    /// </summary>
     internal void End() => _ended = true;
 
     private SortedBytes? Current()

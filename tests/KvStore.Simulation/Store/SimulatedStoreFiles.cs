@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The contents of one directory: the durable state, and the state after each unflushed batch, oldest first. Outlives the open store, as files
-/// outlive a process.
+/// The contents of one directory: the durable state, and the state after each unflushed batch, oldest first. Outlives
+/// the open store, as files outlive a process.
 /// </summary>
 internal sealed class SimulatedStoreFiles
 {
@@ -33,7 +33,10 @@ internal sealed class SimulatedStoreFiles
         _atRisk.Clear();
     }
 
-    /// <summary>Keeps the durable picture and a chosen number of the batches at risk, the oldest: a suffix is lost, never a middle.</summary>
+    /// <summary>
+    /// Keeps the durable picture and a chosen number of the batches at risk, the oldest: a suffix is lost, never a
+    /// middle.
+    /// </summary>
     public void Crash(Prng prng, bool losesAll)
     {
         var surviving = losesAll ? 0 : prng.Below(_atRisk.Count + 1);

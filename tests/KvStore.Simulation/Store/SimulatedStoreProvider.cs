@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>The stores on one member's disk. They outlive the member's processes; <see cref="Crash"/> is the end of one process.</summary>
+/// <summary>
+/// The stores on one member's disk. They outlive the member's processes; <see cref="Crash"/> is the end of one process.
+/// </summary>
 public sealed class SimulatedStoreProvider : IOrderedStoreProvider
 {
     private readonly Prng _prng;
@@ -39,7 +41,10 @@ public sealed class SimulatedStoreProvider : IOrderedStoreProvider
         _directories.Remove(directory);
     }
 
-    /// <summary>Ends every open store without closing it; each directory loses a suffix of the batches written after its last flush.</summary>
+    /// <summary>
+    /// Ends every open store without closing it; each directory loses a suffix of the batches written after its last
+    /// flush.
+    /// </summary>
     public void Crash()
     {
         foreach (var files in _directories.Values)

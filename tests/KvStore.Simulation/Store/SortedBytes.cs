@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// An immutable sorted map of bytes: a treap whose priorities are hashes of the keys, so that its shape depends on its content
-/// alone and a run is the same every time. Keeping an old root keeps an old picture.
+/// An immutable sorted map of bytes: a treap whose priorities are hashes of the keys, so that its shape depends on its
+/// content alone and a run is the same every time. Keeping an old root keeps an old picture.
 /// </summary>
 internal sealed class SortedBytes
 {
@@ -57,7 +57,9 @@ internal sealed class SortedBytes
         return Join(below, RemoveFirst(rest, key));
     }
 
-    /// <summary>Pushes the way to the first pair at or above a key; <see cref="Pop"/> then walks in ascending order.</summary>
+    /// <summary>
+    /// Pushes the way to the first pair at or above a key; <see cref="Pop"/> then walks in ascending order.
+    /// </summary>
     public static void Seek(SortedBytes? root, ReadOnlySpan<byte> fromInclusive, Stack<SortedBytes> path)
     {
         while (root is not null)

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Which faults a run has and how often: drawn from the seed, each class present or absent on its own (swarm testing), so that
-/// rare combinations are met and no fault always hides another.
+/// Which faults a run has and how often: drawn from the seed, each class present or absent on its own (swarm testing),
+/// so that rare combinations are met and no fault always hides another.
 /// </summary>
 public sealed record FaultPlan
 {

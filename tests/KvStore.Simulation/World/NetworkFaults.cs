@@ -10,8 +10,8 @@ public sealed record NetworkFaults
     public int DuplicatedPerMille { get; init; }
 
     /// <summary>
-    /// Frames of the Log channel are repeated too. Off for whole members: a forwarded proposal that arrives twice is proposed
-    /// twice, which nobody above can tell from two calls; the real transport's streams never repeat a frame.
+    /// Frames of the Log channel are repeated too. Off for whole members: a forwarded proposal that arrives twice is
+    /// proposed twice, which nobody above can tell from two calls; the real transport's streams never repeat a frame.
     /// </summary>
     public bool DuplicatesLogFrames { get; init; } = true;
 
@@ -24,7 +24,10 @@ public sealed record NetworkFaults
     /// <summary>Frames that take up to <see cref="LateMax"/>.</summary>
     public int LatePerMille { get; init; }
 
-    /// <summary>Frames to a member that is cut off whose sender learns that they are lost: a connection ends in the end, most often much later.</summary>
+    /// <summary>
+    /// Frames to a member that is cut off whose sender learns that they are lost: a connection ends in the end, most
+    /// often much later.
+    /// </summary>
     public int CutsNoticedPerMille { get; init; } = 50;
 
     public TimeSpan DelayMin { get; init; } = TimeSpan.FromMicroseconds(100);

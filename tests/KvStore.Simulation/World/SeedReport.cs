@@ -1,8 +1,8 @@
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The combined coverage of many seeds, and whether it is enough (C18). Without this check, seeds that never break a disk or answer a call would
-/// pass.
+/// The combined coverage of many seeds, and whether it is enough (C18). Without this check, seeds that never break a
+/// disk or answer a call would pass.
 /// </summary>
 /// <param name="minimums">By path: the least number of times it is taken in a hundred seeds.</param>
 /// <param name="answeredPerSeed">The least number of calls answered, in the mean of the seeds.</param>

@@ -2,7 +2,9 @@ using KvStore.Platform;
 
 namespace KvStore.Simulation;
 
-/// <summary>A lane as a queue of the world: each batch is one action, some time after the message that caused it.</summary>
+/// <summary>
+/// A lane as a queue of the world: each batch is one action, some time after the message that caused it.
+/// </summary>
 internal sealed class SimulatedLane<TMessage> : ILane<TMessage>, ISimulatedLane
 {
     private readonly SimulatedProcess _process;

@@ -31,7 +31,10 @@ public sealed class SimulatedLanes : ILaneFactory
 
     public void After(TimeSpan delay, Action act) => _process.After(delay, act);
 
-    /// <summary>Done when somebody waits for it, the latest moment there is; a factory that does it at once would be the earliest.</summary>
+    /// <summary>
+    /// Done when somebody waits for it, the latest moment there is; a factory that does it at once would be the
+    /// earliest.
+    /// </summary>
     public Action Beside(string name, Action work)
     {
         var todo = new Lazy<bool>(() =>

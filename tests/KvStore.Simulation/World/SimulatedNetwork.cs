@@ -3,7 +3,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Simulation;
 
-/// <summary>The network between the members: drops, duplicates, delays, reorders and damages frames, and is cut one way at a time.</summary>
+/// <summary>
+/// The network between the members: drops, duplicates, delays, reorders and damages frames, and is cut one way at a
+/// time.
+/// </summary>
 public sealed class SimulatedNetwork
 {
     /// <summary>How often a full inbox is tried again before the connection is given up.</summary>
@@ -45,7 +48,10 @@ public sealed class SimulatedNetwork
 
     public void Heal() => _cuts.Clear();
 
-    /// <summary>Limits the speed of entries and snapshots to a member. Heartbeats and votes are small, and have a connection of their own.</summary>
+    /// <summary>
+    /// Limits the speed of entries and snapshots to a member. Heartbeats and votes are small, and have a connection of
+    /// their own.
+    /// </summary>
     public void SlowDown(MemberId to, long bytesPerSecond)
     {
         SpeedUp(to);
@@ -205,8 +211,8 @@ public sealed class SimulatedNetwork
         }
 
         /// <summary>
-        /// Like the real transport, refuses removed members and answers unknown members at the addresses they give. A lagging member has no other way
-        /// to reach a leader that joined later.
+        /// Like the real transport, refuses removed members and answers unknown members at the addresses they give. A
+        /// lagging member has no other way to reach a leader that joined later.
         /// </summary>
         public bool Admits(MemberId sender)
         {

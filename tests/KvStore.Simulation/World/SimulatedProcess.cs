@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// One life of a member's process: its clock, its pauses, its end. Work scheduled for a process that has ended does not run. A storage failure or a
-/// simulated crash ends the process, as in production; a broken invariant fails the run.
+/// One life of a member's process: its clock, its pauses, its end. Work scheduled for a process that has ended does not
+/// run. A storage failure or a simulated crash ends the process, as in production; a broken invariant fails the run.
 /// </summary>
 public sealed class SimulatedProcess
 {
@@ -40,13 +40,17 @@ public sealed class SimulatedProcess
     /// <summary>Time a lane needs for its next batch, by the lane's name.</summary>
     public Func<string, TimeSpan> LaneDelay { get; set; } = static _ => TimeSpan.FromMicroseconds(50);
 
-    /// <summary>Messages a lane takes at most, by its name and the capacity it was made with; small ones make refusals common.</summary>
+    /// <summary>
+    /// Messages a lane takes at most, by its name and the capacity it was made with; small ones make refusals common.
+    /// </summary>
     public Func<string, int, int> LaneCapacity { get; set; } = static (_, capacity) => capacity;
 
     /// <summary>Nothing of this process happens before (SIGSTOP, a stalled machine).</summary>
     public void Pause(TimeSpan span) => _pausedUntil = World.Now + span;
 
-    /// <summary>These lanes handle no batch for so long, as when a file does not answer. It replaces an earlier hang.</summary>
+    /// <summary>
+    /// These lanes handle no batch for so long, as when a file does not answer. It replaces an earlier hang.
+    /// </summary>
     public void Hang(TimeSpan span, params ReadOnlySpan<string> lanes)
     {
         Resume();

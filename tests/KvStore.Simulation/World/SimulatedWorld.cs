@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// Time and chance of a run: a queue of (time, sequence, action) that one thread works off. Everything that would be concurrent
-/// in production is an action here, and its order comes from the seed.
+/// Time and chance of a run: a queue of (time, sequence, action) that one thread works off. Everything that would be
+/// concurrent in production is an action here, and its order comes from the seed.
 /// </summary>
 public sealed class SimulatedWorld
 {
@@ -37,7 +37,9 @@ public sealed class SimulatedWorld
         Note("FAILURE " + what);
     }
 
-    /// <summary>How often rare paths were taken. A set of seeds that never takes one tests it not at all, and has to say so.</summary>
+    /// <summary>
+    /// How often rare paths were taken. A set of seeds that never takes one tests it not at all, and has to say so.
+    /// </summary>
     public SortedDictionary<string, long> Reached { get; } = new(StringComparer.Ordinal);
 
     public void Sometimes(string path) => Reached[path] = Reached.GetValueOrDefault(path) + 1;

@@ -1,9 +1,14 @@
 namespace KvStore.Simulation;
 
-/// <summary>The way to one member for entries and snapshots, while it has a limited speed. Frames take their turns, and wait in a limited queue.</summary>
+/// <summary>
+/// The way to one member for entries and snapshots, while it has a limited speed. Frames take their turns, and wait in
+/// a limited queue.
+/// </summary>
 internal sealed class SlowLink(SimulatedWorld world, long bytesPerSecond)
 {
-    /// <summary>As in the transport, a frame is refused if the queue is full, but an empty queue takes any frame.</summary>
+    /// <summary>
+    /// As in the transport, a frame is refused if the queue is full, but an empty queue takes any frame.
+    /// </summary>
     private const int QueueBytesMax = 8 << 20;
 
     private readonly Queue<(int Bytes, Action Arrive)> _waiting = new();

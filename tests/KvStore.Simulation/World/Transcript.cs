@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Simulation;
 
 /// <summary>
-/// The events of a run, as a running hash and optionally as lines. Two runs of one seed must have the same hash, so that the seed reproduces the run.
+/// The events of a run, as a running hash and optionally as lines. Two runs of one seed must have the same hash, so
+/// that the seed reproduces the run.
 /// </summary>
 public sealed class Transcript
 {

@@ -13,7 +13,8 @@ public sealed class AlarmTests : IDisposable
     [Fact]
     public void RaiseListLower_AsEtcd()
     {
-        // Asked of etcd 3.5.30: raising twice answers the alarm, listing ignores the member, lowering twice answers nothing.
+        // Asked of etcd 3.5.30: raising twice answers the alarm, listing ignores the member, lowering twice answers
+        // nothing.
         Answer(AlarmAction.Activate, 7, AlarmType.Nospace).Should().Equal((7UL, AlarmType.Nospace));
         Answer(AlarmAction.Activate, 7, AlarmType.Nospace).Should().Equal((7UL, AlarmType.Nospace));
         Answer(AlarmAction.Activate, 8, AlarmType.Corrupt).Should().Equal((8UL, AlarmType.Corrupt));

@@ -49,7 +49,9 @@ public sealed class AuthApplierTests : IDisposable
         Table.Revision.Value.Should().Be(7UL);
     }
 
-    /// <summary>Each row: what is asked, and etcd's refusal. In order; those without a refusal change the state for the next.</summary>
+    /// <summary>
+    /// Each row: what is asked, and etcd's refusal. In order; those without a refusal change the state for the next.
+    /// </summary>
     [Fact]
     public void Changes_ThatCannotBe_AreRefusedInEtcdsWords()
     {
@@ -196,7 +198,10 @@ public sealed class AuthApplierTests : IDisposable
         _tokens.Calls.Should().Equal("all revoked", $"a letters.{index}", "a revoked", "a revoked", "all revoked");
     }
 
-    /// <summary>C12: a member that starts from a store, its own or a snapshot's, has users, roles, revision and the switch before it serves.</summary>
+    /// <summary>
+    /// C12: a member that starts from a store, its own or a snapshot's, has users, roles, revision and the switch
+    /// before it serves.
+    /// </summary>
     [Fact]
     public void Restart_LoadsEverything()
     {

@@ -91,8 +91,8 @@ public sealed class KeyAccessTests : IDisposable
     }
 
     /// <summary>
-    /// CVE-2026-33343, CVE-2026-44283: an operation in a transaction, however deep and in whichever branch, needs what it needs on
-    /// its own, the former value and the lease included.
+    /// CVE-2026-33343, CVE-2026-44283: an operation in a transaction, however deep and in whichever branch, needs what
+    /// it needs on its own, the former value and the lease included.
     /// </summary>
     [Fact]
     public void Txn_OfAnyOperation_IsJudgedAsTheOperationAlone()
@@ -152,7 +152,10 @@ public sealed class KeyAccessTests : IDisposable
         _state.Machine.RangeDone("a/", "a0").Count.Should().Be(before);
     }
 
-    /// <summary>All users add and delete keys while permissions change. Each caller must get the same answer as if every key were checked separately.</summary>
+    /// <summary>
+    /// All users add and delete keys while permissions change. Each caller must get the same answer as if every key
+    /// were checked separately.
+    /// </summary>
     [Fact]
     public void LeaseWrite_IsAsThatOfEveryKey_WhateverWasAskedBefore()
     {
@@ -203,7 +206,9 @@ public sealed class KeyAccessTests : IDisposable
         (allowed > 100 && refused > 100).Should().BeTrue($"{allowed} {refused}");
     }
 
-    /// <summary>A put with a lease costs what the lease's new keys cost, not what all of them do: no list of them is made.</summary>
+    /// <summary>
+    /// A put with a lease costs what the lease's new keys cost, not what all of them do: no list of them is made.
+    /// </summary>
     [Fact]
     public void LeaseWrite_OfTheSameCallerAgain_CopiesNoKeys()
     {

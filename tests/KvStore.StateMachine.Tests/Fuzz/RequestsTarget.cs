@@ -7,8 +7,8 @@ using KvStore.Testing;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// Each part is an entry of the log. Our readers of fields must agree with Google.Protobuf. The entry must be applied or refused, and a
-/// restart must find the same state.
+/// Each part is an entry of the log. Our readers of fields must agree with Google.Protobuf. The entry must be applied
+/// or refused, and a restart must find the same state.
 /// </summary>
 public sealed class RequestsTarget : FuzzTarget
 {
@@ -110,7 +110,10 @@ public sealed class RequestsTarget : FuzzTarget
         }
     }
 
-    /// <summary>Level by level: of a request that stands twice in one operation we take the last, and Google.Protobuf merges the two.</summary>
+    /// <summary>
+    /// Level by level: of a request that stands twice in one operation we take the last, and Google.Protobuf merges the
+    /// two.
+    /// </summary>
     private static void CompareTxn(ReadOnlySpan<byte> encoded, int depth)
     {
         if (depth > 3 || !TxnFields.TryRead(encoded, out var txn))
@@ -171,7 +174,9 @@ public sealed class RequestsTarget : FuzzTarget
         }
     }
 
-    /// <summary>We may refuse more, such as groups and lengths of over 32 bits, but nothing that Google.Protobuf writes.</summary>
+    /// <summary>
+    /// We may refuse more, such as groups and lengths of over 32 bits, but nothing that Google.Protobuf writes.
+    /// </summary>
     private static void CompareFlat<T>(
         MessageParser<T> parser,
         ReadOnlySpan<byte> encoded,

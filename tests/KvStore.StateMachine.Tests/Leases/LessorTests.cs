@@ -228,7 +228,8 @@ public sealed class LessorTests : IDisposable
     [Fact]
     public void MillionLeases_ExpiringAtOnce_AreNamedInBoundedSlices()
     {
-        // L10: the cost is counted, not timed: a slice takes what it was asked for, and a thousand slices take them all.
+        // L10: the cost is counted, not timed: a slice takes what it was asked for, and a thousand slices take them
+        // all.
         const int count = 1_000_000;
         var lessor = new Lessor(new LessorOptions());
         for (var lease = 1; lease <= count; lease++)

@@ -47,7 +47,10 @@ public sealed class LimitApplierTests
         Set(machine, "p1", long.MaxValue).Should().BeNull();
     }
 
-    /// <summary>Releases without limits refuse a store with an unknown record in the auth table, and accept it again without one.</summary>
+    /// <summary>
+    /// Releases without limits refuse a store with an unknown record in the auth table, and accept it again without
+    /// one.
+    /// </summary>
     [Fact]
     public void Record_IsInTheAuthTable_UntilItIsRemoved()
     {
@@ -62,7 +65,9 @@ public sealed class LimitApplierTests
         machine.Store.TryGet("aqa"u8, new Primitives.ByteWriter()).Should().BeFalse();
     }
 
-    /// <summary>A member of such a release passes on a figure that it does not know, and applies the command without it.</summary>
+    /// <summary>
+    /// A member of such a release passes on a figure that it does not know, and applies the command without it.
+    /// </summary>
     [Fact]
     public void ByteRate_InTheCommandOfReleasesWithoutIt_IsIgnored()
     {

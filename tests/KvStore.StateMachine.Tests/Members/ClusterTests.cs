@@ -125,7 +125,9 @@ public sealed class ClusterTests : IDisposable
         (reply.Error, reply.Request.IsNone).Should().Be((null, true));
     }
 
-    /// <summary>C3: a joint change is in the table until it is left, so that a store written in the middle of it restarts there.</summary>
+    /// <summary>
+    /// C3: a joint change is in the table until it is left, so that a store written in the middle of it restarts there.
+    /// </summary>
     [Fact]
     public void JointChange_KeepsBothSetsOfVoters_UntilItIsLeft()
     {
@@ -164,7 +166,9 @@ public sealed class ClusterTests : IDisposable
         _machine.Applier.Cluster.History.Should().Be(5);
     }
 
-    /// <summary>C5: never two learners for one voter, never one for a learner or for nobody, whatever the limit of learners is.</summary>
+    /// <summary>
+    /// C5: never two learners for one voter, never one for a learner or for nobody, whatever the limit of learners is.
+    /// </summary>
     [Fact]
     public void Replaced_IsAVoter_AndByOneLearner()
     {
@@ -182,7 +186,9 @@ public sealed class ClusterTests : IDisposable
         _machine.Change(Adoption(9, replaces: 0)).Error.Should().Be(EtcdErrors.MemberNotFound);
     }
 
-    /// <summary>C4: a member that begins its cluster anew does so out of the middle of a change, on either side of it.</summary>
+    /// <summary>
+    /// C4: a member that begins its cluster anew does so out of the middle of a change, on either side of it.
+    /// </summary>
     [Theory]
     [InlineData(1, 2)]
     [InlineData(2, 1)]

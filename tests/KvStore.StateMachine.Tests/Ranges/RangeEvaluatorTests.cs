@@ -5,7 +5,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>The quirks by name; everything else is compared with the model (M20, <see cref="ApplierModelTests"/>).</summary>
+/// <summary>
+/// The quirks by name; everything else is compared with the model (M20, <see cref="ApplierModelTests"/>).
+/// </summary>
 public sealed class RangeEvaluatorTests : IDisposable
 {
     private readonly Machine _machine = new();

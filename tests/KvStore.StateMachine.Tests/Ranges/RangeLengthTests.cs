@@ -5,7 +5,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Compares what the index measures with the response that is built, for random ranges over keys of very different sizes.</summary>
+/// <summary>
+/// Compares what the index measures with the response that is built, for random ranges over keys of very different
+/// sizes.
+/// </summary>
 public sealed class RangeLengthTests : IDisposable
 {
     private const int Keys = 200;

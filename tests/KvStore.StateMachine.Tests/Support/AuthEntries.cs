@@ -6,7 +6,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Random changes of a few users and roles, and random callers: some known, some not, some with an outdated revision.</summary>
+/// <summary>
+/// Random changes of a few users and roles, and random callers: some known, some not, some with an outdated revision.
+/// </summary>
 internal sealed class AuthEntries(Prng prng)
 {
     private static readonly string[] Users = ["root", "a", "b", "c"];

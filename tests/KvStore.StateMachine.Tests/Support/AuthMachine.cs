@@ -5,7 +5,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>A replica with users. Until authentication is on, everybody may do everything; afterwards changes are root's.</summary>
+/// <summary>
+/// A replica with users. Until authentication is on, everybody may do everything; afterwards changes are root's.
+/// </summary>
 internal sealed class AuthMachine : IDisposable
 {
     public AuthMachine(ApplierOptions? options = null) => Machine = new Machine(options);

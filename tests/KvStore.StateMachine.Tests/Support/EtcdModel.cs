@@ -7,8 +7,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.StateMachine.Tests;
 
 /// <summary>
-/// etcd's semantics in the dumbest form: a copy of the whole key space for each revision, requests and answers as generated
-/// messages, one function per rule. Written from etcd's sources, not from ours.
+/// etcd's semantics in the dumbest form: a copy of the whole key space for each revision, requests and answers as
+/// generated messages, one function per rule. Written from etcd's sources, not from ours.
 /// </summary>
 internal sealed class EtcdModel
 {

@@ -8,7 +8,10 @@ using KvStore.Simulation;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>One replica: a simulated store with a state machine on it, fed with entries. Commits after each unless told otherwise.</summary>
+/// <summary>
+/// One replica: a simulated store with a state machine on it, fed with entries. Commits after each unless told
+/// otherwise.
+/// </summary>
 internal sealed class Machine : IDisposable
 {
     private readonly SimulatedStoreProvider _provider;

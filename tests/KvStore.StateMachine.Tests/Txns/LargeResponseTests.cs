@@ -4,7 +4,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>A-6, R16 and M5: a refusal means that nothing was written, and a member's memory never decides what is written.</summary>
+/// <summary>
+/// A-6, R16 and M5: a refusal means that nothing was written, and a member's memory never decides what is written.
+/// </summary>
 public sealed class LargeResponseTests
 {
     private const int ValueBytes = 40_000;

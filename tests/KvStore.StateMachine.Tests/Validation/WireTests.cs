@@ -3,7 +3,10 @@ using KvStore.Primitives;
 
 namespace KvStore.StateMachine.Tests;
 
-/// <summary>Short fields are read in another way than long ones, so tags, numbers and lengths are taken from both sides of each limit.</summary>
+/// <summary>
+/// Short fields are read in another way than long ones, so tags, numbers and lengths are taken from both sides of each
+/// limit.
+/// </summary>
 public sealed class WireTests
 {
     private static readonly int[] Fields = [1, 15, 16, 2047, 2048, (1 << 29) - 1];

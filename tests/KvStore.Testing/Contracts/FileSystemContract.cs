@@ -3,8 +3,8 @@ using KvStore.Platform;
 namespace KvStore.Testing;
 
 /// <summary>
-/// The behaviour that every <see cref="IFileSystem"/> promises to a process that does not crash. Run on the real and on the simulated disk, so that
-/// results from the simulated disk hold for the real disk.
+/// The behaviour that every <see cref="IFileSystem"/> promises to a process that does not crash. Run on the real and on
+/// the simulated disk, so that results from the simulated disk hold for the real disk.
 /// </summary>
 public abstract class FileSystemContract
 {

@@ -4,7 +4,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Testing;
 
-/// <summary>The behaviour required of every ordered store. Run on the real and the simulated store, so that the simulator stays accurate.</summary>
+/// <summary>
+/// The behaviour required of every ordered store. Run on the real and the simulated store, so that the simulator stays
+/// accurate.
+/// </summary>
 public abstract class OrderedStoreContract
 {
     protected abstract IOrderedStoreProvider Provider { get; }
@@ -308,7 +311,10 @@ public abstract class OrderedStoreContract
         Invoking(store.Flush).Should().ThrowExactly<ObjectDisposedException>();
     }
 
-    /// <summary>Goal: readers on other threads see whole batches in the order they were written. Each batch writes its number under two keys.</summary>
+    /// <summary>
+    /// Goal: readers on other threads see whole batches in the order they were written. Each batch writes its number
+    /// under two keys.
+    /// </summary>
     [Fact]
     public void Scan_BesideAWriter_SeesWholeBatches()
     {
@@ -330,7 +336,10 @@ public abstract class OrderedStoreContract
         Task.WaitAll(readers);
     }
 
-    /// <summary>Method: random batches against a plain sorted map, with flushes and reopenings between, compared in full and by point.</summary>
+    /// <summary>
+    /// Method: random batches against a plain sorted map, with flushes and reopenings between, compared in full and by
+    /// point.
+    /// </summary>
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

@@ -5,8 +5,8 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Notes what any process does in one directory, by inotify. Linux reports no syncs, but a directory must be opened to be synced, and
-/// that is reported as "open .".
+/// Notes what any process does in one directory, by inotify. Linux reports no syncs, but a directory must be opened to
+/// be synced, and that is reported as "open .".
 /// </summary>
 public sealed class DirectoryEvents : IDisposable
 {
@@ -23,7 +23,9 @@ public sealed class DirectoryEvents : IDisposable
     public DirectoryEvents(string directory) =>
         AddWatch(_events, Encoding.UTF8.GetBytes(directory + '\0'), Opened | MovedTo | Deleted).Should().BePositive();
 
-    /// <summary>The events since the last call, such as "open .", "rename to a" and "delete b". Opened files are left out.</summary>
+    /// <summary>
+    /// The events since the last call, such as "open .", "rename to a" and "delete b". Opened files are left out.
+    /// </summary>
     public List<string> Take()
     {
         var (buffer, taken) = (new byte[64 * 1024], new List<string>());

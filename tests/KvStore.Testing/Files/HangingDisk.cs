@@ -1,8 +1,9 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// Makes system calls of one process hang on chosen files, as a dead disk or mount does, until they are released. Start the process with
-/// <see cref="Environment"/>, which preloads a small library; building that needs gcc or clang. Any thread.
+/// Makes system calls of one process hang on chosen files, as a dead disk or mount does, until they are released. Start
+/// the process with <see cref="Environment"/>, which preloads a small library; building that needs gcc or clang. Any
+/// thread.
 /// </summary>
 public sealed class HangingDisk : IDisposable
 {
@@ -92,7 +93,10 @@ public sealed class HangingDisk : IDisposable
         return disk;
     }
 
-    /// <summary>Replaces a file with a named pipe, so that opening it hangs in any process. Those calls go on hanging when it is replaced again.</summary>
+    /// <summary>
+    /// Replaces a file with a named pipe, so that opening it hangs in any process. Those calls go on hanging when it is
+    /// replaced again.
+    /// </summary>
     public static async Task HangOpeningAsync(string path)
     {
         await RunAsync("mkfifo", path + ".pipe").ConfigureAwait(false);

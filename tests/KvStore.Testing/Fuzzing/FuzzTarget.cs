@@ -1,12 +1,14 @@
 namespace KvStore.Testing;
 
 /// <summary>
-/// One parser, as a fuzzer sees it. `./build.sh fuzz etcd-log` runs the class in the file Fuzz/EtcdLogTarget.cs of a test project. The class is
-/// an ordinary test class, too, so the inputs that once failed are its tests.
+/// One parser, as a fuzzer sees it. `./build.sh fuzz etcd-log` runs the class in the file Fuzz/EtcdLogTarget.cs of a
+/// test project. The class is an ordinary test class, too, so the inputs that once failed are its tests.
 /// </summary>
 public abstract class FuzzTarget
 {
-    /// <summary>All allocations count, also the target's own and the garbage. So this is far above what a parser ever holds.</summary>
+    /// <summary>
+    /// All allocations count, also the target's own and the garbage. So this is far above what a parser ever holds.
+    /// </summary>
     private const long BytesForAnyInput = 32 << 20;
 
     private const long BytesForEachByte = 2000;
@@ -17,7 +19,9 @@ public abstract class FuzzTarget
     /// <summary>Valid inputs, from our own writers.</summary>
     public abstract IEnumerable<byte[]> StartingInputs();
 
-    /// <summary>False if the parser has refused the input with an error of its own. Any exception is a finding.</summary>
+    /// <summary>
+    /// False if the parser has refused the input with an error of its own. Any exception is a finding.
+    /// </summary>
     public bool Run(byte[] input)
     {
         var before = GC.GetAllocatedBytesForCurrentThread();

@@ -3,8 +3,8 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// An input of a fuzzer that has several parts, such as the records of a log. A mark stands between them. Unlike a length, it stays right when
-/// the fuzzer inserts or removes bytes. The target then adds lengths and checksums itself.
+/// An input of a fuzzer that has several parts, such as the records of a log. A mark stands between them. Unlike a
+/// length, it stays right when the fuzzer inserts or removes bytes. The target then adds lengths and checksums itself.
 /// </summary>
 public static class Parts
 {

@@ -9,7 +9,10 @@ public enum LinkFault
 {
     None,
 
-    /// <summary>The client's bytes are lost. A connection that has lost bytes is silent in both directions once the fault is over.</summary>
+    /// <summary>
+    /// The client's bytes are lost. A connection that has lost bytes is silent in both directions once the fault is
+    /// over.
+    /// </summary>
     DropsRequests,
 
     /// <summary>The member's bytes are lost, with the same consequence.</summary>
@@ -28,12 +31,17 @@ public enum LinkFault
     Trickles,
 }
 
-/// <summary>A TCP link on loopback between clients and one member, with a fault that a test switches on and off.</summary>
+/// <summary>
+/// A TCP link on loopback between clients and one member, with a fault that a test switches on and off.
+/// </summary>
 public sealed class FaultyLink : IAsyncDisposable
 {
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Between two pieces that were frozen, so that the member works on a request before it reads that the request is cancelled.</summary>
+    /// <summary>
+    /// Between two pieces that were frozen, so that the member works on a request before it reads that the request is
+    /// cancelled.
+    /// </summary>
     private static readonly TimeSpan ThawPause = TimeSpan.FromMilliseconds(20);
 
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);

@@ -6,7 +6,9 @@ using System.Text;
 
 namespace KvStore.Testing;
 
-/// <summary>A name server on the loopback, over UDP and TCP, that answers for SRV and PTR records out of a table.</summary>
+/// <summary>
+/// A name server on the loopback, over UDP and TCP, that answers for SRV and PTR records out of a table.
+/// </summary>
 public sealed class NameServer : IDisposable
 {
     private readonly ConcurrentDictionary<string, (string Target, int Port)[]> _zone = new(StringComparer.Ordinal);

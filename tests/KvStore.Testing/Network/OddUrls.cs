@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Testing;
 
 /// <summary>
-/// URLs as typing errors, scripts with an unset variable and strangers make them: parts of good ones and odd ones, put together by chance.
-/// Some are valid. Nobody may dial them: their hosts are names and addresses of anywhere.
+/// URLs as typing errors, scripts with an unset variable and strangers make them: parts of good ones and odd ones, put
+/// together by chance. Some are valid. Nobody may dial them: their hosts are names and addresses of anywhere.
 /// </summary>
 public static class OddUrls
 {

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace KvStore.Testing;
 
 /// <summary>
-/// A TCP relay on loopback in front of one port. All its connections share one speed, as on a machine's network card. It reads no faster
-/// than it delivers, so senders notice that.
+/// A TCP relay on loopback in front of one port. All its connections share one speed, as on a machine's network card.
+/// It reads no faster than it delivers, so senders notice that.
 /// </summary>
 public sealed class SlowRelay : IAsyncDisposable
 {

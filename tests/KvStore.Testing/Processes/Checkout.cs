@@ -17,7 +17,9 @@ public static class Checkout
     /// <summary>The distribution's older etcdctl: one more client that must work.</summary>
     public static string OldEtcdctl => Peer("KVSTORE_ETCD_OLD_DIR", ".cache/etcd-old/usr/bin", "etcdctl");
 
-    /// <summary>The server of etcd 3.4, which gives a directory its past. It is missing on a machine without micromamba.</summary>
+    /// <summary>
+    /// The server of etcd 3.4, which gives a directory its past. It is missing on a machine without micromamba.
+    /// </summary>
     public static string Etcd34 => Path.Combine(Root, ".cache/etcd-3.4/bin/etcd");
 
     /// <summary>Prometheus' own checker of alert rules.</summary>
@@ -49,8 +51,8 @@ public static class Checkout
     }
 
     /// <summary>
-    /// For hundreds of starts: as it is handed out, where that was made of this build; it starts in half the time. Else as
-    /// it was built, in the configuration of the tests.
+    /// For hundreds of starts: as it is handed out, where that was made of this build; it starts in half the time. Else
+    /// as it was built, in the configuration of the tests.
     /// </summary>
     private static string Quickest(string project, string name, string publishedFolder)
     {

@@ -6,12 +6,14 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// A program started by a test: its output is kept, and its owner's end kills it with what it started. Standard output and error are read
-/// to their end, so a chatty child never blocks.
+/// A program started by a test: its output is kept, and its owner's end kills it with what it started. Standard output
+/// and error are read to their end, so a chatty child never blocks.
 /// </summary>
 public sealed partial class ChildProcess : IDisposable
 {
-    /// <summary>Ignored by the children of a shell that runs the tests in the background: nothing may hang on it alone.</summary>
+    /// <summary>
+    /// Ignored by the children of a shell that runs the tests in the background: nothing may hang on it alone.
+    /// </summary>
     public const int SignalInterrupt = 2;
 
     public const int SignalKill = 9;
@@ -141,7 +143,8 @@ public sealed partial class ChildProcess : IDisposable
         if (!_process.HasExited)
         {
             _process.Kill(entireProcessTree: HasChildren());
-            // Without a limit it would also wait for the end of the output, which a process that left the tree may hold open for ever.
+            // Without a limit it would also wait for the end of the output, which a process that left the tree may hold
+            // open for ever.
             _process.WaitForExit(EndLimit);
         }
 

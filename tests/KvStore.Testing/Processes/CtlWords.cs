@@ -3,7 +3,9 @@ namespace KvStore.Testing;
 /// <summary>Flags for kvctl and etcdctl.</summary>
 public static class CtlWords
 {
-    /// <summary>Names endpoints that answer. The default timeouts of 2 and 5 s are too short for a busy machine.</summary>
+    /// <summary>
+    /// Names endpoints that answer. The default timeouts of 2 and 5 s are too short for a busy machine.
+    /// </summary>
     public static string[] At(string endpoints) =>
         ["--endpoints", endpoints, "--dial-timeout=50s", "--command-timeout=50s"];
 }

@@ -5,15 +5,18 @@ using System.Net.Sockets;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Loopback ports that nobody uses, below those that the system gives to outgoing connections: none of these can take one before the
-/// process that it was meant for listens on it. Test processes that run at once take them from slices of their own.
+/// Loopback ports that nobody uses, below those that the system gives to outgoing connections: none of these can take
+/// one before the process that it was meant for listens on it. Test processes that run at once take them from slices of
+/// their own.
 /// </summary>
 public static class FreePorts
 {
     /// <summary>Below it are the ports of services.</summary>
     private const int First = 10_000;
 
-    /// <summary>A test process has at most some hundred in use; a port comes round again long after its process has ended.</summary>
+    /// <summary>
+    /// A test process has at most some hundred in use; a port comes round again long after its process has ended.
+    /// </summary>
     private const int SliceSize = 500;
 
     // Held as long as this process lives.
@@ -37,8 +40,8 @@ public static class FreePorts
     }
 
     /// <summary>
-    /// The probe must not listen. A child process that another thread is just starting keeps a copy of it for a moment, which would accept
-    /// connections and keep a server from binding the port.
+    /// The probe must not listen. A child process that another thread is just starting keeps a copy of it for a moment,
+    /// which would accept connections and keep a server from binding the port.
     /// </summary>
     private static bool IsFree(int port)
     {

@@ -20,7 +20,8 @@ public readonly record struct ProcessFigures(long ResidentBytes, TimeSpan Proces
             status["VmRSS:".Length..].Replace("kB", "", StringComparison.Ordinal).Trim(),
             CultureInfo.InvariantCulture
         );
-        // The name before the last parenthesis may hold blanks; user and system time are the 12th and 13th words after it.
+        // The name before the last parenthesis may hold blanks; user and system time are the 12th and 13th words after
+        // it.
         var stat = File.ReadAllText(folder + "/stat");
         var words = stat[(stat.LastIndexOf(')') + 2)..].Split(' ');
         var ticks =
@@ -32,7 +33,9 @@ public readonly record struct ProcessFigures(long ResidentBytes, TimeSpan Proces
         );
     }
 
-    /// <summary>How many files this process, and a child of it, may open; the runtime has raised it as far as it may.</summary>
+    /// <summary>
+    /// How many files this process, and a child of it, may open; the runtime has raised it as far as it may.
+    /// </summary>
     public static int DescriptorLimit
     {
         get

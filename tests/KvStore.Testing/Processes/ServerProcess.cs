@@ -3,7 +3,9 @@ using System.Net;
 
 namespace KvStore.Testing;
 
-/// <summary>One member, ours or etcd's, as a process of its own: started, seen to answer, signalled, restarted on the same data.</summary>
+/// <summary>
+/// One member, ours or etcd's, as a process of its own: started, seen to answer, signalled, restarted on the same data.
+/// </summary>
 public sealed class ServerProcess : IDisposable
 {
     /// <summary>For a start or an end on a machine that many others keep busy.</summary>
@@ -126,7 +128,9 @@ public sealed class ServerProcess : IDisposable
     public ServerProcess With(params IEnumerable<string> further) =>
         new(_program, Name, ClientPort, PeerPort, [.. _arguments, .. further], _environment);
 
-    /// <summary>The same member whose program is given further words first: a wrapper that starts the real one.</summary>
+    /// <summary>
+    /// The same member whose program is given further words first: a wrapper that starts the real one.
+    /// </summary>
     public ServerProcess Behind(params IEnumerable<string> words) =>
         new(_program, Name, ClientPort, PeerPort, [.. words, .. _arguments], _environment);
 
@@ -140,7 +144,9 @@ public sealed class ServerProcess : IDisposable
         _process = ChildProcess.Start(_program, _arguments, _environment);
     }
 
-    /// <summary>Waits until the member says that it serves clients (its log line), or fails when it ends instead.</summary>
+    /// <summary>
+    /// Waits until the member says that it serves clients (its log line), or fails when it ends instead.
+    /// </summary>
     public async Task UntilReadyAsync(TimeSpan? limit = null)
     {
         using var timeout = new CancellationTokenSource(limit ?? Patience);

@@ -2,7 +2,9 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Testing;
 
-/// <summary>The named command blocks of the operator's guide. The name stands behind the language: <c>```sh backup</c>.</summary>
+/// <summary>
+/// The named command blocks of the operator's guide. The name stands behind the language: <c>```sh backup</c>.
+/// </summary>
 public static partial class OperationsGuide
 {
     private static readonly string[] _pages =
@@ -32,7 +34,9 @@ public static partial class OperationsGuide
             .Matches(_whole)
             .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value, StringComparer.Ordinal);
 
-    /// <summary>Name to commands. A fence without a name has the empty one, which OperationsGuideTests refuses.</summary>
+    /// <summary>
+    /// Name to commands. A fence without a name has the empty one, which OperationsGuideTests refuses.
+    /// </summary>
     public static ILookup<string, string> Blocks { get; } =
         Fence()
             .Matches(Text)

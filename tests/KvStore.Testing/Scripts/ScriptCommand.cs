@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace KvStore.Testing;
 
-/// <summary>One line of a script: a name, plain arguments, and options written key=value. A value may be put in quotes.</summary>
+/// <summary>
+/// One line of a script: a name, plain arguments, and options written key=value. A value may be put in quotes.
+/// </summary>
 public sealed record ScriptCommand(
     string Line,
     string Name,

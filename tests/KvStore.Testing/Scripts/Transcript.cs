@@ -3,9 +3,10 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// Runs a script file and compares what comes out with what the file says. A file is a row of blocks: comment lines (#), command
-/// lines, a line of four dashes, the expected output, and an empty line. With <see cref="RewriteVariable"/> set to 1 the output is
-/// written into the file instead; the change is then reviewed like any other.
+/// Runs a script file and compares what comes out with what the file says. A file is a row of blocks: comment lines
+/// (#), command lines, a line of four dashes, the expected output, and an empty line. With
+/// <see cref="RewriteVariable"/> set to 1 the output is written into the file instead; the change is then reviewed like
+/// any other.
 /// </summary>
 public static class Transcript
 {

@@ -7,8 +7,8 @@ using System.Text;
 namespace KvStore.Testing;
 
 /// <summary>
-/// A client that speaks HTTP/2 frame by frame, to send what no client library would, and to hold many connections cheaply. Data sent after the server
-/// closes the connection is silently dropped, because most tests expect the close.
+/// A client that speaks HTTP/2 frame by frame, to send what no client library would, and to hold many connections
+/// cheaply. Data sent after the server closes the connection is silently dropped, because most tests expect the close.
 /// </summary>
 public sealed class Http2Wire : IDisposable
 {
@@ -25,7 +25,10 @@ public sealed class Http2Wire : IDisposable
 
     public static byte[] Preface { get; } = Encoding.ASCII.GetBytes("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 
-    /// <summary>The preface, settings that leave everything at its default, and a window for the connection that is never used up.</summary>
+    /// <summary>
+    /// The preface, settings that leave everything at its default, and a window for the connection that is never used
+    /// up.
+    /// </summary>
     public static byte[] Hello { get; } =
     [.. Preface, .. Frame(Http2Frame.Settings, 0, 0, []), .. Frame(Http2Frame.WindowUpdate, 0, 0, [0x7f, 0, 0, 0])];
 
@@ -82,7 +85,9 @@ public sealed class Http2Wire : IDisposable
         return frame;
     }
 
-    /// <summary>The headers of a gRPC call: indexed POST and http, the rest as literals that no table remembers.</summary>
+    /// <summary>
+    /// The headers of a gRPC call: indexed POST and http, the rest as literals that no table remembers.
+    /// </summary>
     public static byte[] Head(string path) =>
         [
             0x83,

@@ -3,8 +3,8 @@ using KvStore.Simulation;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// Clusters of consensus, log and disk in the simulated world (D4, D7, D9, R-rows of consensus). A failing seed is reproduced by
-/// <c>./build.sh simulate --raft --seed N --lines</c>.
+/// Clusters of consensus, log and disk in the simulated world (D4, D7, D9, R-rows of consensus). A failing seed is
+/// reproduced by <c>./build.sh simulate --raft --seed N --lines</c>.
 /// </summary>
 public sealed class ReplicaRunTests
 {
@@ -13,8 +13,8 @@ public sealed class ReplicaRunTests
     private const ulong Seeds = 100;
 
     /// <summary>
-    /// C18: the run also has to have done something: calls answered, members ended, every rare path taken. A sample of the seeds gives
-    /// the same transcript a second time.
+    /// C18: the run also has to have done something: calls answered, members ended, every rare path taken. A sample of
+    /// the seeds gives the same transcript a second time.
     /// </summary>
     [Fact]
     public void ManySeeds_FaultsOfEveryKind_SafeAndLiveAndNotIdle()

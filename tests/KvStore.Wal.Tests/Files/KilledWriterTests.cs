@@ -8,9 +8,9 @@ using KvStore.Testing;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// D1, D5 on the real disk: a child process writes and says which entries it synced; SIGKILL at a random moment; what it said
-/// must be there. The child goes on where the last one stopped, over many kills. (A kill keeps the page cache: loss of power
-/// is the simulated disk's part.)
+/// D1, D5 on the real disk: a child process writes and says which entries it synced; SIGKILL at a random moment; what
+/// it said must be there. The child goes on where the last one stopped, over many kills. (A kill keeps the page cache:
+/// loss of power is the simulated disk's part.)
 /// </summary>
 public sealed class KilledWriterTests : IDisposable
 {

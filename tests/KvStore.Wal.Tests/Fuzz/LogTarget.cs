@@ -7,8 +7,8 @@ using static KvStore.Wal.Tests.LogFixture;
 namespace KvStore.Wal.Tests;
 
 /// <summary>
-/// Each part is a byte that says how to write it, and the payload of a record. A head begins a new segment. A log that opens must take one more
-/// entry, and have all its entries at the next start.
+/// Each part is a byte that says how to write it, and the payload of a record. A head begins a new segment. A log that
+/// opens must take one more entry, and have all its entries at the next start.
 /// </summary>
 public sealed class LogTarget : FuzzTarget
 {

@@ -3,7 +3,10 @@ using KvStore.Testing;
 
 namespace KvStore.NewProjects.Tests;
 
-/// <summary>The programs of docs/develop/client.md in new projects, each with a member of its own, which is killed. Needs `./build.sh pack`, but no container.</summary>
+/// <summary>
+/// The programs of docs/develop/client.md in new projects, each with a member of its own, which is killed. Needs
+/// `./build.sh pack`, but no container.
+/// </summary>
 public sealed class NewProjectTests : PageScenarios, IClassFixture<UserFolder>, IAsyncLifetime
 {
     private readonly UserFolder _projects;

@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.NewProjects.Tests;
 
-/// <summary>A folder outside the checkout, in which the commands of docs/develop/client.md have made the four projects.</summary>
+/// <summary>
+/// A folder outside the checkout, in which the commands of docs/develop/client.md have made the four projects.
+/// </summary>
 public sealed class UserFolder : IAsyncLifetime
 {
     private const string Package = "KvStore.TestServer.";

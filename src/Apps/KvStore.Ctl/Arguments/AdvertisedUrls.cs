@@ -8,7 +8,9 @@ internal static class AdvertisedUrls
     /// <summary>Why a running member has no usable URL.</summary>
     public const string NoneWithTls = "the member advertises no address with TLS";
 
-    /// <summary>A password or token that was given for TLS must not go to an advertised address in clear text.</summary>
+    /// <summary>
+    /// A password or token that was given for TLS must not go to an advertised address in clear text.
+    /// </summary>
     public static string[] Usable(Member member, IEnumerable<string> givenEndpoints) =>
         [.. givenEndpoints.All(IsEncrypted) ? member.ClientURLs.Where(IsEncrypted) : member.ClientURLs];
 

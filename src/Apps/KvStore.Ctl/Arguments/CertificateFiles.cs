@@ -5,7 +5,8 @@ using KvStore.Grpc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Checks TLS files before connecting, with Go's error texts. Otherwise the client would repeat the failing handshake until its time limit.
+/// Checks TLS files before connecting, with Go's error texts. Otherwise the client would repeat the failing handshake
+/// until its time limit.
 /// </summary>
 internal static class CertificateFiles
 {

@@ -4,8 +4,8 @@ using System.CommandLine.Parsing;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads a command line with System.CommandLine, by the rules of cobra. Cobra also accepts flags before the command, and unique prefixes of its name. So
-/// the words are reordered first, and <see cref="PflagWords"/> rewrites the flags.
+/// Reads a command line with System.CommandLine, by the rules of cobra. Cobra also accepts flags before the command,
+/// and unique prefixes of its name. So the words are reordered first, and <see cref="PflagWords"/> rewrites the flags.
 /// </summary>
 internal static class CommandLine
 {
@@ -59,7 +59,8 @@ internal static class CommandLine
     public static Command? FindChild(Command command, string word)
     {
         var found = command.Subcommands.FirstOrDefault(child => child.Name == word);
-        // `top`, `takeover` and `doctor` cannot be shortened, so that `t` means `txn` and `do` means `downgrade`, as in etcdctl.
+        // `top`, `takeover` and `doctor` cannot be shortened, so that `t` means `txn` and `do` means `downgrade`, as in
+        // etcdctl.
         var shortened = command.Subcommands.Where(static child =>
             child != TopCommand.Definition && child != TakeoverCommands.Group && child != DoctorCommand.Definition
         );
@@ -76,7 +77,9 @@ internal static class CommandLine
         return found;
     }
 
-    /// <summary>Removes the names of the command and of its groups from the words. Skips flags and their values.</summary>
+    /// <summary>
+    /// Removes the names of the command and of its groups from the words. Skips flags and their values.
+    /// </summary>
     private static List<Command> TakeCommand(Command root, List<string> words, out CtlException? refusal)
     {
         refusal = null;
@@ -104,8 +107,8 @@ internal static class CommandLine
     }
 
     /// <summary>
-    /// Whether the next word is the value of this flag, and so not a command. The flag may belong to a command that follows. As in etcdctl, an unknown flag
-    /// counts as one with a value; it is refused later.
+    /// Whether the next word is the value of this flag, and so not a command. The flag may belong to a command that
+    /// follows. As in etcdctl, an unknown flag counts as one with a value; it is refused later.
     /// </summary>
     private static bool TakesNextWord(string word, Command root, Command command) =>
         !word.Contains('=', StringComparison.Ordinal)
@@ -119,7 +122,10 @@ internal static class CommandLine
         return command.Options.Concat(command.Subcommands.SelectMany(FlagsWithin));
     }
 
-    /// <summary>The error for the first invalid value on the command line, as in pflag. System.CommandLine lists errors in the order of declaration.</summary>
+    /// <summary>
+    /// The error for the first invalid value on the command line, as in pflag. System.CommandLine lists errors in the
+    /// order of declaration.
+    /// </summary>
     private static string? FirstWrongValue(ParseResult line) =>
         line
             .Errors.Where(static error => error.SymbolResult is OptionResult { Tokens.Count: > 0 })
@@ -134,7 +140,10 @@ internal static class CommandLine
             Hint = $"{Near(root, word)}Run '{root.Name} --help' for usage.",
         };
 
-    /// <summary>Similar commands, found by System.CommandLine. Only for the name `kvctl`, because etcdctl has other rules for similar names.</summary>
+    /// <summary>
+    /// Similar commands, found by System.CommandLine. Only for the name `kvctl`, because etcdctl has other rules for
+    /// similar names.
+    /// </summary>
     private static string Near(Command root, string word)
     {
         if (root.Name != ProgramName.Own)
@@ -146,7 +155,8 @@ internal static class CommandLine
         Environment.SetEnvironmentVariable("NO_COLOR", "1");
         using var said = new StringWriter();
         line.Invoke(new InvocationConfiguration { Output = said, Error = TextWriter.Null });
-        // System.CommandLine allows three wrong letters, which matches any short word. So the first letter must be the same.
+        // System.CommandLine allows three wrong letters, which matches any short word. So the first letter must be the
+        // same.
         var names = said.ToString()
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Skip(1)

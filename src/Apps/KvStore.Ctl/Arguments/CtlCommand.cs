@@ -15,7 +15,10 @@ internal sealed class CtlCommand : Command
         Syntax = syntax;
     }
 
-    /// <summary>All words that are neither flags nor commands. Each command checks their number itself, because etcdctl's error texts differ.</summary>
+    /// <summary>
+    /// All words that are neither flags nor commands. Each command checks their number itself, because etcdctl's error
+    /// texts differ.
+    /// </summary>
     public static Argument<List<string>> Words { get; } =
         new("words")
         {
@@ -29,13 +32,18 @@ internal sealed class CtlCommand : Command
     /// <summary>Creates the flags when they are needed, because each run uses only one command.</summary>
     public Func<IEnumerable<Option>> Flags { private get; init; } = static () => [];
 
-    /// <summary>Whether `--command-timeout` applies. It does not if the user types the input, or if the command runs until it is stopped.</summary>
+    /// <summary>
+    /// Whether `--command-timeout` applies. It does not if the user types the input, or if the command runs until it is
+    /// stopped.
+    /// </summary>
     public bool HasTimeout { get; init; } = true;
 
     /// <summary>Whether `top` leaves out the command's reads.</summary>
     public bool IsObserver { get; init; }
 
-    /// <summary>Whether the command connects to a cluster. Otherwise, endpoints are not looked up and variables not checked.</summary>
+    /// <summary>
+    /// Whether the command connects to a cluster. Otherwise, endpoints are not looked up and variables not checked.
+    /// </summary>
     public bool NeedsCluster { get; init; } = true;
 
     /// <summary>A flag that makes the command read a file instead of connecting to a cluster.</summary>

@@ -26,7 +26,9 @@ internal sealed record CtlEnvironment
     /// <summary>Shows a prompt and reads a password, in GoText form.</summary>
     public required Func<string, string> AskPassword { get; init; }
 
-    /// <summary>Called by commands that only watch something, so that they end when the reader of their output is gone.</summary>
+    /// <summary>
+    /// Called by commands that only watch something, so that they end when the reader of their output is gone.
+    /// </summary>
     public Action EndWithReader { get; init; } = static () => { };
 
     /// <summary>Called once, before the command runs.</summary>

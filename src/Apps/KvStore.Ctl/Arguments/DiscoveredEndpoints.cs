@@ -5,8 +5,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// For `--discovery-srv`: finds the endpoints in DNS, in the SRV records of _etcd-client-ssl._tcp and _etcd-client._tcp under the domain. If there are
-/// none, `--endpoints` is used.
+/// For `--discovery-srv`: finds the endpoints in DNS, in the SRV records of _etcd-client-ssl._tcp and _etcd-client._tcp
+/// under the domain. If there are none, `--endpoints` is used.
 /// </summary>
 internal static class DiscoveredEndpoints
 {

@@ -2,7 +2,10 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>Creates options that read values as Go's pflag does, with its error texts. `HelpName` is the default, as the help shows it.</summary>
+/// <summary>
+/// Creates options that read values as Go's pflag does, with its error texts. `HelpName` is the default, as the help
+/// shows it.
+/// </summary>
 internal static class Flag
 {
     private delegate bool Reader<T>(string text, out T value, out string error);

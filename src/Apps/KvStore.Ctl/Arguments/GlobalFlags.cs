@@ -6,9 +6,12 @@ namespace KvStore.Ctl;
 /// <summary>etcdctl's global flags, their environment variables, and the client they describe.</summary>
 internal static class GlobalFlags
 {
-    private static readonly TimeSpan KeepAliveTimeMin = TimeSpan.FromSeconds(10); // as in gRPC's client; servers reject more frequent pings
-    private static readonly TimeSpan KeepAliveTimeoutDefault = TimeSpan.FromSeconds(20); // gRPC's default, for the value 0
-    private const int SendBytesDefault = 2 * 1024 * 1024; // as in etcd's client: more than a server accepts by default, less than gRPC's 4 MiB
+    // as in gRPC's client; servers reject more frequent pings
+    private static readonly TimeSpan KeepAliveTimeMin = TimeSpan.FromSeconds(10);
+    // gRPC's default, for the value 0
+    private static readonly TimeSpan KeepAliveTimeoutDefault = TimeSpan.FromSeconds(20);
+    // as in etcd's client: more than a server accepts by default, less than gRPC's 4 MiB
+    private const int SendBytesDefault = 2 * 1024 * 1024;
 
     public static Option<string[]> Endpoints { get; } =
         Flag.TextList("--endpoints", "127.0.0.1:2379", "gRPC endpoints");
@@ -137,7 +140,9 @@ internal static class GlobalFlags
     public static TimeSpan CommandTimeout(ParseResult flags) =>
         flags.GetValue<TimeSpan>("--command-timeout") is var limit && limit > TimeSpan.Zero ? limit : TimeSpan.Zero;
 
-    /// <summary>The options for another cluster: with its own address, certificates and user, but the same limits.</summary>
+    /// <summary>
+    /// The options for another cluster: with its own address, certificates and user, but the same limits.
+    /// </summary>
     public static KvClientOptions ClientOptionsOf(
         KvClientOptions source,
         string endpoint,
@@ -160,13 +165,16 @@ internal static class GlobalFlags
     }
 
     /// <summary>
-    /// An endpoint without a scheme uses TLS if any TLS flag is set. An endpoint with a path but no scheme is invalid; adding a scheme would make it
-    /// valid, so it is not changed.
+    /// An endpoint without a scheme uses TLS if any TLS flag is set. An endpoint with a path but no scheme is invalid;
+    /// adding a scheme would make it valid, so it is not changed.
     /// </summary>
     internal static string WithScheme(string endpoint, bool tls) =>
         endpoint.AsSpan().ContainsAny("/?#@") || !tls ? endpoint : "https://" + endpoint;
 
-    /// <summary>DNS records may be forged, so the certificate must be valid for the domain, unless `--insecure-discovery` is set.</summary>
+    /// <summary>
+    /// DNS records may be forged, so the certificate must be valid for the domain, unless `--insecure-discovery` is
+    /// set.
+    /// </summary>
     private static string? VerifiedDomain(ParseResult flags) =>
         !flags.GetValue<bool>("--insecure-discovery")
         && flags.GetRequiredValue<string>("--discovery-srv") is { Length: > 0 } domain

@@ -4,17 +4,25 @@ using KvStore.Platform;
 
 namespace KvStore.Ctl;
 
-/// <summary>Ends the reading of input that could never be sent. etcdctl reads all of it first, which may take all memory, or for ever.</summary>
+/// <summary>
+/// Ends the reading of input that could never be sent. etcdctl reads all of it first, which may take all memory, or for
+/// ever.
+/// </summary>
 /// <param name="sendBytesMax">--max-request-bytes.</param>
 internal readonly struct InputLimit(int sendBytesMax)
 {
-    /// <summary>Input up to this size is always read, so that a request that is a little too large gets etcdctl's error with its exact size.</summary>
+    /// <summary>
+    /// Input up to this size is always read, so that a request that is a little too large gets etcdctl's error with its
+    /// exact size.
+    /// </summary>
     public const int BytesMin = 16 << 20;
 
     /// <summary>A byte in a quoted text takes up to four characters.</summary>
     private const long CharactersPerByte = 4;
 
-    /// <summary>The maximum length of a value or a line. No member accepts more than <see cref="RequestSizes.RequestBytesMax"/>.</summary>
+    /// <summary>
+    /// The maximum length of a value or a line. No member accepts more than <see cref="RequestSizes.RequestBytesMax"/>.
+    /// </summary>
     public int BytesMax => (int)Math.Clamp(CharactersPerByte * sendBytesMax, BytesMin, RequestSizes.RequestBytesMax);
 
     /// <param name="input">In GoText form.</param>

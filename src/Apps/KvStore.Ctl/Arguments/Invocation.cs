@@ -54,7 +54,9 @@ internal sealed class Invocation : IDisposable
     public KvClient ClientOf(string endpoint) =>
         new(ClientOptions with { Endpoints = [GlobalFlags.WithScheme(endpoint, ClientOptions.Tls is not null)] });
 
-    /// <summary>Cancelled by a signal or after the time limit. A time that is too long for a timer means no limit.</summary>
+    /// <summary>
+    /// Cancelled by a signal or after the time limit. A time that is too long for a timer means no limit.
+    /// </summary>
     public CancellationTokenSource Limited(TimeSpan limit)
     {
         var source = CancellationTokenSource.CreateLinkedTokenSource(Stopping);

@@ -1,8 +1,9 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Rewrites each flag as `--name=value`, the one form that pflag and System.CommandLine read alike. Otherwise System.CommandLine would read `true` after a
-/// boolean as its value, split `--to=--from=x`, and read `--name:value` as `--name=value`.
+/// Rewrites each flag as `--name=value`, the one form that pflag and System.CommandLine read alike. Otherwise
+/// System.CommandLine would read `true` after a boolean as its value, split `--to=--from=x`, and read `--name:value` as
+/// `--name=value`.
 /// </summary>
 internal static class PflagWords
 {
@@ -13,7 +14,9 @@ internal static class PflagWords
 
     /// <param name="words">The words after the command's name.</param>
     /// <param name="flags">The flags of the command.</param>
-    /// <param name="takesWords">False for a group of commands. It only shows its help, and other words could be read as commands.</param>
+    /// <param name="takesWords">
+    /// False for a group of commands. It only shows its help, and other words could be read as commands.
+    /// </param>
     /// <param name="written">Receives the words before the first invalid one.</param>
     /// <exception cref="FormatException">A word is invalid. The text is pflag's.</exception>
     public static void Write(
@@ -60,7 +63,9 @@ internal static class PflagWords
             WriteWithNext(flag, rest, written, name);
     }
 
-    /// <summary>Reads `-w json`, `-wjson`, `-w=json`, and several letters in one word, where all but the last are booleans.</summary>
+    /// <summary>
+    /// Reads `-w json`, `-wjson`, `-w=json`, and several letters in one word, where all but the last are booleans.
+    /// </summary>
     private static void WriteLetters(string word, Queue<string> rest, IReadOnlyList<Option> flags, List<string> written)
     {
         for (var at = 1; at < word.Length; at++)

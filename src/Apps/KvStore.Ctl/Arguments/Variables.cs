@@ -1,17 +1,23 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads the global flags from environment variables: `KVCTL_` or `ETCDCTL_`, then the flag's name in capitals with underscores. `KVCTL_` wins over
-/// `ETCDCTL_`, and a flag on the command line over both. In etcdctl, setting both a flag and its variable is an error.
+/// Reads the global flags from environment variables: `KVCTL_` or `ETCDCTL_`, then the flag's name in capitals with
+/// underscores. `KVCTL_` wins over `ETCDCTL_`, and a flag on the command line over both. In etcdctl, setting both a
+/// flag and its variable is an error.
 /// </summary>
 internal static class Variables
 {
     private static readonly string[] Prefixes = ["KVCTL_", "ETCDCTL_"];
 
-    /// <summary>Variables that are not flags: the default arguments of `watch`, and the API version that older versions of etcdctl read.</summary>
+    /// <summary>
+    /// Variables that are not flags: the default arguments of `watch`, and the API version that older versions of
+    /// etcdctl read.
+    /// </summary>
     private static readonly string[] Others = ["WATCH_KEY", "WATCH_RANGE_END", "API"];
 
-    /// <summary>Reads the command line again, with each variable as a flag at its start, unless the line already has that flag.</summary>
+    /// <summary>
+    /// Reads the command line again, with each variable as a flag at its start, unless the line already has that flag.
+    /// </summary>
     public static ParseResult AddTo(
         ParseResult line,
         Command root,
@@ -33,7 +39,8 @@ internal static class Variables
             var read = CommandLine.Read(root, extended, out var refused);
             if (refused is not null)
             {
-                // etcdctl ignores the error, and pflag leaves a boolean false. Its default would be unsafe: INSECURE_TRANSPORT=no must not send clear text.
+                // etcdctl ignores the error, and pflag leaves a boolean false. Its default would be unsafe:
+                // INSECURE_TRANSPORT=no must not send clear text.
                 errors.Write(
                     WarningLine.Of(
                         $"invalid value of {name}; using {(flag is Option<bool> ? "false" : "the default")}",
@@ -55,8 +62,9 @@ internal static class Variables
     }
 
     /// <summary>
-    /// Removes the quotation marks that `docker --env-file` keeps, and the carriage returns that editors on Windows add. These characters may be part of
-    /// a user's name, a password or the name of an existing file, so those stay as they are.
+    /// Removes the quotation marks that `docker --env-file` keeps, and the carriage returns that editors on Windows
+    /// add. These characters may be part of a user's name, a password or the name of an existing file, so those stay as
+    /// they are.
     /// </summary>
     private static string Clean(Option flag, string written)
     {
@@ -73,7 +81,9 @@ internal static class Variables
         return isMeant ? written : value;
     }
 
-    /// <summary>Warns of variables that have one of the prefixes but match no flag, in the form of etcdctl's log.</summary>
+    /// <summary>
+    /// Warns of variables that have one of the prefixes but match no flag, in the form of etcdctl's log.
+    /// </summary>
     public static void WarnOfUnknown(IReadOnlyDictionary<string, string> variables, TextWriter errors)
     {
         var unknown = new List<string>();

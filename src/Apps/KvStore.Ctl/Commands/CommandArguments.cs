@@ -74,7 +74,10 @@ internal readonly record struct KeyArguments(ByteString Key, ByteString RangeEnd
     }
 }
 
-/// <summary>The endpoints of a command that calls each member: those of `--endpoints`, or with `--cluster` those that the members advertise.</summary>
+/// <summary>
+/// The endpoints of a command that calls each member: those of `--endpoints`, or with `--cluster` those that the
+/// members advertise.
+/// </summary>
 internal static class MemberEndpoints
 {
     public static Option<bool> Cluster { get; } =

@@ -3,7 +3,9 @@ namespace KvStore.Ctl;
 /// <summary>All commands, in the order of the help.</summary>
 internal static class CommandTree
 {
-    /// <summary>The commands of kvctl and etcdctl, or those of etcdutl, by the name that the program was called by.</summary>
+    /// <summary>
+    /// The commands of kvctl and etcdctl, or those of etcdutl, by the name that the program was called by.
+    /// </summary>
     public static Command Root { get; } =
         ProgramName.Current == ProgramName.OfflineTool
             ? WithFlags(

@@ -31,7 +31,8 @@ internal static class ConsoleCommand
             );
 
         using var api = new ConsoleApi(call, mayWrite, mayEdit);
-        // Reports a wrong address, certificate or password on the terminal, as other commands do. This call needs no quorum.
+        // Reports a wrong address, certificate or password on the terminal, as other commands do. This call needs no
+        // quorum.
         await api.Client.Cluster.ListAsync(new MemberListRequest(), call.Stopping);
         using var server = new ConsoleServer((int)port, api);
         var mode = (mayWrite, mayEdit) switch

@@ -24,7 +24,10 @@ internal static class DelCommand
             Run = RunAsync,
         };
 
-    /// <summary>With two keys, a mistyped one can delete far too much. So the command waits before it deletes, unless `--range` is set.</summary>
+    /// <summary>
+    /// With two keys, a mistyped one can delete far too much. So the command waits before it deletes, unless `--range`
+    /// is set.
+    /// </summary>
     public static DeleteRangeRequest Request(Invocation call, List<string> arguments, ParseResult flags)
     {
         if (arguments.Count is 0 or > 2)

@@ -125,7 +125,8 @@ internal static class EndpointCommands
     }
 
     /// <summary>
-    /// Reads a key, which needs a leader and a quorum. "Permission denied" also proves that they exist. Returns null if they do, otherwise the error.
+    /// Reads a key, which needs a leader and a quorum. "Permission denied" also proves that they exist. Returns null if
+    /// they do, otherwise the error.
     /// </summary>
     private static async Task<GrpcException?> ReadAsync(KvStore.Client.KvClient client, CancellationToken stopping)
     {

@@ -111,7 +111,9 @@ internal static class GetCommand
             ? throw new CtlException(ExitCode.BadArguments, "--count-only is only for `--write-out=fields`")
             : DecodingPrinter.ForGet(call, request.KeysOnly);
 
-    /// <summary>Collects the whole answer before showing it, because a part would look like the complete result.</summary>
+    /// <summary>
+    /// Collects the whole answer before showing it, because a part would look like the complete result.
+    /// </summary>
     private static async Task<RangeResponse> JoinedAsync(Invocation call, RangeRequest request)
     {
         using var limit = call.Limited(GlobalFlags.CommandTimeout(call.Line));
@@ -133,7 +135,9 @@ internal static class GetCommand
         }
     }
 
-    /// <summary>Sorts the entries, which arrive in the order of their keys. Without an order, the sort is ascending.</summary>
+    /// <summary>
+    /// Sorts the entries, which arrive in the order of their keys. Without an order, the sort is ascending.
+    /// </summary>
     private static void Sort(RangeResponse whole, RangeRequest request)
     {
         IEnumerable<KeyValue>? sorted = request.SortTarget switch

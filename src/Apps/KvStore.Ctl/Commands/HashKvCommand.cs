@@ -5,7 +5,10 @@ using KvStore.RocksDb;
 
 namespace KvStore.Ctl;
 
-/// <summary>Prints the hash of a snapshot or of a stopped member's store, to compare it with running members (`endpoint hashkv`).</summary>
+/// <summary>
+/// Prints the hash of a snapshot or of a stopped member's store, to compare it with running members (`endpoint
+/// hashkv`).
+/// </summary>
 internal static class HashKvCommand
 {
     private static readonly Option<long> Revision = Flag.Integer(
@@ -56,7 +59,8 @@ internal static class HashKvCommand
 
     private static SnapshotHash OfFile(string file, Revision revision)
     {
-        // The hash covers only live data, but the file contains all revisions. So it is imported into a temporary store.
+        // The hash covers only live data, but the file contains all revisions. So it is imported into a temporary
+        // store.
         var scratch = Directory.CreateTempSubdirectory("kvctl-hashkv-").FullName;
         try
         {

@@ -77,7 +77,9 @@ internal static class VersionCommand
     /// <summary>The API version of etcd 3.7.</summary>
     private const string ApiVersion = "3.7";
 
-    /// <summary>The version of etcd's tools whose behaviour kvctl has. Scripts for those tools choose their flags by it.</summary>
+    /// <summary>
+    /// The version of etcd's tools whose behaviour kvctl has. Scripts for those tools choose their flags by it.
+    /// </summary>
     private const string EtcdVersion = "3.7.1";
 
     public static Command Definition { get; } =

@@ -9,10 +9,15 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Prints what each revision changed in a key, oldest first. It uses a watch, because only that shows deletions and what came before them.</summary>
+/// <summary>
+/// Prints what each revision changed in a key, oldest first. It uses a watch, because only that shows deletions and
+/// what came before them.
+/// </summary>
 internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDisplay display)
 {
-    /// <summary>etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.</summary>
+    /// <summary>
+    /// etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.
+    /// </summary>
     private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
 
     private DecodedValue? _value;
@@ -43,7 +48,8 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
         var now = await ReadAsync(revision: 0);
         if (from > now.Header.Revision)
             throw new CtlException(ExitCode.Error, EtcdErrors.FutureRevision.Text);
-        // For a key that exists, the end does not depend on progress notifications, which old releases of etcd send too early.
+        // For a key that exists, the end does not depend on progress notifications, which old releases of etcd send too
+        // early.
         var until = now.Kvs is [var current] ? current.ModRevision : now.Header.Revision;
         while (true)
         {
@@ -70,7 +76,9 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
             await NoteAsync("the key is in none of the revisions that were read");
     }
 
-    /// <summary>The version that was current at a revision outlives the compaction of its own revision, but no watch reports it.</summary>
+    /// <summary>
+    /// The version that was current at a revision outlives the compaction of its own revision, but no watch reports it.
+    /// </summary>
     private async Task PrintStateAsync(long revision)
     {
         try

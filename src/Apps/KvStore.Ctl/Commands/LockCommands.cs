@@ -47,8 +47,8 @@ internal static class LockCommand
     }
 
     /// <summary>
-    /// The program gets the lock's key and its revision (the fence) in environment variables. The lock is held until the program has ended, also
-    /// after a signal.
+    /// The program gets the lock's key and its revision (the fence) in environment variables. The lock is held until
+    /// the program has ended, also after a signal.
     /// </summary>
     private static async Task ExecuteAsync(Invocation call, WonPlace place, RangeResponse held)
     {

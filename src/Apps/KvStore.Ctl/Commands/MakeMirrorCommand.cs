@@ -14,7 +14,10 @@ internal static class MakeMirrorCommand
     /// <summary>How often to print the number of mirrored keys, as in etcdctl.</summary>
     private static readonly TimeSpan ReportEvery = TimeSpan.FromSeconds(30);
 
-    /// <summary>A cluster that takes longer to answer is reported. It is the default of `--command-timeout`, and outlasts an election.</summary>
+    /// <summary>
+    /// A cluster that takes longer to answer is reported. It is the default of `--command-timeout`, and outlasts an
+    /// election.
+    /// </summary>
     private static readonly TimeSpan AnswerTimeMax = TimeSpan.FromSeconds(5);
 
     public static Command Definition { get; } =
@@ -120,7 +123,8 @@ internal static class MakeMirrorCommand
             throw new CtlException(ExitCode.BadArguments, $"--max-txn-ops must be 0 or more, not {operations}");
         // As in etcdctl, 0 means no limit.
         var operationsMax = operations is 0 or > int.MaxValue ? int.MaxValue : (int)operations;
-        // With --rev but neither flag, etcdctl removes the prefix. KvStore keeps the names of the keys, as without --rev.
+        // With --rev but neither flag, etcdctl removes the prefix. KvStore keeps the names of the keys, as without
+        // --rev.
         var renamed = isBare || destination.Length > 0 ? destination : prefix;
         return new MirrorPlan(
             GoText.ToBytes(prefix),
@@ -167,8 +171,8 @@ internal static class MakeMirrorCommand
     }
 
     /// <summary>
-    /// The mirror's own calls wait for a cluster without a limit, and it makes none while the source has no changes. So a separate read checks the
-    /// cluster at the start, and after each period in which nothing was copied.
+    /// The mirror's own calls wait for a cluster without a limit, and it makes none while the source has no changes. So
+    /// a separate read checks the cluster at the start, and after each period in which nothing was copied.
     /// </summary>
     private static async Task ReportOutagesAsync(
         Invocation call,
@@ -205,7 +209,10 @@ internal static class MakeMirrorCommand
         }
     }
 
-    /// <summary>Why the cluster does not answer. Null if it does, even with a refusal: the mirror's user may have no permission to read.</summary>
+    /// <summary>
+    /// Why the cluster does not answer. Null if it does, even with a refusal: the mirror's user may have no permission
+    /// to read.
+    /// </summary>
     private static async Task<string?> OutageOfAsync(
         KvClient cluster,
         ByteString prefix,
@@ -237,9 +244,10 @@ internal static class MakeMirrorCommand
 }
 
 /// <summary>
-/// Mirrors the keys of one cluster to another. It copies all keys at one revision, then every change from the next revision on. A transaction at the source
-/// is one transaction at the destination, unless it is too large there. Only keys and values are copied; the destination has its own revisions, and the keys
-/// there have no leases. Used for one run. Any thread may read the figures.
+/// Mirrors the keys of one cluster to another. It copies all keys at one revision, then every change from the next
+/// revision on. A transaction at the source is one transaction at the destination, unless it is too large there. Only
+/// keys and values are copied; the destination has its own revisions, and the keys there have no leases. Used for one
+/// run. Any thread may read the figures.
 /// </summary>
 internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan plan)
 {
@@ -257,7 +265,9 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     /// <summary>The last revision of the source that was copied completely. 0 until all keys are copied.</summary>
     public long Revision => Interlocked.Read(ref _revision);
 
-    /// <summary>Runs until an error: the source's history was compacted, a cluster refuses a call, or a signal arrives.</summary>
+    /// <summary>
+    /// Runs until an error: the source's history was compacted, a cluster refuses a call, or a signal arrives.
+    /// </summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         var begin = plan.FirstRevision;
@@ -352,8 +362,8 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
     }
 
     /// <summary>
-    /// Repeats the transaction if the destination fails during it. Repeating the same puts and deletes does no harm, because nothing else should write to
-    /// the destination.
+    /// Repeats the transaction if the destination fails during it. Repeating the same puts and deletes does no harm,
+    /// because nothing else should write to the destination.
     /// </summary>
     private async Task CommitAsync(CancellationToken stopping)
     {
@@ -384,8 +394,12 @@ internal sealed class Mirror(KvClient source, KvClient destination, MirrorPlan p
 /// <summary>What to mirror, from which revision, and under which names.</summary>
 /// <param name="Prefix">The prefix of the keys. Empty: all keys.</param>
 /// <param name="DestinationPrefix">Replaces the prefix at the destination.</param>
-/// <param name="FirstRevision">The first revision to mirror. 0 or 1: copy the current keys, then mirror their changes.</param>
-/// <param name="TxnOperationsMax">Maximum number of operations in one transaction. The destination has a limit too, by default 128.</param>
+/// <param name="FirstRevision">
+/// The first revision to mirror. 0 or 1: copy the current keys, then mirror their changes.
+/// </param>
+/// <param name="TxnOperationsMax">
+/// Maximum number of operations in one transaction. The destination has a limit too, by default 128.
+/// </param>
 internal sealed record MirrorPlan(
     ByteString Prefix,
     ByteString DestinationPrefix,
@@ -394,8 +408,8 @@ internal sealed record MirrorPlan(
 )
 {
     /// <summary>
-    /// Maximum size of the keys and values in one transaction. Servers accept 1.5 MiB by default, which includes the encoding. A larger key and value are sent
-    /// alone, and the destination decides.
+    /// Maximum size of the keys and values in one transaction. Servers accept 1.5 MiB by default, which includes the
+    /// encoding. A larger key and value are sent alone, and the destination decides.
     /// </summary>
     public const int TxnBytesMax = 1024 * 1024;
 

@@ -4,17 +4,23 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads a member's release of KvStore from its /version, because etcd's Status message has no field for it.</summary>
+/// <summary>
+/// Reads a member's release of KvStore from its /version, because etcd's Status message has no field for it.
+/// </summary>
 internal static class MemberRelease
 {
-    /// <summary>Scripts count the columns of etcdctl's output. So without the flag, only a table on a terminal gets one more.</summary>
+    /// <summary>
+    /// Scripts count the columns of etcdctl's output. So without the flag, only a table on a terminal gets one more.
+    /// </summary>
     public static bool IsWanted(Invocation call) =>
         call.Line.GetValue<bool>("--release")
         || (
             call.Environment.PrintsToTerminal && ProgramName.Current == ProgramName.Own && call.Printer is TablePrinter
         );
 
-    /// <returns>In GoText form. Empty if the server names no release, as etcd does, or if its port serves only gRPC.</returns>
+    /// <returns>
+    /// In GoText form. Empty if the server names no release, as etcd does, or if its port serves only gRPC.
+    /// </returns>
     public static async Task<string> ReadAsync(Invocation call, string endpoint, bool isQuiet = false)
     {
         var options = call.ClientOptions;

@@ -7,15 +7,17 @@ using KvStore.Protocol.Memberships;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// `member replace` replaces a voting member by a new one. The cluster does the work: the new learner's record names the member to replace, and the leader
-/// acts on it. The command only requests the replacement and shows its progress. It can be interrupted and repeated at any time, because it reads the state
-/// from the member list.
+/// `member replace` replaces a voting member by a new one. The cluster does the work: the new learner's record names
+/// the member to replace, and the leader acts on it. The command only requests the replacement and shows its progress.
+/// It can be interrupted and repeated at any time, because it reads the state from the member list.
 /// </summary>
 internal static class MemberReplaceCommand
 {
     private static readonly TimeSpan LookAgain = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How long to wait for an answer. After the loss of a leader, a cluster answers again within seconds.</summary>
+    /// <summary>
+    /// How long to wait for an answer. After the loss of a leader, a cluster answers again within seconds.
+    /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(60);
 
     public static Command Definition { get; } =
@@ -63,7 +65,10 @@ internal static class MemberReplaceCommand
         }
     }
 
-    /// <summary>Requests the replacement if necessary. True when the new member is in the member list and the user knows how to start it.</summary>
+    /// <summary>
+    /// Requests the replacement if necessary. True when the new member is in the member list and the user knows how to
+    /// start it.
+    /// </summary>
     private static async Task<bool> AskAsync(
         Invocation call,
         RetryingClient silence,
@@ -118,7 +123,9 @@ internal static class MemberReplaceCommand
             : throw new CtlException(ExitCode.BadArguments, "member peer urls not provided");
 }
 
-/// <summary>The state of a replacement, from the member list alone, so that any run of the command can continue it.</summary>
+/// <summary>
+/// The state of a replacement, from the member list alone, so that any run of the command can continue it.
+/// </summary>
 internal sealed record ReplacementState
 {
     /// <summary>The old member. Null after its removal.</summary>
@@ -135,8 +142,8 @@ internal sealed record ReplacementState
     public bool IsDone { get; private init; }
 
     /// <summary>
-    /// True if the new member is not added yet, or was added without the member to replace. Also true if another member has the URLs, so that the cluster
-    /// refuses the request with its own error.
+    /// True if the new member is not added yet, or was added without the member to replace. Also true if another member
+    /// has the URLs, so that the cluster refuses the request with its own error.
     /// </summary>
     public bool IsToBeAsked => Joining is null || Joining.Replaces != Replaced?.Member.ID;
 
@@ -182,7 +189,9 @@ internal sealed record ReplacementState
             : throw new CtlException(ExitCode.BadArguments, $"several members have the name {idOrName}; use the ID");
     }
 
-    /// <summary>A word that is not an id may be the name of a removed member, because the cluster does not keep those names.</summary>
+    /// <summary>
+    /// A word that is not an id may be the name of a removed member, because the cluster does not keep those names.
+    /// </summary>
     private static bool IsOrWas(ulong id, string idOrName) =>
         !GoNumbers.TryParseHexUInt64(idOrName, out var given, out _) || given == id;
 
@@ -191,8 +200,8 @@ internal sealed record ReplacementState
 }
 
 /// <summary>
-/// Repeats calls that fail because of a lost member or an election, until there was no answer for too long. Also calls members that it has learned about from
-/// answers, because those of the command line may be removed.
+/// Repeats calls that fail because of a lost member or an election, until there was no answer for too long. Also calls
+/// members that it has learned about from answers, because those of the command line may be removed.
 /// </summary>
 internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposable
 {
@@ -222,8 +231,8 @@ internal sealed class RetryingClient(Invocation call, TimeSpan limit) : IDisposa
     }
 
     /// <summary>
-    /// Adds the endpoints of voting members, because learners do not answer these calls. If all endpoints of the user have https, adds only https, so that no
-    /// password is sent without encryption.
+    /// Adds the endpoints of voting members, because learners do not answer these calls. If all endpoints of the user
+    /// have https, adds only https, so that no password is sent without encryption.
     /// </summary>
     public void Know(ProgressResponse seen)
     {

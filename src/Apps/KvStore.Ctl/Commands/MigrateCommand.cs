@@ -4,8 +4,8 @@ using KvStore.Platform;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// etcdutl's `migrate` converts a data directory to another version. KvStore has only one storage version, which etcd cannot read. For any other version, the
-/// error explains how to move the data.
+/// etcdutl's `migrate` converts a data directory to another version. KvStore has only one storage version, which etcd
+/// cannot read. For any other version, the error explains how to move the data.
 /// </summary>
 internal static class MigrateCommand
 {

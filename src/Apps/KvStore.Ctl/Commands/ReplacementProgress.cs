@@ -3,8 +3,8 @@ using KvStore.Node;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Shows what a replacement is waiting for: on a terminal in one line that changes. Without a terminal it writes a line now and then, but only
-/// while the new member catches up. A problem always gets a line that stays.
+/// Shows what a replacement is waiting for: on a terminal in one line that changes. Without a terminal it writes a line
+/// now and then, but only while the new member catches up. A problem always gets a line that stays.
 /// </summary>
 internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, TimeProvider time) : IDisposable
 {
@@ -49,7 +49,10 @@ internal sealed class ReplacementProgress(TextWriter errors, bool hasTerminal, T
         errors.Flush();
     }
 
-    /// <summary>Short enough for one line of a terminal. A member publishes its name only when it has caught up, and an older leader sends no line.</summary>
+    /// <summary>
+    /// Short enough for one line of a terminal. A member publishes its name only when it has caught up, and an older
+    /// leader sends no line.
+    /// </summary>
     private static string Text(ReplacementState state, CatchUpLine? behind) =>
         state.Joining switch
         {

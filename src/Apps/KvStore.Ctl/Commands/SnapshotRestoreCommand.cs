@@ -7,7 +7,9 @@ using KvStore.RocksDb;
 
 namespace KvStore.Ctl;
 
-/// <summary>Creates a member's data directory from a snapshot, with etcdutl's flags and error texts, or replaces its data.</summary>
+/// <summary>
+/// Creates a member's data directory from a snapshot, with etcdutl's flags and error texts, or replaces its data.
+/// </summary>
 internal static class SnapshotRestoreCommand
 {
     /// <summary>For the revisions that clients saw after the snapshot. etcd's manual uses the same.</summary>
@@ -32,8 +34,9 @@ internal static class SnapshotRestoreCommand
     }
 
     /// <summary>
-    /// Prints the bump that takes a snapshot's revision to the time in microseconds. No cluster writes a million revisions in a second, so
-    /// that is above the revisions of all earlier restores, which the snapshot cannot know of.
+    /// Prints the bump that takes a snapshot's revision to the time in microseconds. No cluster writes a million
+    /// revisions in a second, so that is above the revisions of all earlier restores, which the snapshot cannot know
+    /// of.
     /// </summary>
     public static Task BumpAsync(Invocation call)
     {

@@ -58,7 +58,8 @@ internal static class TakeoverCommands
         {
             var (files, etcd) = (new OsFileSystem(), DataDirectory.Options(call.Line));
             var bytes = TakeoverFiles.RemoveEtcdFiles(files, etcd);
-            // A short text has taken the place of etcd's database. Like all files there, it must be the member's, and not root's.
+            // A short text has taken the place of etcd's database. Like all files there, it must be the member's, and
+            // not root's.
             if (
                 Environment.IsPrivilegedProcess
                 && OperatingSystem.IsLinux()
@@ -191,7 +192,8 @@ internal static class TakeoverCommands
             || version >= new Version(3, 8)
         )
             yield return $"KvStore takes over etcd 3.5, 3.6 and 3.7, not {status.Version}";
-        // These could save an index without its data, or lose a write in a defragmentation. Their files do not show the release.
+        // These could save an index without its data, or lose a write in a defragmentation. Their files do not show the
+        // release.
         else if (version < new Version(3, 5, 6))
             yield return $"members of etcd {status.Version} can have different data; upgrade to the latest 3.5, and compare them with \"endpoint hashkv\"";
         if (status.DowngradeInfo is { Enabled: true })
@@ -201,12 +203,13 @@ internal static class TakeoverCommands
     }
 
     /// <summary>
-    /// A minority goes first, without the leader. Then the last members of etcd each have every committed entry, and need no snapshot
-    /// from each other.
+    /// A minority goes first, without the leader. Then the last members of etcd each have every committed entry, and
+    /// need no snapshot from each other.
     /// </summary>
     /// <remarks>
-    /// After SIGTERM, etcd waits up to 7 s for its clients' streams, and a leader as long for a successor. That does no harm while the
-    /// first of the last members ends, because the others serve. Then etcd has no majority, so the rest has nothing to finish.
+    /// After SIGTERM, etcd waits up to 7 s for its clients' streams, and a leader as long for a successor. That does no
+    /// harm while the first of the last members ends, because the others serve. Then etcd has no majority, so the rest
+    /// has nothing to finish.
     /// </remarks>
     private static void SayOrder(Invocation call, List<Member> members, ulong leader)
     {

@@ -1,6 +1,9 @@
 namespace KvStore.Ctl;
 
-/// <summary>The part of `takeover check` that names members whose peer port is closed. They serve before and after a takeover, so it only warns.</summary>
+/// <summary>
+/// The part of `takeover check` that names members whose peer port is closed. They serve before and after a takeover,
+/// so it only warns.
+/// </summary>
 internal static class TakeoverPeerUrls
 {
     public static async Task WarnAsync(Invocation call)

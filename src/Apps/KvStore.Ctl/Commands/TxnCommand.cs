@@ -3,7 +3,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads compares, success requests and failure requests from standard input. An empty line ends each part.</summary>
+/// <summary>
+/// Reads compares, success requests and failure requests from standard input. An empty line ends each part.
+/// </summary>
 internal static class TxnCommand
 {
     public static Command Definition { get; } =

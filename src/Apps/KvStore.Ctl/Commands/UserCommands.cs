@@ -146,7 +146,10 @@ internal static class UserCommands
         call.Printer.Confirm(answer, $"Role {call.Arguments[1]} is revoked from user {call.Arguments[0]}");
     }
 
-    /// <summary>Asks for the password twice at the terminal. With `--interactive=false`, reads a line from standard input, of which etcdctl would take only the first word.</summary>
+    /// <summary>
+    /// Asks for the password twice at the terminal. With `--interactive=false`, reads a line from standard input, of
+    /// which etcdctl would take only the first word.
+    /// </summary>
     private static string AskPassword(Invocation call, string user)
     {
         if (!call.Line.GetValue<bool>("--interactive"))

@@ -14,8 +14,9 @@ internal static class Waiting
     private static readonly TimeSpan ReleasePause = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Opens a session and waits in the queue. The client waits itself, so it keeps its place if a member fails. After an outage that was longer
-    /// than the session, it enters again with a new one. A signal while waiting is an error, because the lock was not acquired.
+    /// Opens a session and waits in the queue. The client waits itself, so it keeps its place if a member fails. After
+    /// an outage that was longer than the session, it enters again with a new one. A signal while waiting is an error,
+    /// because the lock was not acquired.
     /// </summary>
     /// <param name="call">The command.</param>
     /// <param name="ttlSeconds">The session's time to live.</param>
@@ -60,13 +61,17 @@ internal static class Waiting
         }
     }
 
-    /// <summary>Ends a session and revokes its lease. Unlike disposing, it waits for the end of an outage, and reports a failure.</summary>
+    /// <summary>
+    /// Ends a session and revokes its lease. Unlike disposing, it waits for the end of an outage, and reports a
+    /// failure.
+    /// </summary>
     public static async Task ReleaseAsync(KvClient client, Session session, CancellationToken limit)
     {
         await session.OrphanAsync();
         for (var patience = client.Options.SilenceTimeout!.Value; ; await Task.Delay(ReleasePause, limit))
         {
-            // etcd loses a write that a follower passed to a frozen leader, and says so only after --command-timeout has passed.
+            // etcd loses a write that a follower passed to a frozen leader, and says so only after --command-timeout
+            // has passed.
             using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit);
             attempt.CancelAfter(LongTimes.Limit(patience));
             try
@@ -89,7 +94,10 @@ internal static class Waiting
         }
     }
 
-    /// <summary>Makes calls that a signal must not cancel. After a signal, they have --command-timeout left, so that the program also ends without a cluster.</summary>
+    /// <summary>
+    /// Makes calls that a signal must not cancel. After a signal, they have --command-timeout left, so that the program
+    /// also ends without a cluster.
+    /// </summary>
     public static async Task FinishAsync(Invocation call, Func<CancellationToken, Task> send)
     {
         var timeout = call.Line.GetValue<TimeSpan>("--command-timeout") is { Ticks: > 0 } given

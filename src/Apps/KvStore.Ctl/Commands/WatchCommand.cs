@@ -56,7 +56,8 @@ internal static class WatchCommand
     }
 
     /// <summary>
-    /// Reads lines `watch …` and `progress` until a watch or its program fails. As in etcdctl, the end of the input is an error.
+    /// Reads lines `watch …` and `progress` until a watch or its program fails. As in etcdctl, the end of the input is
+    /// an error.
     /// </summary>
     private static async Task InteractiveAsync(Invocation call, ValueDisplay? display)
     {
@@ -245,7 +246,10 @@ internal sealed record WatchArguments(WatchCreateRequest Request, IReadOnlyList<
     /// <summary>An error that does not end the interactive mode, or null.</summary>
     public string? Conflict { get; private init; }
 
-    /// <summary>The words before `--` are the key and the end of the range, those after it the program. As in etcdctl, of three or more only the first counts.</summary>
+    /// <summary>
+    /// The words before `--` are the key and the end of the range, those after it the program. As in etcdctl, of three
+    /// or more only the first counts.
+    /// </summary>
     /// <param name="line">The command line or interactive line.</param>
     /// <param name="key">The default key, from the environment.</param>
     /// <param name="end">The default end of the range, from the environment.</param>

@@ -5,12 +5,14 @@ using KvStore.Client;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// All calls that the console's page can make. None forwards a request to the cluster as it is, so the page can do only what is listed here.
-/// Page/types.d.ts describes the answers. Thread-safe.
+/// All calls that the console's page can make. None forwards a request to the cluster as it is, so the page can do only
+/// what is listed here. Page/types.d.ts describes the answers. Thread-safe.
 /// </summary>
 internal sealed class ConsoleApi : IDisposable
 {
-    /// <summary>Bounds the memory for one answer of a member. It is enough for forty values of etcd's largest default size.</summary>
+    /// <summary>
+    /// Bounds the memory for one answer of a member. It is enough for forty values of etcd's largest default size.
+    /// </summary>
     private const int ReceiveBytesMax = 64 * 1024 * 1024;
 
     private readonly bool _mayWrite;

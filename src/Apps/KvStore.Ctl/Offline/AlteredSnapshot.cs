@@ -3,7 +3,10 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>Finds out what has happened on its way to a snapshot that cannot be read. Its owner must not take a sound backup for lost.</summary>
+/// <summary>
+/// Finds out what has happened on its way to a snapshot that cannot be read. Its owner must not take a sound backup for
+/// lost.
+/// </summary>
 internal static class AlteredSnapshot
 {
     /// <summary>A snapshot is whole sectors and a hash.</summary>

@@ -9,7 +9,8 @@ namespace KvStore.Ctl;
 /// <summary>The flags of commands that work on the data directory of a stopped member.</summary>
 internal static class DataDirectory
 {
-    private static readonly TimeSpan LockRetryInterval = TimeSpan.FromMilliseconds(100); // short enough that the user does not notice it
+    // short enough that the user does not notice it
+    private static readonly TimeSpan LockRetryInterval = TimeSpan.FromMilliseconds(100);
 
     public static Option<string> Flag { get; } =
         KvStore.Ctl.Flag.Text("--data-dir", "", "Path to the server's data directory");
@@ -24,7 +25,9 @@ internal static class DataDirectory
             "time to wait to obtain a file lock on db file, 0 to block indefinitely"
         );
 
-    /// <summary>Runs an action on the data directory. If another process uses it, tries again until `--timeout`.</summary>
+    /// <summary>
+    /// Runs an action on the data directory. If another process uses it, tries again until `--timeout`.
+    /// </summary>
     /// <exception cref="StorageException">The data directory cannot be used.</exception>
     public static async Task<T> WithAsync<T>(
         Invocation call,

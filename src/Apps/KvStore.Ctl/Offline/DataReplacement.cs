@@ -17,10 +17,10 @@ namespace KvStore.Ctl;
 /// restoring/before-TIME   an empty file; "restored" in the new data names it
 /// before-TIME/            restoring/ after the exchange: a data directory with the old data
 /// </code>
-/// The exchange is the one step that decides. Until then a later run deletes restoring/. After it, member/restored names the empty file
-/// in restoring/, and a later run completes the rest. A log outside of member/ is moved away before the exchange, and the new one takes
-/// its place after it. In between the member has no log, and refuses to start. A run that does not reach the exchange, or the next one,
-/// puts the old log back.
+/// The exchange is the one step that decides. Until then a later run deletes restoring/. After it, member/restored
+/// names the empty file in restoring/, and a later run completes the rest. A log outside of member/ is moved away
+/// before the exchange, and the new one takes its place after it. In between the member has no log, and refuses to
+/// start. A run that does not reach the exchange, or the next one, puts the old log back.
 /// </remarks>
 internal sealed class DataReplacement(Invocation call, NodeOptions live)
 {
@@ -57,7 +57,10 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             : "move the old data away, and restore without --replace";
 
     /// <param name="plan">The new cluster.</param>
-    /// <param name="source">Names the data and its bump. Null if these are not known yet, or if there is no bump: the member then gets new data in any case.</param>
+    /// <param name="source">
+    /// Names the data and its bump. Null if these are not known yet, or if there is no bump: the member then gets new
+    /// data in any case.
+    /// </param>
     /// <param name="verify">Reads all of the source, for a dry run.</param>
     /// <param name="fill">Writes the source to an empty store.</param>
     public Outcome Run(
@@ -93,8 +96,13 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         return Done(plan, Replace(plan, last, fill));
     }
 
-    /// <summary>For new data that is made from the member's own. The member cannot start meanwhile, not even in a dry run.</summary>
-    /// <param name="work">Finds the member's data whole. It gets the function that replaces this data, given a plan, the new revision and a fill.</param>
+    /// <summary>
+    /// For new data that is made from the member's own. The member cannot start meanwhile, not even in a dry run.
+    /// </summary>
+    /// <param name="work">
+    /// Finds the member's data whole. It gets the function that replaces this data, given a plan, the new revision and
+    /// a fill.
+    /// </param>
     public Outcome RunOnOwnData(Func<Func<BootstrapPlan, Revision, Action<IOrderedStore>, Outcome>, Outcome> work)
     {
         using var only = Begin();
@@ -273,7 +281,10 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         return mark;
     }
 
-    /// <summary>Returns the owner for the new data: that of member/, or of the nearest directory above it. Null unless this is root.</summary>
+    /// <summary>
+    /// Returns the owner for the new data: that of member/, or of the nearest directory above it. Null unless this is
+    /// root.
+    /// </summary>
     private FileOwner? CreateDataDirectory()
     {
         var missing = new Stack<string>();
@@ -323,7 +334,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
         Move(log, live.WalDirectory);
     }
 
-    /// <summary>The mark of complete new data that was not exchanged. Refuses if restoring/ may have the old data instead.</summary>
+    /// <summary>
+    /// The mark of complete new data that was not exchanged. Refuses if restoring/ may have the old data instead.
+    /// </summary>
     private Mark? FindStaged()
     {
         var kept = _files
@@ -383,7 +396,9 @@ internal sealed class DataReplacement(Invocation call, NodeOptions live)
             );
     }
 
-    /// <summary>Clients may have seen the revisions of the last restore, unless that was from the same source.</summary>
+    /// <summary>
+    /// Clients may have seen the revisions of the last restore, unless that was from the same source.
+    /// </summary>
     private static RestoredData Above(Mark? last, RestoredData data) =>
         data.Source is null
         || last is null

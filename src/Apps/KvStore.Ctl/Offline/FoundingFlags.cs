@@ -113,7 +113,10 @@ internal static class FoundingFlags
         throw new CtlException(ExitCode.Error, $"initial cluster {string.Join(',', all)} has duplicate url");
     }
 
-    /// <summary>A peer URL in the form that etcd stores. Other members must be able to connect to it, unless it is the restored member's own.</summary>
+    /// <summary>
+    /// A peer URL in the form that etcd stores. Other members must be able to connect to it, unless it is the restored
+    /// member's own.
+    /// </summary>
     public static string PeerUrl(string text, bool isOwn = false)
     {
         var given = MemberUrl.WithoutSlash(GoText.ToUnicode(text));

@@ -3,13 +3,17 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Ctl;
 
-/// <summary>Opens a file only for reading, because snapshots are often in a directory without write permission.</summary>
+/// <summary>
+/// Opens a file only for reading, because snapshots are often in a directory without write permission.
+/// </summary>
 internal sealed class ReadOnlyFile : IFile
 {
     private readonly SafeFileHandle _handle;
     private long _bytesRead;
 
-    /// <exception cref="IOException">The file cannot be opened, or is a pipe or a device, which has no length.</exception>
+    /// <exception cref="IOException">
+    /// The file cannot be opened, or is a pipe or a device, which has no length.
+    /// </exception>
     public ReadOnlyFile(string path)
     {
         _handle = File.OpenHandle(path);

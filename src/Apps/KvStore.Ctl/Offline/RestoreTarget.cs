@@ -17,7 +17,8 @@ internal sealed class RestoreTarget
             throw new CtlException(ExitCode.BadArguments, "--dry-run needs --replace");
         if (!_flags.IsGiven("--env-file"))
             return;
-        // The --initial-cluster flags of the file describe the cluster at this member's first start, so they differ between members.
+        // The --initial-cluster flags of the file describe the cluster at this member's first start, so they differ
+        // between members.
         if (!_flags.IsGiven("--initial-cluster"))
             throw new CtlException(
                 ExitCode.BadArguments,

@@ -5,8 +5,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes a member's snapshot to a file. It writes to FILE.part first, verifies the hash at the end of the snapshot, syncs the file and renames it. So FILE is
-/// always a complete snapshot. The directory is synced last, so that a saved snapshot survives a loss of power.
+/// Writes a member's snapshot to a file. It writes to FILE.part first, verifies the hash at the end of the snapshot,
+/// syncs the file and renames it. So FILE is always a complete snapshot. The directory is synced last, so that a saved
+/// snapshot survives a loss of power.
 /// </summary>
 internal sealed class SnapshotDownload
 {
@@ -51,7 +52,8 @@ internal sealed class SnapshotDownload
     private async Task<string> WriteAsync(KvClient client, string part, CancellationToken stopping)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        // The file contains all keys. It is private from its creation on, because a user who has opened it can go on reading.
+        // The file contains all keys. It is private from its creation on, because a user who has opened it can go on
+        // reading.
         var created = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
             created.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;

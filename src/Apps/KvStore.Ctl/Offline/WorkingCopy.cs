@@ -4,8 +4,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// A copy of a stopped member's log and store that may be opened and changed. It lies in the data directory until it is disposed. The tables
-/// of the store never change, so it only links to them. The caller must keep the member from starting.
+/// A copy of a stopped member's log and store that may be opened and changed. It lies in the data directory until it is
+/// disposed. The tables of the store never change, so it only links to them. The caller must keep the member from
+/// starting.
 /// </summary>
 internal sealed class WorkingCopy : IDisposable
 {

@@ -7,7 +7,9 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
-/// <summary>`get` and `watch` with `--decode`. JSON has a line for each key or event, so that no answer is in memory twice.</summary>
+/// <summary>
+/// `get` and `watch` with `--decode`. JSON has a line for each key or event, so that no answer is in memory twice.
+/// </summary>
 internal sealed class DecodingPrinter(
     ValueDisplay display,
     Invocation call,

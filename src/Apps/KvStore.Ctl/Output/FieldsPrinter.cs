@@ -222,7 +222,9 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
         }
     }
 
-    /// <summary>For most answers about users and roles, only the header is printed. etcdctl does not support some of them.</summary>
+    /// <summary>
+    /// For most answers about users and roles, only the header is printed. etcdctl does not support some of them.
+    /// </summary>
     protected override void Message(IMessage answer)
     {
         if (answer is AuthUserGetResponse or AuthUserListResponse or AuthStatusResponse or DowngradeResponse)
@@ -247,7 +249,9 @@ internal sealed class FieldsPrinter(bool hex, TextWriter output) : Printer(outpu
             Header(header);
     }
 
-    /// <summary>Disarming several alarms takes several calls. The combined answer has no header, so zeros are printed.</summary>
+    /// <summary>
+    /// Disarming several alarms takes several calls. The combined answer has no header, so zeros are printed.
+    /// </summary>
     private void Header(ResponseHeader? header)
     {
         Id("ClusterID", header?.ClusterId ?? 0);

@@ -7,8 +7,9 @@ using Google.Protobuf.Reflection;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes messages as Go's encoding/json writes etcd's generated structs. This differs from protobuf's JSON: numbers and enums are numbers, bytes are base64,
-/// names are as in the .proto file, and zero values are omitted. A oneof is an object with the name of the oneof and the chosen field.
+/// Writes messages as Go's encoding/json writes etcd's generated structs. This differs from protobuf's JSON: numbers
+/// and enums are numbers, bytes are base64, names are as in the .proto file, and zero values are omitted. A oneof is an
+/// object with the name of the oneof and the chosen field.
 /// </summary>
 internal static class GoJson
 {

@@ -5,7 +5,9 @@ using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.Ctl;
 
-/// <summary>One output format. Answers without a special method go to <see cref="Message"/>, which may refuse them.</summary>
+/// <summary>
+/// One output format. Answers without a special method go to <see cref="Message"/>, which may refuse them.
+/// </summary>
 internal abstract class Printer(TextWriter output)
 {
     protected TextWriter Output => output;
@@ -79,7 +81,9 @@ internal abstract class Printer(TextWriter output)
     protected void Refuse() => throw new CtlException(ExitCode.BadFeature, $"{Format} not supported as output format");
 }
 
-/// <summary>The health of one endpoint. An empty error means healthy. The cause is the line of <see cref="ErrorText.CauseOf"/>.</summary>
+/// <summary>
+/// The health of one endpoint. An empty error means healthy. The cause is the line of <see cref="ErrorText.CauseOf"/>.
+/// </summary>
 internal sealed record EndpointHealth(
     string Endpoint,
     bool IsHealthy,

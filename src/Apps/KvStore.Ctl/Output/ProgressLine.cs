@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Shows the progress of long work in one line on the terminal. Nothing is shown if standard error is not a terminal, or if the work takes less than a second.
-/// The line is removed when the work ends.
+/// Shows the progress of long work in one line on the terminal. Nothing is shown if standard error is not a terminal,
+/// or if the work takes less than a second. The line is removed when the work ends.
 /// </summary>
 internal sealed class ProgressLine(TextWriter errors, bool hasTerminal, TimeProvider time)
 {

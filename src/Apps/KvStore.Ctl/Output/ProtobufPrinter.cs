@@ -4,7 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes the encoded answer and nothing else. As in etcdctl, a lease's answer is only its header: the Go struct embeds the header and inherits its encoding.
+/// Writes the encoded answer and nothing else. As in etcdctl, a lease's answer is only its header: the Go struct embeds
+/// the header and inherits its encoding.
 /// </summary>
 internal sealed class ProtobufPrinter(TextWriter output) : Printer(output)
 {

@@ -10,7 +10,9 @@ using KvStore.Decoding;
 
 namespace KvStore.Ctl;
 
-/// <summary>The flags of `--decode`, and the forms in which all commands print decoded values and their changes.</summary>
+/// <summary>
+/// The flags of `--decode`, and the forms in which all commands print decoded values and their changes.
+/// </summary>
 internal sealed class ValueDisplay
 {
     private const string Indent = "    ";
@@ -79,7 +81,10 @@ internal sealed class ValueDisplay
         return GoText.Of(text.ToString());
     }
 
-    /// <summary>Prints the changes, or the whole value if there is only one. The lines are indented, so none can pass for a heading.</summary>
+    /// <summary>
+    /// Prints the changes, or the whole value if there is only one. The lines are indented, so none can pass for a
+    /// heading.
+    /// </summary>
     public static void WriteDetails(TextWriter output, DecodedValue? before, DecodedValue? after)
     {
         if (before is null || after is null)
@@ -158,7 +163,10 @@ internal sealed class ValueDisplay
                 }),
         ]);
 
-    /// <summary>One line in ASCII. The default encoder would also write quotes and angle brackets as numbers, which are hard to read.</summary>
+    /// <summary>
+    /// One line in ASCII. The default encoder would also write quotes and angle brackets as numbers, which are hard to
+    /// read.
+    /// </summary>
     public static void WriteJson(TextWriter output, JsonObject json)
     {
         var bytes = new ArrayBufferWriter<byte>();

@@ -4,7 +4,10 @@ using System.Text.Json;
 
 namespace KvStore.Ctl;
 
-/// <summary>Formats a warning for standard error as a line of JSON, like those of etcdctl's log. Scripts already skip such lines.</summary>
+/// <summary>
+/// Formats a warning for standard error as a line of JSON, like those of etcdctl's log. Scripts already skip such
+/// lines.
+/// </summary>
 internal static class WarningLine
 {
     /// <summary>The line with its line feed, in GoText form. The arguments are ordinary text.</summary>

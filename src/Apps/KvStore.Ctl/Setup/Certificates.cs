@@ -5,7 +5,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Makes and reads certificates. They have the form of those of deploy/certs/make-certs.sh, so each tool can continue the other's folder.</summary>
+/// <summary>
+/// Makes and reads certificates. They have the form of those of deploy/certs/make-certs.sh, so each tool can continue
+/// the other's folder.
+/// </summary>
 internal static class Certificates
 {
     private const string ServerUsage = "1.3.6.1.5.5.7.3.1";

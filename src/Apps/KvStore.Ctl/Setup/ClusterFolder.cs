@@ -4,8 +4,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The administrator's folder of one cluster. Changes collect in memory, and <see cref="Commit"/> makes all or none of them: it writes them
-/// to a directory, renames that to `.pending`, and moves them into place from there. After a kill, the next command moves the rest.
+/// The administrator's folder of one cluster. Changes collect in memory, and <see cref="Commit"/> makes all or none of
+/// them: it writes them to a directory, renames that to `.pending`, and moves them into place from there. After a kill,
+/// the next command moves the rest.
 /// </summary>
 internal sealed class ClusterFolder : IDisposable
 {

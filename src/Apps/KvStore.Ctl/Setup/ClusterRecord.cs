@@ -6,8 +6,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The members of a cluster, as its folder last knew them. The member files and kvctl.env are made from this record, the certificates and
-/// settings.env, so any command can write them again.
+/// The members of a cluster, as its folder last knew them. The member files and kvctl.env are made from this record,
+/// the certificates and settings.env, so any command can write them again.
 /// </summary>
 internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 {
@@ -18,7 +18,9 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
     public string InitialCluster =>
         string.Join(',', Members.SelectMany(static member => member.PeerUrls.Select(url => $"{member.Name}={url}")));
 
-    /// <summary>A member that joined, or that the cluster named, shows it. Without one, the folder cannot know.</summary>
+    /// <summary>
+    /// A member that joined, or that the cluster named, shows it. Without one, the folder cannot know.
+    /// </summary>
     public bool HasRun =>
         Members.Exists(static member => member.Settings.GetValueOrDefault("ETCD_INITIAL_CLUSTER_STATE") != "new");
 
@@ -64,7 +66,9 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
         folder.Set("kvctl.env", record.ShellSettings(folder));
     }
 
-    /// <summary>Whether this member is listed, with its name and its address. Refuses another member with one of the two.</summary>
+    /// <summary>
+    /// Whether this member is listed, with its name and its address. Refuses another member with one of the two.
+    /// </summary>
     public bool HasAlready(MemberAddress address)
     {
         var named = Members.Find(member => member.Name == address.Name);
@@ -167,7 +171,9 @@ internal sealed record RecordedMember(
     public static RecordedMember Of(MemberAddress address) =>
         new(address.Name, [address.PeerUrl], [address.ClientUrl], []);
 
-    /// <summary>True if it was added without this folder, or by a run that was killed, and has not started yet.</summary>
+    /// <summary>
+    /// True if it was added without this folder, or by a run that was killed, and has not started yet.
+    /// </summary>
     public bool IsNameless => ClientUrls.Count == 0;
 
     /// <summary>As `member replace` names a member that has not started.</summary>

@@ -5,8 +5,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// /etc/kvstore on a member's machine. New settings and certificates are written beside the old ones, and `kvstore check` must accept them
-/// there. The certificates then change in one step, and after them the settings; the old settings keep working with the new directory.
+/// /etc/kvstore on a member's machine. New settings and certificates are written beside the old ones, and `kvstore
+/// check` must accept them there. The certificates then change in one step, and after them the settings; the old
+/// settings keep working with the new directory.
 /// </summary>
 [SupportedOSPlatform("linux")]
 internal sealed class ConfigDirectory : IDisposable

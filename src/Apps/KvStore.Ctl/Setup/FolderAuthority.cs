@@ -5,7 +5,8 @@ namespace KvStore.Ctl;
 
 /// <summary>The CA of a cluster's folder, and the certificates beside it.</summary>
 /// <remarks>
-/// ca.crt has all trusted CAs, and ca.key is the key of the one that signs. The files of the other keys show how far a change of the CA is:
+/// ca.crt has all trusted CAs, and ca.key is the key of the one that signs. The files of the other keys show how far a
+/// change of the CA is:
 /// <code>
 /// one CA ──trust──► two, ca-next.key ──switch──► two, ca-old.key ──finish──► one CA
 /// </code>
@@ -44,7 +45,9 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
     /// <summary>The names of the members and clients that have a certificate.</summary>
     public List<string> Holders => [.. folder.Names(".crt").Where(static name => !IsOfAuthority(name))];
 
-    /// <summary>The holders whose certificates this CA issued. The folder may also have other CAs, and their certificates.</summary>
+    /// <summary>
+    /// The holders whose certificates this CA issued. The folder may also have other CAs, and their certificates.
+    /// </summary>
     public List<string> OwnHolders => Holders.FindAll(name => IsOwn(Find(name)!));
 
     private X509Certificate2Collection Trusted => Certificates.Parse(Required(Bundle), folder.ShownOf(Bundle));

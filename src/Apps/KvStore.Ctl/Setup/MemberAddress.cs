@@ -98,7 +98,10 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
             $"{scheme}://{(host.Contains(':', StringComparison.Ordinal) ? $"[{host.Replace("%", "%25", StringComparison.Ordinal)}]" : host)}:{port}"
         );
 
-    /// <summary>Null for anything that other machines cannot connect to. .NET also reads 10.0.1 and 010.0.0.1 as addresses, but they are typing errors.</summary>
+    /// <summary>
+    /// Null for anything that other machines cannot connect to. .NET also reads 10.0.1 and 010.0.0.1 as addresses, but
+    /// they are typing errors.
+    /// </summary>
     private static string? HostOf(string text)
     {
         // The zone names an interface of the members' machines, so it stays as it is written.

@@ -6,7 +6,10 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>All that a member's machine needs, in one file of JSON with a checksum. Without settings, it can only renew certificates.</summary>
+/// <summary>
+/// All that a member's machine needs, in one file of JSON with a checksum. Without settings, it can only renew
+/// certificates.
+/// </summary>
 internal sealed record MemberFile(
     string Name,
     IReadOnlyDictionary<string, string> Settings,
@@ -47,7 +50,8 @@ internal sealed record MemberFile(
     {
         var damaged =
             $"{path} is damaged, or is not a member's file; copy NAME{Suffix} from the cluster's folder again";
-        // Mail breaks long lines, and indents with other spaces. Values have both only as escapes, and the checksum covers them.
+        // Mail breaks long lines, and indents with other spaces. Values have both only as escapes, and the checksum
+        // covers them.
         var text = SmallFiles.ReadSavedText(path, BytesMax).ReplaceLineEndings("").Replace('\u00A0', ' ');
         return FolderJson.Read(text, damaged, root =>
         {

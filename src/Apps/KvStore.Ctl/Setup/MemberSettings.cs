@@ -54,7 +54,10 @@ internal sealed class MemberSettings(EnvironmentFile file)
         }
     }
 
-    /// <summary>Whether a variable keeps its value when a member's file is installed. The member may have data on a disk that is not mounted.</summary>
+    /// <summary>
+    /// Whether a variable keeps its value when a member's file is installed. The member may have data on a disk that is
+    /// not mounted.
+    /// </summary>
     public bool Keeps(string variable, MemberFile installed) =>
         this[variable] is { } value
         && variable switch

@@ -4,8 +4,8 @@ using KvStore.Platform;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The rules of commands that bring files into a state (ADR 0050): they have `--dry-run`, and the last line of their output begins with
-/// `changed:`, `would change:` or `unchanged:`. Scripts and playbooks rely on these words.
+/// The rules of commands that bring files into a state (ADR 0050): they have `--dry-run`, and the last line of their
+/// output begins with `changed:`, `would change:` or `unchanged:`. Scripts and playbooks rely on these words.
 /// </summary>
 /// <param name="IsChange">False if everything was already as it should be.</param>
 /// <param name="Text">The rest of the line, as ordinary text.</param>

@@ -6,14 +6,16 @@ using KvStore.Protocol.Memberships;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Changes the members of a running cluster, and brings the record up to date with them. Each attempt first reads the members, so a call
-/// with an unknown outcome is safe to repeat.
+/// Changes the members of a running cluster, and brings the record up to date with them. Each attempt first reads the
+/// members, so a call with an unknown outcome is safe to repeat.
 /// </summary>
 internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>Longer than an election, and than the time for which a cluster refuses changes after a member has connected.</summary>
+    /// <summary>
+    /// Longer than an election, and than the time for which a cluster refuses changes after a member has connected.
+    /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(15);
 
     /// <summary>A member that is ready has caught up, so its exchange takes about a second.</summary>
@@ -63,7 +65,9 @@ internal sealed class RecordedCluster(Invocation call, ClusterRecord record)
         return (_isChanged, isToStart);
     }
 
-    /// <summary>False if the cluster has no such member. Waits for a replacement, which removes the member by itself.</summary>
+    /// <summary>
+    /// False if the cluster has no such member. Waits for a replacement, which removes the member by itself.
+    /// </summary>
     public async Task<bool> RemoveAsync(string name)
     {
         var started = Stopwatch.GetTimestamp();

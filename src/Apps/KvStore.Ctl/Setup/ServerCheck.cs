@@ -10,7 +10,9 @@ internal sealed partial class ServerCheck(string program)
 {
     public const string Unrecognized = "warning: unrecognized environment variable ";
 
-    /// <summary>Prefers the server beside this program, which is of the same release. Null if this machine has none.</summary>
+    /// <summary>
+    /// Prefers the server beside this program, which is of the same release. Null if this machine has none.
+    /// </summary>
     public static ServerCheck? Find(Invocation call) =>
         call
             .Environment.Variables.GetValueOrDefault("PATH", "")
@@ -45,7 +47,10 @@ internal sealed partial class ServerCheck(string program)
         }
     }
 
-    /// <summary>What is wrong with settings on any machine: unknown names and invalid values. Their files and addresses need not be here.</summary>
+    /// <summary>
+    /// What is wrong with settings on any machine: unknown names and invalid values. Their files and addresses need not
+    /// be here.
+    /// </summary>
     public IEnumerable<string> TypingErrors(string settings) =>
         Run(settings, user: null)
             .Output.Split('\n')

@@ -6,8 +6,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Runs the program of `watch` and `lock`. Its arguments and variables may contain any bytes, such as a key that is not UTF-8, which .NET's Process would
-/// change.
+/// Runs the program of `watch` and `lock`. Its arguments and variables may contain any bytes, such as a key that is not
+/// UTF-8, which .NET's Process would change.
 /// </summary>
 internal static class ChildProgram
 {
@@ -28,7 +28,9 @@ internal static class ChildProgram
     /// <param name="variables">Additional environment variables, in GoText form.</param>
     /// <param name="terminating">Sends SIGTERM to the program. The wait continues.</param>
     /// <returns>Null after success. Otherwise the exit code and the error text that etcdctl has for it.</returns>
-    /// <exception cref="Win32Exception">The program could not be started. <see cref="Refusal"/> has the error text.</exception>
+    /// <exception cref="Win32Exception">
+    /// The program could not be started. <see cref="Refusal"/> has the error text.
+    /// </exception>
     public static async Task<CtlException?> RunAsync(
         IReadOnlyList<string> words,
         bool hasInput,
@@ -72,7 +74,8 @@ internal static class ChildProgram
         _ = ActionsInit(actions);
         try
         {
-            // A child would inherit the signals that we ignore, and SIGPIPE, which .NET ignores: `yes | head` would never end.
+            // A child would inherit the signals that we ignore, and SIGPIPE, which .NET ignores: `yes | head` would
+            // never end.
             _ = EmptySignals(signals);
             _ = AddSignal(signals, BrokenPipe);
             foreach (var signal in ProcessSignals.Harmless)
@@ -94,7 +97,9 @@ internal static class ChildProgram
         }
     }
 
-    /// <summary>An array of pointers to C strings, with null at its end. It is valid as long as <paramref name="kept"/> exists.</summary>
+    /// <summary>
+    /// An array of pointers to C strings, with null at its end. It is valid as long as <paramref name="kept"/> exists.
+    /// </summary>
     private static nint[] Terminated(IReadOnlyList<string> texts, out byte[] kept)
     {
         kept = GC.AllocateArray<byte>(texts.Sum(text => text.Length + 1), pinned: true);

@@ -3,7 +3,9 @@ using System.Threading.Channels;
 
 namespace KvStore.Ctl;
 
-/// <summary>Uses the whole terminal and reads single keys. Disposing it restores the terminal's content and settings.</summary>
+/// <summary>
+/// Uses the whole terminal and reads single keys. Disposing it restores the terminal's content and settings.
+/// </summary>
 internal sealed class FullScreen : IDisposable
 {
     /// <summary>The alternate screen, no cursor, and no wrapping of lines that have wide characters.</summary>
@@ -112,7 +114,8 @@ internal sealed class FullScreen : IDisposable
     {
         try
         {
-            // Function keys and the keypad send "\e[" or "\eO", perhaps numbers, and a letter. That letter is no key: F2 ends with Q.
+            // Function keys and the keypad send "\e[" or "\eO", perhaps numbers, and a letter. That letter is no key:
+            // F2 ends with Q.
             var (previous, isInSequence) = (0, false);
             while (
                 (OperatingSystem.IsLinux() ? input.Read() : Console.ReadKey(intercept: true).KeyChar)

@@ -3,8 +3,8 @@ using System.Collections;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The arguments and environment variables as bytes, in GoText form. .NET decodes them as UTF-8 and replaces invalid bytes, so that two different keys could
-/// become the same.
+/// The arguments and environment variables as bytes, in GoText form. .NET decodes them as UTF-8 and replaces invalid
+/// bytes, so that two different keys could become the same.
 /// </summary>
 internal static class GivenBytes
 {
@@ -15,7 +15,9 @@ internal static class GivenBytes
     /// <summary>The name that the caller used for the program. Null if the system does not show it.</summary>
     public static string? Program => CommandLine.FirstOrDefault();
 
-    /// <param name="decoded">The arguments from .NET. Their number shows how many words before them belong to the program's name or to .NET.</param>
+    /// <param name="decoded">
+    /// The arguments from .NET. Their number shows how many words before them belong to the program's name or to .NET.
+    /// </param>
     public static List<string> Arguments(string[] decoded) =>
         CommandLine.Count > decoded.Length ? CommandLine[^decoded.Length..] : [.. decoded.Select(GoText.Of)];
 

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Standard input. A signal ends a read. The system call itself cannot be cancelled, so it runs on a pool thread, which does not keep the process alive.
-/// Only one reader is allowed.
+/// Standard input. A signal ends a read. The system call itself cannot be cancelled, so it runs on a pool thread, which
+/// does not keep the process alive. Only one reader is allowed.
 /// </summary>
 internal sealed class InputDescriptor(CancellationToken stopping) : Stream
 {

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Standard output or error. When the reader is gone, it calls the program once and drops further output. Other programs are ended by SIGPIPE then, which
-/// .NET ignores. Only one writer at a time is allowed.
+/// Standard output or error. When the reader is gone, it calls the program once and drops further output. Other
+/// programs are ended by SIGPIPE then, which .NET ignores. Only one writer at a time is allowed.
 /// </summary>
 internal sealed class OutputDescriptor : Stream
 {
@@ -36,7 +36,10 @@ internal sealed class OutputDescriptor : Stream
     public static Stream Open(int descriptor, Action onReaderGone) =>
         SystemCalls.IsGiven(descriptor) ? new OutputDescriptor(descriptor, onReaderGone) : Null;
 
-    /// <summary>Calls <paramref name="onReaderGone"/> when the reader is gone, even without a write: after `watch key | head -1`, there may never be one.</summary>
+    /// <summary>
+    /// Calls <paramref name="onReaderGone"/> when the reader is gone, even without a write: after `watch key | head
+    /// -1`, there may never be one.
+    /// </summary>
     public static void Attend(Action onReaderGone)
     {
         if (!OperatingSystem.IsLinux() || !SystemCalls.IsGiven(Output))

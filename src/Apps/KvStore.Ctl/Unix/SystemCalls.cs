@@ -3,8 +3,9 @@ using System.Runtime.InteropServices;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Functions of the C library for standard input and output and for signals. .NET's own streams write an escape sequence to a terminal, do not report that
-/// the reader is gone, and fail if a descriptor is closed. Uses DllImport, because LibraryImport generates unsafe code, which this project does not allow.
+/// Functions of the C library for standard input and output and for signals. .NET's own streams write an escape
+/// sequence to a terminal, do not report that the reader is gone, and fail if a descriptor is closed. Uses DllImport,
+/// because LibraryImport generates unsafe code, which this project does not allow.
 /// </summary>
 internal static class SystemCalls
 {
@@ -49,13 +50,16 @@ internal static class SystemCalls
     }
 
     /// <summary>
-    /// Whether the caller gave this descriptor to the program. If not, the runtime may use its number for a file of its own, which must not be written to. The
-    /// runtime's files have the close-on-exec flag; a descriptor from the caller cannot have it.
+    /// Whether the caller gave this descriptor to the program. If not, the runtime may use its number for a file of its
+    /// own, which must not be written to. The runtime's files have the close-on-exec flag; a descriptor from the caller
+    /// cannot have it.
     /// </summary>
     public static bool IsGiven(int descriptor) =>
         Control(descriptor, GetDescriptorFlags) is >= 0 and var flags && (flags & CloseOnExec) == 0;
 
-    /// <summary>Waits until a descriptor is ready. Another process that shares it may have made it non-blocking.</summary>
+    /// <summary>
+    /// Waits until a descriptor is ready. Another process that shares it may have made it non-blocking.
+    /// </summary>
     public static void WaitUntilReady(int descriptor, bool forReading)
     {
         var asked = new Polled { Descriptor = descriptor, Events = forReading ? CanRead : CanWrite };
@@ -70,7 +74,9 @@ internal static class SystemCalls
             _ = Poll(ref asked, 1, -1);
     }
 
-    /// <summary>Ends the program by a signal, without a handler. Returns only if the signal cannot end the program.</summary>
+    /// <summary>
+    /// Ends the program by a signal, without a handler. Returns only if the signal cannot end the program.
+    /// </summary>
     public static void EndBy(int signal)
     {
         _ = SetHandler(signal, DefaultAction);

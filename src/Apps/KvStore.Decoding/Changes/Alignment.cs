@@ -1,15 +1,21 @@
 namespace KvStore.Decoding;
 
-/// <summary>Finds the items that differ between two lists, so that one inserted item does not make all later ones look changed.</summary>
+/// <summary>
+/// Finds the items that differ between two lists, so that one inserted item does not make all later ones look changed.
+/// </summary>
 /// <remarks>One serves a whole comparison, and bounds its work.</remarks>
 internal sealed class Alignment
 {
-    /// <summary>The table of common items takes 4 MB at this size. In longer stretches, items are paired by their position.</summary>
+    /// <summary>
+    /// The table of common items takes 4 MB at this size. In longer stretches, items are paired by their position.
+    /// </summary>
     private const long CellsMax = 1 << 20;
 
     private long _cellsLeft = 4 * CellsMax;
 
-    /// <summary>The positions of each changed item. A removed item has none after the change, and an added one none before it.</summary>
+    /// <summary>
+    /// The positions of each changed item. A removed item has none after the change, and an added one none before it.
+    /// </summary>
     public IEnumerable<(int? Before, int? After)> Differences(string[] before, string[] after)
     {
         var start = before.AsSpan().CommonPrefixLength(after);

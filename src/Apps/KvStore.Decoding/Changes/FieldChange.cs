@@ -9,8 +9,12 @@ public enum ChangeKind
 
 /// <summary>One difference between two values. Each text is one line that is safe on a terminal.</summary>
 /// <param name="Kind">Says which of the two sides are there.</param>
-/// <param name="Path">Such as <c>spec.containers[name=web].image</c> or <c>line 3</c>; <c>value</c> stands for all of it.</param>
-/// <param name="Before">JSON, a line of text, or a summary. Null if it was added, and for managed fields that are not shown.</param>
+/// <param name="Path">
+/// Such as <c>spec.containers[name=web].image</c> or <c>line 3</c>; <c>value</c> stands for all of it.
+/// </param>
+/// <param name="Before">
+/// JSON, a line of text, or a summary. Null if it was added, and for managed fields that are not shown.
+/// </param>
 /// <param name="After">The same after the change.</param>
 public sealed record FieldChange(ChangeKind Kind, string Path, string? Before, string? After)
 {

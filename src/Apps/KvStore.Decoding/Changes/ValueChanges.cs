@@ -41,7 +41,10 @@ public static class ValueChanges
             : changes;
     }
 
-    /// <summary>One line, such as <c>spec.replicas, metadata.generation and 3 more</c>. Metadata comes last, because it changes with all else.</summary>
+    /// <summary>
+    /// One line, such as <c>spec.replicas, metadata.generation and 3 more</c>. Metadata comes last, because it changes
+    /// with all else.
+    /// </summary>
     public static string Summarize(IReadOnlyList<FieldChange> changes, int pathsMax)
     {
         var paths = changes

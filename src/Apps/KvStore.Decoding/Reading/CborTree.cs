@@ -4,8 +4,8 @@ using System.Text;
 namespace KvStore.Decoding;
 
 /// <summary>
-/// Reads CBOR (RFC 8949) as Kubernetes writes it: a byte string is text, unless its tag says that JSON has it in base64.
-/// Anything that JSON cannot hold counts as damage.
+/// Reads CBOR (RFC 8949) as Kubernetes writes it: a byte string is text, unless its tag says that JSON has it in
+/// base64. Anything that JSON cannot hold counts as damage.
 /// </summary>
 internal static class CborTree
 {

@@ -3,14 +3,18 @@ using System.Globalization;
 namespace KvStore.Decoding;
 
 /// <summary>
-/// The names, numbers and types of the fields of Kubernetes' messages. The head of <c>kubernetes-fields.txt</c> describes its form.
-/// A command needs few of the messages, so each line is parsed at its first use. Any thread may use the table.
+/// The names, numbers and types of the fields of Kubernetes' messages. The head of <c>kubernetes-fields.txt</c>
+/// describes its form. A command needs few of the messages, so each line is parsed at its first use. Any thread may use
+/// the table.
 /// </summary>
 internal static class FieldTable
 {
     private static readonly Dictionary<string, Lazy<MessageField[]>> Messages = Load();
 
-    /// <summary>Null if the table has no such message. The name is that of <see cref="MessageField.Type"/>, such as <c>apps/v1.Deployment</c>.</summary>
+    /// <summary>
+    /// Null if the table has no such message. The name is that of <see cref="MessageField.Type"/>, such as
+    /// <c>apps/v1.Deployment</c>.
+    /// </summary>
     public static MessageField[]? Find(string message) => Messages.GetValueOrDefault(message)?.Value;
 
     private static Dictionary<string, Lazy<MessageField[]>> Load() =>

@@ -5,7 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Decoding;
 
 /// <summary>
-/// Reads one object in Kubernetes' protobuf into the tree that Go's JSON makes of it. Fields that the table lacks are named by their numbers.
+/// Reads one object in Kubernetes' protobuf into the tree that Go's JSON makes of it. Fields that the table lacks are
+/// named by their numbers.
 /// <code>
 /// "k8s\0" | 1: { 1: apiVersion, 2: kind } | 2: the object | 3: content encoding | 4: content type
 /// </code>
@@ -77,7 +78,8 @@ internal sealed class ProtobufObject(DecodingLimits limits)
                 : Map(field.Type, values, depth + 1);
         }
 
-        // Go writes even the zero of a plain field. So if that is missing, the release that wrote the object did not have the field.
+        // Go writes even the zero of a plain field. So if that is missing, the release that wrote the object did not
+        // have the field.
         if (fields.Take(field.Number) is not { } stored)
             return field.Shape == FieldShape.Pointer || field.Type == "bytes" ? absent : null;
         var value = Value(field.Type, stored, depth);
@@ -192,7 +194,9 @@ internal sealed class ProtobufObject(DecodingLimits limits)
             _ => null,
         };
 
-    /// <summary>In the schema of a custom resource, JSON has one field of these messages in place of the message.</summary>
+    /// <summary>
+    /// In the schema of a custom resource, JSON has one field of these messages in place of the message.
+    /// </summary>
     private static Tree Alternative(string type, TreeMap map) =>
         type.AsSpan(type.LastIndexOf('.') + 1) switch
         {

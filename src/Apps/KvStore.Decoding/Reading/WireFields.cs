@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Decoding;
 
-/// <summary>The fields of one protobuf message by their numbers. A reader takes those that it knows; the unknown ones remain.</summary>
+/// <summary>
+/// The fields of one protobuf message by their numbers. A reader takes those that it knows; the unknown ones remain.
+/// </summary>
 internal sealed class WireFields
 {
     private readonly Dictionary<int, List<WireValue>> _fields = [];
@@ -46,7 +48,9 @@ internal sealed class WireFields
 
     public List<WireValue> TakeAll(int field) => _fields.Remove(field, out var values) ? values : [];
 
-    /// <summary>Protobuf lets a later value replace an earlier one. Kubernetes never writes two, so here they mean damage.</summary>
+    /// <summary>
+    /// Protobuf lets a later value replace an earlier one. Kubernetes never writes two, so here they mean damage.
+    /// </summary>
     public WireValue? Take(int field) =>
         TakeAll(field) switch
         {

@@ -57,7 +57,9 @@ internal static class GoForms
             ? Shortest(value, exponentMin: -4, exponentMax: 5, exponentFormat: "+00;-00")
             : json;
 
-    /// <summary>The fewest digits that give the value back. The exponent is written if it is outside of the bounds.</summary>
+    /// <summary>
+    /// The fewest digits that give the value back. The exponent is written if it is outside of the bounds.
+    /// </summary>
     private static string Shortest(double value, int exponentMin, int exponentMax, string exponentFormat)
     {
         var sign = double.IsNegative(value) ? "-" : "";

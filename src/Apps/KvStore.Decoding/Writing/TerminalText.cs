@@ -3,7 +3,9 @@ using System.Text;
 
 namespace KvStore.Decoding;
 
-/// <summary>Makes text from the store safe to print: it cannot move the cursor, send commands or reorder what is around it.</summary>
+/// <summary>
+/// Makes text from the store safe to print: it cannot move the cursor, send commands or reorder what is around it.
+/// </summary>
 public static class TerminalText
 {
     private const int DumpWidth = 16;
@@ -13,7 +15,9 @@ public static class TerminalText
 
     internal static string Lines(string text) => Escaped(text, keepsLines: true);
 
-    /// <summary>Control characters, bidirectional marks, Unicode's separators of lines and paragraphs, and the byte order mark.</summary>
+    /// <summary>
+    /// Control characters, bidirectional marks, Unicode's separators of lines and paragraphs, and the byte order mark.
+    /// </summary>
     internal static bool IsUnsafe(int character) =>
         character
             is < 0x20

@@ -27,11 +27,15 @@ internal static partial class YamlRules
             : YamlStyle.Plain;
     }
 
-    /// <summary>kubectl escapes all characters above U+FFFF. It prints bidirectional marks as they are; this writer does not.</summary>
+    /// <summary>
+    /// kubectl escapes all characters above U+FFFF. It prints bidirectional marks as they are; this writer does not.
+    /// </summary>
     public static bool NeedsEscape(char character) =>
         (character != '\n' && TerminalText.IsUnsafe(character)) || char.IsSurrogate(character) || character >= 0xFFFE;
 
-    /// <summary>A merge sort. The order is not transitive (2, 12, 1b, 2), and .NET's sorts may throw on such an order.</summary>
+    /// <summary>
+    /// A merge sort. The order is not transitive (2, 12, 1b, 2), and .NET's sorts may throw on such an order.
+    /// </summary>
     public static List<string> InOrder(List<string> keys)
     {
         if (keys.Count < 2)
@@ -43,7 +47,9 @@ internal static partial class YamlRules
         return merged;
     }
 
-    /// <summary>At the first difference, letters come after all other characters, and digits are compared as numbers.</summary>
+    /// <summary>
+    /// At the first difference, letters come after all other characters, and digits are compared as numbers.
+    /// </summary>
     private static int Compare(string one, string other)
     {
         var same = one.AsSpan().CommonPrefixLength(other);

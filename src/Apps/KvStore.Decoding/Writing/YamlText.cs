@@ -4,8 +4,8 @@ using System.Text;
 namespace KvStore.Decoding;
 
 /// <summary>
-/// Writes YAML as kubectl does: two spaces, lists level with their key, and long text folded at the first space after column 80.
-/// <see cref="YamlRules"/> chooses the quotes and the order of keys.
+/// Writes YAML as kubectl does: two spaces, lists level with their key, and long text folded at the first space after
+/// column 80. <see cref="YamlRules"/> chooses the quotes and the order of keys.
 /// </summary>
 internal sealed class YamlText
 {
@@ -163,7 +163,10 @@ internal sealed class YamlText
             );
     }
 
-    /// <summary>The head says how far the text is indented if its first line cannot, and how many line breaks end it: none, one or more.</summary>
+    /// <summary>
+    /// The head says how far the text is indented if its first line cannot, and how many line breaks end it: none, one
+    /// or more.
+    /// </summary>
     private void WriteBlock(string text, int indent)
     {
         _yaml

@@ -4,18 +4,24 @@ using KvStore.Grpc;
 namespace KvStore.Load;
 
 /// <summary>
-/// Begins each call of a schedule when it is due, whether or not earlier calls have ended. A call waits only for an earlier write of its key, an earlier
-/// list of its resource, or a place among its server's running calls. Its time includes that wait. Use an instance for one run.
+/// Begins each call of a schedule when it is due, whether or not earlier calls have ended. A call waits only for an
+/// earlier write of its key, an earlier list of its resource, or a place among its server's running calls. Its time
+/// includes that wait. Use an instance for one run.
 /// </summary>
 internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, KubernetesTally tally) : IDisposable
 {
     /// <summary>An API server's default limits: 400 reading and 200 writing requests.</summary>
     private const int RunningCallsMax = 600;
 
-    /// <summary>A call that has waited this long fails without being sent. This bounds the memory and the length of a run that overloads its cluster.</summary>
+    /// <summary>
+    /// A call that has waited this long fails without being sent. This bounds the memory and the length of a run that
+    /// overloads its cluster.
+    /// </summary>
     private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>Waking up for each call would cost more than the call. Calls that become due meanwhile begin together.</summary>
+    /// <summary>
+    /// Waking up for each call would cost more than the call. Calls that become due meanwhile begin together.
+    /// </summary>
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(2);
 
     private readonly SemaphoreSlim[] _places = [.. servers.Select(static _ => new SemaphoreSlim(RunningCallsMax))];
@@ -39,7 +45,8 @@ internal sealed class CallDispatcher(IReadOnlyList<PlayedServer> servers, Kubern
         CancellationToken cancellationToken
     )
     {
-        // A thread of its own sleeps more exactly than a timer, and does not wait behind the answers in the pool's queue.
+        // A thread of its own sleeps more exactly than a timer, and does not wait behind the answers in the pool's
+        // queue.
         var schedule = Task.Factory.StartNew(
             () => Follow(calls, warmUp, onMeasuring, cancellationToken),
             CancellationToken.None,

@@ -3,8 +3,9 @@ using static System.FormattableString;
 namespace KvStore.Load;
 
 /// <summary>
-/// Checks that the watch of each API server gets every change of one resource once and in order, and measures how late it comes. An event may come before
-/// the answer to its write, so a change is entered before it is sent. It leaves when the writer and all watches have reported it. Thread-safe.
+/// Checks that the watch of each API server gets every change of one resource once and in order, and measures how late
+/// it comes. An event may come before the answer to its write, so a change is entered before it is sent. It leaves when
+/// the writer and all watches have reported it. Thread-safe.
 /// </summary>
 internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally tally)
 {
@@ -73,7 +74,10 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
             Advance(watch, revision);
     }
 
-    /// <summary>The server has said that the watch cannot get the events before this revision. That is a failed call, but nothing is lost unnoticed.</summary>
+    /// <summary>
+    /// The server has said that the watch cannot get the events before this revision. That is a failed call, but
+    /// nothing is lost unnoticed.
+    /// </summary>
     public void OnCompacted(int watch, long revision)
     {
         lock (_lock)
@@ -83,7 +87,9 @@ internal sealed class ChangeLedger(Func<long, string> nameOf, KubernetesTally ta
         }
     }
 
-    /// <summary>Call it once, at the end. An event is missing if its watch has passed its revision without it.</summary>
+    /// <summary>
+    /// Call it once, at the end. An event is missing if its watch has passed its revision without it.
+    /// </summary>
     public void FindMissing()
     {
         lock (_lock)

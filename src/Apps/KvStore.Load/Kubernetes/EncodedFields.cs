@@ -4,7 +4,10 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Load;
 
-/// <summary>Walks over the fields of an encoded message. Decoding events and lists would copy every value, and cost more than the rest of the load.</summary>
+/// <summary>
+/// Walks over the fields of an encoded message. Decoding events and lists would copy every value, and cost more than
+/// the rest of the load.
+/// </summary>
 internal ref struct EncodedFields(ReadOnlySpan<byte> message)
 {
     private ReadOnlySpan<byte> _rest = message;

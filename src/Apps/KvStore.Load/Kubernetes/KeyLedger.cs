@@ -4,8 +4,8 @@ using static System.FormattableString;
 namespace KvStore.Load;
 
 /// <summary>
-/// The last acknowledged write of each key of one resource. Everything that is read of a key is checked against it. A key has one write at a time. Each key
-/// that the run has ever written takes 32 bytes. Thread-safe.
+/// The last acknowledged write of each key of one resource. Everything that is read of a key is checked against it. A
+/// key has one write at a time. Each key that the run has ever written takes 32 bytes. Thread-safe.
 /// </summary>
 internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, KubernetesTally tally)
 {
@@ -45,7 +45,10 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
             _keys[number] = new KnownKey { MayBeDeleted = true, IsDeleted = true };
     }
 
-    /// <summary>A write has failed, and may still take effect. It cannot do so after the next acknowledged write, because it compares the revision.</summary>
+    /// <summary>
+    /// A write has failed, and may still take effect. It cannot do so after the next acknowledged write, because it
+    /// compares the revision.
+    /// </summary>
     public void OnFailed(long number)
     {
         lock (_lock)
@@ -59,7 +62,10 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
     public void CheckRead(long number, KnownKey before, ObjectVersion found) =>
         Check(number, before with { MayBeNewer = true, MayBeDeleted = this[number].MayBeDeleted }, found);
 
-    /// <summary>Checks what was read while no write of the key ran. From now on the ledger expects what was found, so that one fault counts once.</summary>
+    /// <summary>
+    /// Checks what was read while no write of the key ran. From now on the ledger expects what was found, so that one
+    /// fault counts once.
+    /// </summary>
     public void CheckAndAdopt(long number, ObjectVersion found)
     {
         lock (_lock)
@@ -102,7 +108,9 @@ internal sealed class KeyLedger(long capacity, Func<long, string> nameOf, Kubern
     }
 }
 
-/// <summary>The mod revision of a key and the stamp of its value. The default means that the key does not exist.</summary>
+/// <summary>
+/// The mod revision of a key and the stamp of its value. The default means that the key does not exist.
+/// </summary>
 internal readonly record struct ObjectVersion(long Revision, long Stamp);
 
 /// <summary>What the answers to a key's writes have said.</summary>

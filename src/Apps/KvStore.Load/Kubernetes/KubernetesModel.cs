@@ -1,8 +1,9 @@
 namespace KvStore.Load;
 
 /// <summary>
-/// What a busy Kubernetes cluster stores and asks of its store. The rates of nodes follow from Kubernetes' defaults. Those of pods, events, other objects
-/// and reads are assumptions: they grow with the nodes up to 5,000, and more slowly beyond.
+/// What a busy Kubernetes cluster stores and asks of its store. The rates of nodes follow from Kubernetes' defaults.
+/// Those of pods, events, other objects and reads are assumptions: they grow with the nodes up to 5,000, and more
+/// slowly beyond.
 /// </summary>
 public sealed record KubernetesModel
 {

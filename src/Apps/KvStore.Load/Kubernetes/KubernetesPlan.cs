@@ -5,7 +5,10 @@ namespace KvStore.Load;
 /// <summary>The size, the times and the connections of one <see cref="KubernetesRun"/>.</summary>
 public sealed record KubernetesPlan
 {
-    /// <summary>The usual length of a run, in periods. The second compaction is the first that finds history to delete, and it needs time to do that.</summary>
+    /// <summary>
+    /// The usual length of a run, in periods. The second compaction is the first that finds history to delete, and it
+    /// needs time to do that.
+    /// </summary>
     public const double UsualPeriods = 2.5;
 
     public required KubernetesModel Model { get; init; }
@@ -13,18 +16,23 @@ public sealed record KubernetesPlan
     /// <summary>The prefix of all keys. Not empty.</summary>
     public required string Prefix { get; init; }
 
-    /// <summary>The connections of calls and watches, each to one member. The API servers begin with the first three.</summary>
+    /// <summary>
+    /// The connections of calls and watches, each to one member. The API servers begin with the first three.
+    /// </summary>
     public required IReadOnlyList<GrpcChannel> Channels { get; init; }
 
     /// <summary>
-    /// The connections of lists, to the same members as <see cref="Channels"/>. A real API server has a connection for each resource, so a long list does not
-    /// hold up its other calls.
+    /// The connections of lists, to the same members as <see cref="Channels"/>. A real API server has a connection for
+    /// each resource, so a long list does not hold up its other calls.
     /// </summary>
     public required IReadOnlyList<GrpcChannel> ListChannels { get; init; }
 
     public required CallOptions Options { get; init; }
 
-    /// <summary>The time between compactions, which is five minutes in Kubernetes. The times between lists and between counts follow it.</summary>
+    /// <summary>
+    /// The time between compactions, which is five minutes in Kubernetes. The times between lists and between counts
+    /// follow it.
+    /// </summary>
     public required TimeSpan Period { get; init; }
 
     /// <summary>The measured time.</summary>
@@ -38,6 +46,9 @@ public sealed record KubernetesPlan
 
     public ulong Seed { get; init; } = 1;
 
-    /// <summary>Called with true when the measured time begins, and with false when its calls have ended. The schedule waits for it.</summary>
+    /// <summary>
+    /// Called with true when the measured time begins, and with false when its calls have ended. The schedule waits for
+    /// it.
+    /// </summary>
     public Action<bool>? OnMeasuring { get; init; }
 }

@@ -4,10 +4,14 @@ using Google.Protobuf;
 
 namespace KvStore.Load;
 
-/// <summary>The objects of one kind, such as pods: their keys, and what is known about them. Objects have numbers from 0. Thread-safe.</summary>
+/// <summary>
+/// The objects of one kind, such as pods: their keys, and what is known about them. Objects have numbers from 0.
+/// Thread-safe.
+/// </summary>
 internal sealed class KubernetesResource
 {
-    // A key is the prefix, a hash, a dash and the number. The hash scatters new keys among the old ones, as random names do.
+    // A key is the prefix, a hash, a dash and the number. The hash scatters new keys among the old ones, as random
+    // names do.
     private const int HashDigits = 8;
     private const int NumberDigits = 10;
     private const int NameBytes = HashDigits + 1 + NumberDigits;

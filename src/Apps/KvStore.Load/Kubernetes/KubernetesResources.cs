@@ -38,7 +38,9 @@ internal sealed class KubernetesResources
         All = [.. Watched, Events];
     }
 
-    /// <summary>The nodes' Lease objects. They are plain keys, and have nothing to do with the store's leases.</summary>
+    /// <summary>
+    /// The nodes' Lease objects. They are plain keys, and have nothing to do with the store's leases.
+    /// </summary>
     public KubernetesResource Leases { get; }
 
     public KubernetesResource Nodes { get; }

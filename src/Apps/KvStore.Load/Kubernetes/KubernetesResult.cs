@@ -2,13 +2,17 @@ using static System.FormattableString;
 
 namespace KvStore.Load;
 
-/// <summary>The result of a <see cref="KubernetesRun"/>. Every time counts from the moment when the call was due.</summary>
+/// <summary>
+/// The result of a <see cref="KubernetesRun"/>. Every time counts from the moment when the call was due.
+/// </summary>
 public sealed record KubernetesResult
 {
     /// <summary>The limit for 99 % of the writes, and for 99 % of the events.</summary>
     private const double WriteMillisMax = 100;
 
-    /// <summary>An API server waits this long for its cache to become fresh, and then refuses the client's read.</summary>
+    /// <summary>
+    /// An API server waits this long for its cache to become fresh, and then refuses the client's read.
+    /// </summary>
     private const double ProgressMillisMax = 3000;
 
     public required int Nodes { get; init; }
@@ -52,7 +56,10 @@ public sealed record KubernetesResult
 
     public required LatencySummary Compactions { get; init; }
 
-    /// <summary>How late the load itself began its calls. It is part of all other times. If it is long, the load's machine is too busy.</summary>
+    /// <summary>
+    /// How late the load itself began its calls. It is part of all other times. If it is long, the load's machine is
+    /// too busy.
+    /// </summary>
     public required LatencySummary OwnDelay { get; init; }
 
     /// <summary>The number of failed calls, by call and error.</summary>

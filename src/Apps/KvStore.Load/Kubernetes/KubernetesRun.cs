@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>
-/// Plays the API servers of a Kubernetes cluster, and checks what they see (ADR 0064). It fills the store, follows the schedule, waits for the last events,
-/// and reads all keys once more. Use an instance for one run.
+/// Plays the API servers of a Kubernetes cluster, and checks what they see (ADR 0064). It fills the store, follows the
+/// schedule, waits for the last events, and reads all keys once more. Use an instance for one run.
 /// </summary>
 public sealed class KubernetesRun
 {
@@ -32,7 +32,9 @@ public sealed class KubernetesRun
         _objects = new StoredObjects(plan, _resources, _servers, _tally);
     }
 
-    /// <summary>How far the run is: in keys while it fills and checks, and in seconds under load. May be read at any time.</summary>
+    /// <summary>
+    /// How far the run is: in keys while it fills and checks, and in seconds under load. May be read at any time.
+    /// </summary>
     public (KubernetesStage Stage, long Done, long Total) Progress =>
         _stage switch
         {
@@ -50,7 +52,10 @@ public sealed class KubernetesRun
 
     private IEnumerable<ResourceWatch> Watches => _servers.SelectMany(static server => server.Watches);
 
-    /// <summary>The different IDs that the endpoints report. An endpoint that does not answer is left out, because the run reports it.</summary>
+    /// <summary>
+    /// The different IDs that the endpoints report. An endpoint that does not answer is left out, because the run
+    /// reports it.
+    /// </summary>
     public async Task<ulong[]> ClusterIdsAsync(CancellationToken cancellationToken)
     {
         var request = new RangeRequest { Key = ByteString.CopyFromUtf8(_plan.Prefix), Serializable = true };
@@ -78,7 +83,9 @@ public sealed class KubernetesRun
     public Task<bool> ClusterHasKeysAsync(CancellationToken cancellationToken) =>
         HasKeysAsync(ByteString.CopyFrom(0), ByteString.CopyFrom(0), cancellationToken);
 
-    /// <summary>A cancelled run has no result. In any case, it leaves its keys for <see cref="CleanUpAsync"/>.</summary>
+    /// <summary>
+    /// A cancelled run has no result. In any case, it leaves its keys for <see cref="CleanUpAsync"/>.
+    /// </summary>
     /// <exception cref="GrpcException">The store could not be filled, or a watch could not be created.</exception>
     public async Task<KubernetesResult> RunAsync(CancellationToken cancellationToken)
     {

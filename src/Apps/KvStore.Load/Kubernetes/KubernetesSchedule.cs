@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Load;
 
-/// <summary>All calls of a run in the order of their times. They depend only on the plan, never on how fast the cluster answers.</summary>
+/// <summary>
+/// All calls of a run in the order of their times. They depend only on the plan, never on how fast the cluster answers.
+/// </summary>
 internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResources resources)
 {
     private const int Servers = KubernetesModel.ApiServers;
@@ -67,7 +69,9 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
         }
     }
 
-    /// <summary>Each round creates a pod, updates five that are one to five seconds old, and deletes the oldest.</summary>
+    /// <summary>
+    /// Each round creates a pod, updates five that are one to five seconds old, and deletes the oldest.
+    /// </summary>
     private DueCall PodWrite(long turn)
     {
         var (round, step) = Math.DivRem(turn, KubernetesModel.WritesPerPod);
@@ -91,7 +95,9 @@ internal sealed class KubernetesSchedule(KubernetesPlan plan, KubernetesResource
             _ => new(DueKind.Read, AnyOf(resources.Others), Below(_model.ObjectsPerOtherResource)),
         };
 
-    /// <summary>The first one has no earlier revision to compact to, and only notes the revision for the second.</summary>
+    /// <summary>
+    /// The first one has no earlier revision to compact to, and only notes the revision for the second.
+    /// </summary>
     private IEnumerable<DueCall> Compactions()
     {
         for (var at = plan.WarmUp; ; at += plan.Period)
@@ -123,7 +129,9 @@ internal readonly record struct DueCall(DueKind Kind, KubernetesResource Resourc
 
     public int Server { get; init; }
 
-    /// <summary>True if the write first compares a wrong revision, as an API server with an outdated cache does.</summary>
+    /// <summary>
+    /// True if the write first compares a wrong revision, as an API server with an outdated cache does.
+    /// </summary>
     public bool Conflicts { get; init; }
 }
 

@@ -4,7 +4,9 @@ using KvStore.Grpc;
 
 namespace KvStore.Load;
 
-/// <summary>The times, failed calls and faults of one run. All times are timestamps of <see cref="Stopwatch"/>. Thread-safe.</summary>
+/// <summary>
+/// The times, failed calls and faults of one run. All times are timestamps of <see cref="Stopwatch"/>. Thread-safe.
+/// </summary>
 internal sealed class KubernetesTally
 {
     /// <summary>Enough to begin a search, and few enough to read.</summary>

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Load;
 
 /// <summary>
-/// Values that compress to about a quarter, as pods do. A value begins with its stamp, and all its other bytes follow from the stamp. So a reader can check
-/// every byte, and the writer has to remember only one number.
+/// Values that compress to about a quarter, as pods do. A value begins with its stamp, and all its other bytes follow
+/// from the stamp. So a reader can check every byte, and the writer has to remember only one number.
 /// </summary>
 internal static class ObjectValues
 {

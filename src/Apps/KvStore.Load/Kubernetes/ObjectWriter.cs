@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Load;
 
 /// <summary>
-/// Writes as an API server does: a transaction compares the key's mod revision, and reads the key if that fails. The answers go to the ledgers. Thread-safe,
-/// but a key must have one write at a time.
+/// Writes as an API server does: a transaction compares the key's mod revision, and reads the key if that fails. The
+/// answers go to the ledgers. Thread-safe, but a key must have one write at a time.
 /// </summary>
 internal sealed class ObjectWriter(ServerLink link, EventLeases leases, KubernetesTally tally)
 {

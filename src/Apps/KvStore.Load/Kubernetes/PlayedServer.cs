@@ -64,7 +64,10 @@ internal sealed class PlayedServer
     public Task WatchAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(Watches.Select(watch => watch.RunAsync(cancellationToken)));
 
-    /// <summary>Ends all watches after a time. Then it lists all resources at once, as a starting API server does, and resumes the watches.</summary>
+    /// <summary>
+    /// Ends all watches after a time. Then it lists all resources at once, as a starting API server does, and resumes
+    /// the watches.
+    /// </summary>
     public async Task WatchWithRestartAsync(TimeSpan restartAfter, CancellationToken cancellationToken)
     {
         using var firstLife = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -106,7 +109,9 @@ internal sealed class PlayedServer
         await _watches[resource].ReachAsync(revision, cancellationToken);
     }
 
-    /// <summary>Compacts to the revision that the previous call noted. The first call has none, and is not measured.</summary>
+    /// <summary>
+    /// Compacts to the revision that the previous call noted. The first call has none, and is not measured.
+    /// </summary>
     private async Task CompactAsync(KubernetesResource resource, long due, CancellationToken cancellationToken)
     {
         var now = await Link.RevisionAsync(resource, cancellationToken);

@@ -5,13 +5,18 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>Reads all keys of a resource at one revision: with RangeStream, or in pages once the cluster has answered `Unimplemented`. Thread-safe.</summary>
+/// <summary>
+/// Reads all keys of a resource at one revision: with RangeStream, or in pages once the cluster has answered
+/// `Unimplemented`. Thread-safe.
+/// </summary>
 internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
 {
     /// <summary>The largest page that an API server asks for.</summary>
     private const int PageKeys = 10_000;
 
-    /// <summary>For a stream or a page. After five minutes, Kubernetes may have compacted the list's revision.</summary>
+    /// <summary>
+    /// For a stream or a page. After five minutes, Kubernetes may have compacted the list's revision.
+    /// </summary>
     private readonly CallOptions _options = plan.Options with
     {
         Timeout = TimeSpan.FromMinutes(5),
@@ -23,8 +28,9 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     public bool UsesPages => _usesPages;
 
     /// <summary>
-    /// Connects, and finds out whether the member knows RangeStream. With TLS, etcd 3.5 may reset the stream of an unknown method instead of answering, if it
-    /// refuses the method before the request's body has come. So the question is asked before the load, as one write, and repeated.
+    /// Connects, and finds out whether the member knows RangeStream. With TLS, etcd 3.5 may reset the stream of an
+    /// unknown method instead of answering, if it refuses the method before the request's body has come. So the
+    /// question is asked before the load, as one write, and repeated.
     /// </summary>
     public async Task PrepareAsync(KubernetesResource resource, CancellationToken cancellationToken)
     {

@@ -8,7 +8,10 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Load;
 
-/// <summary>One API server's watch of one resource, on a stream of its own. If the stream ends, that counts as a failed call and the watch resumes. Thread-safe.</summary>
+/// <summary>
+/// One API server's watch of one resource, on a stream of its own. If the stream ends, that counts as a failed call and
+/// the watch resumes. Thread-safe.
+/// </summary>
 internal sealed class ResourceWatch(
     int server,
     KubernetesResource resource,
@@ -17,7 +20,9 @@ internal sealed class ResourceWatch(
     KubernetesTally tally
 )
 {
-    /// <summary>How often an API server requests progress while a reader waits. Also the pause before a watch resumes.</summary>
+    /// <summary>
+    /// How often an API server requests progress while a reader waits. Also the pause before a watch resumes.
+    /// </summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
     private static readonly byte[] ProgressRequest = new WatchRequest
@@ -98,7 +103,10 @@ internal sealed class ResourceWatch(
         }
     }
 
-    /// <summary>Waiters share their requests. Half an interval is enough between two, so that an early timer does not make a waiter skip its turn.</summary>
+    /// <summary>
+    /// Waiters share their requests. Half an interval is enough between two, so that an early timer does not make a
+    /// waiter skip its turn.
+    /// </summary>
     private void RequestProgress()
     {
         lock (_lock)

@@ -5,10 +5,15 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>The way of one API server to the cluster. It stays with one member, and moves to the next when a call finds that member unavailable. Thread-safe.</summary>
+/// <summary>
+/// The way of one API server to the cluster. It stays with one member, and moves to the next when a call finds that
+/// member unavailable. Thread-safe.
+/// </summary>
 internal sealed class ServerLink(int number, KubernetesPlan plan)
 {
-    /// <summary>Far longer than any call of a run that passes, and than the 7 s after which a member gives up a write.</summary>
+    /// <summary>
+    /// Far longer than any call of a run that passes, and than the 7 s after which a member gives up a write.
+    /// </summary>
     public static readonly TimeSpan CallLimit = TimeSpan.FromSeconds(30);
 
     private readonly CallOptions _limited = plan.Options with { Timeout = CallLimit, Repeat = RepeatRule.Never };
@@ -26,7 +31,9 @@ internal sealed class ServerLink(int number, KubernetesPlan plan)
     public async Task<long> RevisionAsync(KubernetesResource resource, CancellationToken cancellationToken) =>
         (await RangeAsync(new RangeRequest { Key = resource.Prefix }, cancellationToken)).Header.Revision;
 
-    /// <summary>It cannot be cancelled, because a write that was given up could take effect after the clean-up.</summary>
+    /// <summary>
+    /// It cannot be cancelled, because a write that was given up could take effect after the clean-up.
+    /// </summary>
     public Task<TxnResponse> TxnAsync(TxnRequest request) =>
         CallAsync(TxnWorkload.Path, request, TxnResponse.Parser, CancellationToken.None);
 

@@ -7,7 +7,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Load;
 
-/// <summary>The work on all keys of a run, which is not measured: writing them before it, and checking and deleting them after it.</summary>
+/// <summary>
+/// The work on all keys of a run, which is not measured: writing them before it, and checking and deleting them after
+/// it.
+/// </summary>
 internal sealed class StoredObjects(
     KubernetesPlan plan,
     KubernetesResources resources,
@@ -82,7 +85,10 @@ internal sealed class StoredObjects(
             );
     }
 
-    /// <summary>The events come last. They look as if they had been written during the last hour, so their leases end one after the other.</summary>
+    /// <summary>
+    /// The events come last. They look as if they had been written during the last hour, so their leases end one after
+    /// the other.
+    /// </summary>
     private IEnumerable<Portion> Portions()
     {
         foreach (var resource in resources.Watched)

@@ -5,7 +5,10 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Reads the key file again now and then, so that keys are rotated without a restart. For the archive's threads, which may wait.</summary>
+/// <summary>
+/// Reads the key file again now and then, so that keys are rotated without a restart. For the archive's threads, which
+/// may wait.
+/// </summary>
 internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);

@@ -9,7 +9,10 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>The archive of a member, with its three threads. Create it before the node, and dispose it between the lanes and the node.</summary>
+/// <summary>
+/// The archive of a member, with its three threads. Create it before the node, and dispose it between the lanes and the
+/// node.
+/// </summary>
 internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memory, QueueDirectory queue, ILogger logger)
     : IDisposable
 {
@@ -37,7 +40,10 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         return options.Archive is { } archive ? new MemberArchive(archive, options.Memory, queue, logger) : null;
     }
 
-    /// <summary>Call this for a member without an archive, when it has its locks. No later change would follow those that it has kept.</summary>
+    /// <summary>
+    /// Call this for a member without an archive, when it has its locks. No later change would follow those that it has
+    /// kept.
+    /// </summary>
     public static void RemoveQueue(ServerOptions options) =>
         new OsFileSystem().DeleteDirectory(QueueDirectory.Of(new OsFileSystem(), NodeSetup.AsGiven(options)).Path);
 
@@ -175,7 +181,9 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         return thread;
     }
 
-    /// <summary>The archive only reads the member's state. So even a defect in it is no reason to stop serving.</summary>
+    /// <summary>
+    /// The archive only reads the member's state. So even a defect in it is no reason to stop serving.
+    /// </summary>
     private TimeSpan Guard(Func<TimeSpan> step, Action<string> onFailed)
     {
         try

@@ -5,8 +5,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The file of --audit-log, with its rotation. It is opened for each write. So an operator can move, empty or delete it on a full disk:
-/// the space is free at once, and no line goes to a file that is gone.
+/// The file of --audit-log, with its rotation. It is opened for each write. So an operator can move, empty or delete it
+/// on a full disk: the space is free at once, and no line goes to a file that is gone.
 /// </summary>
 internal sealed class AuditFile : IAuditFile
 {
@@ -90,7 +90,10 @@ internal sealed class AuditFile : IAuditFile
         Succeeded(ref _syncFails);
     }
 
-    /// <summary>Appends all lines or none. A line that a crash left unfinished is ended first, so that it does not spoil the next one.</summary>
+    /// <summary>
+    /// Appends all lines or none. A line that a crash left unfinished is ended first, so that it does not spoil the
+    /// next one.
+    /// </summary>
     internal static void AppendWhole(Stream file, ReadOnlySpan<byte> lines)
     {
         var before = file.Length;

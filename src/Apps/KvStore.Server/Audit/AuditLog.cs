@@ -3,7 +3,9 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>The audit trail of a member, with its queue and file. Dispose it after the listeners and lanes, which add lines.</summary>
+/// <summary>
+/// The audit trail of a member, with its queue and file. Dispose it after the listeners and lanes, which add lines.
+/// </summary>
 internal sealed class AuditLog : IDisposable
 {
     private readonly AuditQueue _queue;

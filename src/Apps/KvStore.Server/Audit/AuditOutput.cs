@@ -5,8 +5,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The audit trail on standard output, for containers. Written bytes cannot be taken back, so a repeated append goes on where the failed
-/// one ended. The reader keeps and rotates the lines.
+/// The audit trail on standard output, for containers. Written bytes cannot be taken back, so a repeated append goes on
+/// where the failed one ended. The reader keeps and rotates the lines.
 /// </summary>
 /// <param name="write">As <see cref="StandardOutput.Write"/>.</param>
 /// <param name="logger">The member's log.</param>

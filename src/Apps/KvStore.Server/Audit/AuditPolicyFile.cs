@@ -4,7 +4,10 @@ using YamlDotNet.Core;
 
 namespace KvStore.Server;
 
-/// <summary>Reads --audit-policy-file. Anything unclear is an error, because nobody would notice that reads are missing from the trail.</summary>
+/// <summary>
+/// Reads --audit-policy-file. Anything unclear is an error, because nobody would notice that reads are missing from the
+/// trail.
+/// </summary>
 internal sealed class AuditPolicyFile(string path)
 {
     /// <summary>Each read is compared with all prefixes.</summary>

@@ -6,7 +6,9 @@ namespace KvStore.Server;
 /// <summary>The settings of --audit-log.</summary>
 internal sealed record AuditSettings(string File, AuditPolicy Policy, bool RefusesCalls, LogRotation Rotation)
 {
-    /// <summary>For megabytes, files and days. It is above any useful value, and keeps sizes and times from overflowing.</summary>
+    /// <summary>
+    /// For megabytes, files and days. It is above any useful value, and keeps sizes and times from overflowing.
+    /// </summary>
     private const int NumberMax = 1_000_000;
 
     public bool IsStandardOutput => NamesStandardOutput(File);

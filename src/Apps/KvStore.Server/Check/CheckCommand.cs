@@ -3,8 +3,9 @@ using KvStore.Platform.Linux;
 namespace KvStore.Server;
 
 /// <summary>
-/// `kvstore check` says what a start would refuse or warn of. It runs the steps of a start that change nothing, with the same code. Where
-/// a start would create a file, it asks the system for the permission instead. It contacts no other machine.
+/// `kvstore check` says what a start would refuse or warn of. It runs the steps of a start that change nothing, with
+/// the same code. Where a start would create a file, it asks the system for the permission instead. It contacts no
+/// other machine.
 /// </summary>
 internal static class CheckCommand
 {

@@ -6,7 +6,9 @@ using Serilog.Events;
 
 namespace KvStore.Server;
 
-/// <summary>The findings of `kvstore check`. It is also a log, so that it gets the warnings of the code that a start runs.</summary>
+/// <summary>
+/// The findings of `kvstore check`. It is also a log, so that it gets the warnings of the code that a start runs.
+/// </summary>
 internal sealed class CheckReport : ILogEventSink
 {
     private readonly List<string> _errors = [];

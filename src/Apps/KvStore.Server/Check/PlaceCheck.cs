@@ -6,7 +6,9 @@ namespace KvStore.Server;
 
 /// <summary>Checks the directories, files and addresses of a member, which may be running.</summary>
 /// <param name="options">The member's settings.</param>
-/// <param name="unitFile">The operator's file for the unit of deploy/systemd, which need not exist. Null unless that unit starts the member.</param>
+/// <param name="unitFile">
+/// The operator's file for the unit of deploy/systemd, which need not exist. Null unless that unit starts the member.
+/// </param>
 /// <param name="report">Gets the findings.</param>
 internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckReport report)
 {
@@ -90,7 +92,10 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
         }
     }
 
-    /// <summary>Only for a host that both flags name. Another host may be a proxy, or a container's machine, with ports of its own.</summary>
+    /// <summary>
+    /// Only for a host that both flags name. Another host may be a proxy, or a container's machine, with ports of its
+    /// own.
+    /// </summary>
     private void CheckAdvertised(string flag, IEnumerable<string> advertised, List<ServerUrl> listened)
     {
         foreach (var url in advertised.Select(url => ServerUrl.Parse(flag, url)).Where(static url => !url.IsUnix))

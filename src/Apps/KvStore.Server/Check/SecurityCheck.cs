@@ -4,7 +4,9 @@ using KvStore.Grpc;
 
 namespace KvStore.Server;
 
-/// <summary>Reads the certificates as a start does, and then checks them as the other side of a connection will.</summary>
+/// <summary>
+/// Reads the certificates as a start does, and then checks them as the other side of a connection will.
+/// </summary>
 internal static class SecurityCheck
 {
     public static void Run(ServerOptions given, CheckReport report)

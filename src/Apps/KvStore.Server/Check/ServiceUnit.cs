@@ -2,14 +2,16 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Server;
 
-/// <summary>Reads what the operator has added to a unit of systemd, in the place where `systemctl edit` writes it.</summary>
+/// <summary>
+/// Reads what the operator has added to a unit of systemd, in the place where `systemctl edit` writes it.
+/// </summary>
 internal static partial class ServiceUnit
 {
     public const string OwnFile = "/etc/systemd/system/kvstore.service";
 
     /// <summary>
-    /// The values of ReadWritePaths= in a unit's file and its drop-in files. This isn't ideal: it misses a path with a specifier or an
-    /// escape, and a continued line. That costs only a needless warning.
+    /// The values of ReadWritePaths= in a unit's file and its drop-in files. This isn't ideal: it misses a path with a
+    /// specifier or an escape, and a continued line. That costs only a needless warning.
     /// </summary>
     public static List<string> WritablePaths(string unitFile)
     {

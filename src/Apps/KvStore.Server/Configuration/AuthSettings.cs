@@ -20,7 +20,9 @@ internal sealed record AuthSettings
     /// <summary>The files of <see cref="SigningKey"/>.</summary>
     public SigningFiles? SigningFiles { get; init; }
 
-    /// <summary>The fingerprint of the files from before they were loaded, so that a change during loading is noticed.</summary>
+    /// <summary>
+    /// The fingerprint of the files from before they were loaded, so that a change during loading is noticed.
+    /// </summary>
     public string SigningFingerprint { get; init; } = "";
 
     public TimeSpan SignedLifetime { get; init; } = SignedLifetimeDefault;
@@ -105,11 +107,15 @@ internal sealed record AuthSettings
 internal sealed record SigningFiles(string Method, string PublicKey, string PrivateKey)
 {
     /// <exception cref="ArgumentException">The files do not contain a key for the method.</exception>
-    /// <exception cref="System.Security.Cryptography.CryptographicException">A file does not contain a valid key.</exception>
+    /// <exception cref="System.Security.Cryptography.CryptographicException">
+    /// A file does not contain a valid key.
+    /// </exception>
     /// <exception cref="IOException">A file cannot be read.</exception>
     public JwtKey Load() => JwtKey.Load(Method, Read(PublicKey), Read(PrivateKey));
 
-    /// <summary>A hash of the files' content. Their times do not show every change: a mounted secret may keep them.</summary>
+    /// <summary>
+    /// A hash of the files' content. Their times do not show every change: a mounted secret may keep them.
+    /// </summary>
     public string Fingerprint() => $"{Of(PublicKey)} {Of(PrivateKey)}";
 
     private static byte[]? Read(string file) => file.Length > 0 ? File.ReadAllBytes(file) : null;

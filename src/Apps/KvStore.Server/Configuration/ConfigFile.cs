@@ -4,13 +4,17 @@ using YamlDotNet.Core;
 namespace KvStore.Server;
 
 /// <summary>
-/// Reads etcd's configuration file: YAML or JSON, with etcd's keys in any letter case. Its values are checked like those of flags. Common mistakes of
-/// people and editors are accepted if their meaning is clear. For anything else, the member does not start, and the error names the line and the reason:
-/// with a default value instead, the member might start without its data.
+/// Reads etcd's configuration file: YAML or JSON, with etcd's keys in any letter case. Its values are checked like
+/// those of flags. Common mistakes of people and editors are accepted if their meaning is clear. For anything else, the
+/// member does not start, and the error names the line and the reason: with a default value instead, the member might
+/// start without its data.
 /// </summary>
 internal sealed class ConfigFile
 {
-    /// <summary>These keys accept any text, so only a special check finds the separators that a spreadsheet adds at the end of a line.</summary>
+    /// <summary>
+    /// These keys accept any text, so only a special check finds the separators that a spreadsheet adds at the end of a
+    /// line.
+    /// </summary>
     private static readonly string[] _anyText = ["name", "data-dir", "wal-dir", "initial-cluster-token"];
 
     private readonly string _path;
@@ -18,10 +22,15 @@ internal sealed class ConfigFile
     private readonly Dictionary<string, long> _lines = new(StringComparer.Ordinal);
     private readonly List<string> _warnings = [];
 
-    /// <summary>The error for an ignored key that seems to name the data directory. It counts only if no known key does.</summary>
+    /// <summary>
+    /// The error for an ignored key that seems to name the data directory. It counts only if no known key does.
+    /// </summary>
     private ConfigurationException? _lostDirectory;
 
-    /// <summary>The error for a place of the data that a later, empty key takes back. It does not count for a member that already runs so.</summary>
+    /// <summary>
+    /// The error for a place of the data that a later, empty key takes back. It does not count for a member that
+    /// already runs so.
+    /// </summary>
     private ConfigurationException? _emptied;
 
     private ConfigFile(string path) => _path = path;
@@ -93,7 +102,10 @@ internal sealed class ConfigFile
             Take(prefix + key.Text, key.Line, value);
     }
 
-    /// <summary>Uses the last value of a repeated key, as in etcd. Refuses two spellings of a key, because etcd chooses one by alphabetical order.</summary>
+    /// <summary>
+    /// Uses the last value of a repeated key, as in etcd. Refuses two spellings of a key, because etcd chooses one by
+    /// alphabetical order.
+    /// </summary>
     private void Repeat(
         string key,
         (ConfigNode Key, ConfigNode Value) earlier,
@@ -110,7 +122,8 @@ internal sealed class ConfigFile
                     $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"
                 )
             );
-        // etcd's sample file has keys without values. Such a line below the operator's own one would bring the default back.
+        // etcd's sample file has keys without values. Such a line below the operator's own one would bring the default
+        // back.
         if (
             key.ToLowerInvariant() is "data-dir" or "wal-dir" or "name"
             && IsEmpty(entry.Value)

@@ -1,11 +1,15 @@
 namespace KvStore.Server;
 
 /// <summary>
-/// The keys of etcd's configuration file. Most are names of flags. The keys for certificates, discovery and sockets are in blocks.
+/// The keys of etcd's configuration file. Most are names of flags. The keys for certificates, discovery and sockets are
+/// in blocks.
 /// </summary>
 internal static class ConfigFileKeys
 {
-    /// <summary>etcd's file has no keys for revocation lists. With these names at its top level, etcd starts and ignores them, so KvStore does too.</summary>
+    /// <summary>
+    /// etcd's file has no keys for revocation lists. With these names at its top level, etcd starts and ignores them,
+    /// so KvStore does too.
+    /// </summary>
     private static readonly string[] _ignored =
     [
         ServerOptions.ClientCrlFileFlag.Name,
@@ -45,8 +49,8 @@ internal static class ConfigFileKeys
         : null;
 
     /// <summary>
-    /// The likely correct key for an unknown one. It has the same letters (data_dir), or differs by one wrong, missing or extra letter, or by two
-    /// neighbouring letters in the wrong order. Null if there is no such key.
+    /// The likely correct key for an unknown one. It has the same letters (data_dir), or differs by one wrong, missing
+    /// or extra letter, or by two neighbouring letters in the wrong order. Null if there is no such key.
     /// </summary>
     public static string? Meant(string path)
     {
@@ -56,11 +60,15 @@ internal static class ConfigFileKeys
             : _all.FirstOrDefault(key => IsSlip(typed, Letters(key)));
     }
 
-    /// <summary>True if the default of a key does no harm: it does not decide which data a member has, or who may reach it.</summary>
+    /// <summary>
+    /// True if the default of a key does no harm: it does not decide which data a member has, or who may reach it.
+    /// </summary>
     public static bool MayBeLost(string key) =>
         _byKey.TryGetValue(key, out var flag) && (flag.Effect == FlagEffect.Inert || ServerOptions.IsTuning(flag));
 
-    /// <summary>How to correct a key in the wrong place, or one with the name of a variable. Null for any other unknown key.</summary>
+    /// <summary>
+    /// How to correct a key in the wrong place, or one with the name of a variable. Null for any other unknown key.
+    /// </summary>
     public static string? Place(string path)
     {
         var name = path[(path.LastIndexOf('.') + 1)..];

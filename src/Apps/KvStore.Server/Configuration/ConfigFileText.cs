@@ -3,8 +3,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Server;
 
 /// <summary>
-/// The text of a configuration file, from UTF-8, UTF-16 or UTF-32 (YAML 1.2, chapter 5.2). A byte of any other encoding becomes U+FFFD, which is
-/// allowed only in comments (<see cref="OddCharacters"/>).
+/// The text of a configuration file, from UTF-8, UTF-16 or UTF-32 (YAML 1.2, chapter 5.2). A byte of any other encoding
+/// becomes U+FFFD, which is allowed only in comments (<see cref="OddCharacters"/>).
 /// </summary>
 internal static class ConfigFileText
 {

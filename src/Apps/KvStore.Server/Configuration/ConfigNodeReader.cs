@@ -4,15 +4,18 @@ using YamlDotNet.Core.Events;
 namespace KvStore.Server;
 
 /// <summary>
-/// Builds nodes from the events of the YAML parser. The parser's own document tree is not used, because it refuses repeated keys, which etcd accepts,
-/// and does not resolve merged keys ("&lt;&lt;").
+/// Builds nodes from the events of the YAML parser. The parser's own document tree is not used, because it refuses
+/// repeated keys, which etcd accepts, and does not resolve merged keys ("&lt;&lt;").
 /// </summary>
 internal sealed class ConfigNodeReader
 {
     /// <summary>The keys of etcd need three levels.</summary>
     private const int DepthMax = 20;
 
-    /// <summary>Each alias repeats a value of any size, so a small file could stand for gigabytes. A member has fewer than 200 settings.</summary>
+    /// <summary>
+    /// Each alias repeats a value of any size, so a small file could stand for gigabytes. A member has fewer than 200
+    /// settings.
+    /// </summary>
     private const int AliasesMax = 200;
 
     private readonly IParser _parser;
@@ -33,7 +36,8 @@ internal sealed class ConfigNodeReader
         parser.Consume<DocumentEnd>();
         while (parser.TryConsume<DocumentStart>(out var next))
         {
-            // etcd ignores a second document. A user who separates settings by a line of dashes would lose half of them.
+            // etcd ignores a second document. A user who separates settings by a line of dashes would lose half of
+            // them.
             if (!new ConfigNodeReader(parser).ReadNode(depth: 0).IsNull)
                 throw new YamlException(
                     next.Start,
@@ -124,7 +128,9 @@ internal sealed record ConfigNode(
     IReadOnlyList<(ConfigNode Key, ConfigNode Value)>? Entries = null
 )
 {
-    /// <summary>True for a text without quotation marks. Only then does the word null mean that there is no value.</summary>
+    /// <summary>
+    /// True for a text without quotation marks. Only then does the word null mean that there is no value.
+    /// </summary>
     public bool IsPlain { get; init; }
 
     public bool IsNull => IsPlain && Text is "" or "~" or "null" or "Null" or "NULL";

@@ -3,7 +3,9 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>The settings of the discovery service: a running cluster where the members of a new cluster find each other.</summary>
+/// <summary>
+/// The settings of the discovery service: a running cluster where the members of a new cluster find each other.
+/// </summary>
 internal sealed record DiscoverySettings
 {
     /// <summary>With their schemes.</summary>
@@ -110,7 +112,10 @@ internal sealed record DiscoverySettings
     }
 }
 
-/// <summary>The domain whose SRV records list the members (--discovery-srv), and the name of the cluster there (--discovery-srv-name).</summary>
+/// <summary>
+/// The domain whose SRV records list the members (--discovery-srv), and the name of the cluster there
+/// (--discovery-srv-name).
+/// </summary>
 internal sealed record SrvDomain(string Name, string ClusterName)
 {
     /// <summary>The end of the SRV service names.</summary>

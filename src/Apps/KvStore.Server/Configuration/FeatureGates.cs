@@ -27,7 +27,9 @@ internal sealed class FeatureGates
         All.Where(gate => gate.Note.Length > 0 && IsEnabled(gate.Name) != gate.Default);
 
     /// <summary>Reads "A=true,B=false".</summary>
-    /// <param name="text">The flag's value. Of repeated names, the last one counts. The name of a gate wins over AllAlpha and AllBeta.</param>
+    /// <param name="text">
+    /// The flag's value. Of repeated names, the last one counts. The name of a gate wins over AllAlpha and AllBeta.
+    /// </param>
     /// <param name="problem">The first error, in etcd's words, or null.</param>
     public static FeatureGates Read(string text, out string? problem)
     {

@@ -2,7 +2,10 @@ using System.CommandLine;
 
 namespace KvStore.Server;
 
-/// <summary>The flags of the server. System.CommandLine reads their values, whether they come from the command line, variables or a file.</summary>
+/// <summary>
+/// The flags of the server. System.CommandLine reads their values, whether they come from the command line, variables
+/// or a file.
+/// </summary>
 internal sealed class FlagSet
 {
     /// <summary>`@file` is a value, not a file with more arguments.</summary>
@@ -55,7 +58,8 @@ internal sealed class FlagSet
         foreach (var (name, text) in values)
         {
             var flag = Find(name)!;
-            // System.CommandLine accepts only "true" and "false" for a boolean, and no empty value after an equals sign.
+            // System.CommandLine accepts only "true" and "false" for a boolean, and no empty value after an equals
+            // sign.
             var word =
                 flag is ServerFlag<bool> && FlagValue.TryReadBool(text, out var isTrue)
                     ? (isTrue ? "true" : "false")
@@ -73,7 +77,9 @@ internal sealed class FlagSet
     }
 }
 
-/// <summary>Flags that the help lists under one title. As in Go's FlagSet, there is a method for each type of value.</summary>
+/// <summary>
+/// Flags that the help lists under one title. As in Go's FlagSet, there is a method for each type of value.
+/// </summary>
 internal sealed class FlagGroup(string title, FlagSet set)
 {
     private readonly List<ServerFlag> _flags = [];
@@ -85,7 +91,9 @@ internal sealed class FlagGroup(string title, FlagSet set)
     /// <param name="name">Without dashes.</param>
     /// <param name="standard">The default value, as the help shows it.</param>
     /// <param name="help">What the flag does, then its special values.</param>
-    /// <param name="key">In the configuration file, with dots between the levels. Null: the name. Empty: no key.</param>
+    /// <param name="key">
+    /// In the configuration file, with dots between the levels. Null: the name. Empty: no key.
+    /// </param>
     /// <param name="inert">Why the flag is accepted without effect.</param>
     /// <param name="refused">Why a member does not start with a value other than the default.</param>
     public ServerFlag<string> Text(

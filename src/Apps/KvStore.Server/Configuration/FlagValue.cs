@@ -25,7 +25,9 @@ internal static class FlagValue
             ? (value, null)
             : (0, NoNumber(text));
 
-    /// <summary>Limits the time to the maximum of .NET's timers, because people write thousands of hours for "never".</summary>
+    /// <summary>
+    /// Limits the time to the maximum of .NET's timers, because people write thousands of hours for "never".
+    /// </summary>
     public static (TimeSpan Value, string? Problem) Duration(string text) =>
         GoDuration.TryParse(text, out var value)
             ? (value < LongTimes.TimerMax ? value : LongTimes.TimerMax, null)
@@ -46,7 +48,9 @@ internal static class FlagValue
         return value || text is "0" or "f" or "F" or "false" or "FALSE" or "False";
     }
 
-    /// <summary>Go also reads 0x3e8 and 1_000, and templates write 1e+03. Flags take the same forms as the configuration file.</summary>
+    /// <summary>
+    /// Go also reads 0x3e8 and 1_000, and templates write 1e+03. Flags take the same forms as the configuration file.
+    /// </summary>
     private static string InDigits(string text) =>
         YamlNumber.Read(text)?.ToString(CultureInfo.InvariantCulture) ?? text;
 

@@ -3,12 +3,15 @@ using System.Text.RegularExpressions;
 namespace KvStore.Server;
 
 /// <summary>
-/// Version 0.1.1 ignored keys in capitals, and read letters that were not UTF-8 as U+FFFD. With such a configuration file, it kept the data in a
-/// directory other than the configured one. This version would find an empty directory there, so the member must not start.
+/// Version 0.1.1 ignored keys in capitals, and read letters that were not UTF-8 as U+FFFD. With such a configuration
+/// file, it kept the data in a directory other than the configured one. This version would find an empty directory
+/// there, so the member must not start.
 /// </summary>
 internal static partial class FormerDataDirectory
 {
-    /// <exception cref="ConfigurationException">The data is in the directory that version 0.1.1 used, and the configured one has none.</exception>
+    /// <exception cref="ConfigurationException">
+    /// The data is in the directory that version 0.1.1 used, and the configured one has none.
+    /// </exception>
     public static void Check(string configFile, string dataDirectory)
     {
         if (HasData(dataDirectory))
@@ -37,7 +40,9 @@ internal static partial class FormerDataDirectory
     private static string? ValueOf(string text, string key) =>
         Setting().Matches(text).LastOrDefault(match => match.Groups["key"].Value == key)?.Groups["value"].Value;
 
-    /// <summary>A key and its value, without quotation marks and comments: in a line of its own, or among others in JSON.</summary>
+    /// <summary>
+    /// A key and its value, without quotation marks and comments: in a line of its own, or among others in JSON.
+    /// </summary>
     [GeneratedRegex(
         """^[ \t{]*["']?(?<key>data-dir|name)["']?[ \t]*:[ \t]*["']?(?<value>[^\r\n"']+?)["']?[ \t]*,?[ \t]*(?: #[^\r\n]*)?\r?$"""
             + """|[{,][ \t]*"(?<key>data-dir|name)"\s*:\s*"(?<value>[^\r\n"]+)["]""",

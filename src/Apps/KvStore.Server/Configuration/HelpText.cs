@@ -5,7 +5,10 @@ namespace KvStore.Server;
 /// <summary>The output of --help and --version. Test tools parse both.</summary>
 internal static class HelpText
 {
-    /// <summary>The level of etcd's API that this server speaks. Clients parse it as a semantic version to decide which features to use.</summary>
+    /// <summary>
+    /// The level of etcd's API that this server speaks. Clients parse it as a semantic version to decide which features
+    /// to use.
+    /// </summary>
     public const string ApiVersion = "3.7.1";
 
     /// <summary>KvStore's own version. It tells an operator whether an upgrade has happened.</summary>

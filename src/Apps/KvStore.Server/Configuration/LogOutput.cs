@@ -6,7 +6,9 @@ namespace KvStore.Server;
 /// <summary>The special values of --log-outputs. Any other value is a file.</summary>
 internal static class LogOutput
 {
-    /// <summary>Standard error, which systemd writes to its journal. It cannot be combined with other outputs.</summary>
+    /// <summary>
+    /// Standard error, which systemd writes to its journal. It cannot be combined with other outputs.
+    /// </summary>
     public const string Default = "default";
 
     public const string StandardError = "stderr";
@@ -39,7 +41,10 @@ internal static class LogOutput
         return outputs.Length == 0 ? [Default] : outputs;
     }
 
-    /// <summary>etcd's logger also takes the URL of a file. The standard streams must not be opened again, because lines would overwrite each other.</summary>
+    /// <summary>
+    /// etcd's logger also takes the URL of a file. The standard streams must not be opened again, because lines would
+    /// overwrite each other.
+    /// </summary>
     private static string Plain(string output) =>
         output switch
         {

@@ -18,7 +18,9 @@ internal sealed record MaintenanceSettings
     /// <summary>How often the members' data is compared. Zero: never.</summary>
     public required TimeSpan CheckInterval { get; init; }
 
-    /// <summary>How often to look for a new compaction, after which the members' data is compared. Zero: never.</summary>
+    /// <summary>
+    /// How often to look for a new compaction, after which the members' data is compared. Zero: never.
+    /// </summary>
     public required TimeSpan CompactionCheckInterval { get; init; }
 
     /// <summary>Start a one-member cluster from this member's data.</summary>
@@ -59,7 +61,9 @@ internal sealed record MaintenanceSettings
         };
     }
 
-    /// <summary>A plain number means hours. A time that is negative or shorter than a second is refused (TOB-011).</summary>
+    /// <summary>
+    /// A plain number means hours. A time that is negative or shorter than a second is refused (TOB-011).
+    /// </summary>
     private static TimeSpan ReadTime(Settings settings)
     {
         // Not in lower case: 1M may mean a month.

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds characters that word processors, web pages and conversions leave in a file, and that are invisible or look like plain ones. With them, a member
-/// would use another name or data directory, and would not find its data.
+/// Finds characters that word processors, web pages and conversions leave in a file, and that are invisible or look
+/// like plain ones. With them, a member would use another name or data directory, and would not find its data.
 /// </summary>
 internal static class OddCharacters
 {

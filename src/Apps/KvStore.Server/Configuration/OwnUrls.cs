@@ -1,6 +1,8 @@
 namespace KvStore.Server;
 
-/// <summary>Compares this member's URLs in --initial-cluster and --initial-advertise-peer-urls, which must be the same.</summary>
+/// <summary>
+/// Compares this member's URLs in --initial-cluster and --initial-advertise-peer-urls, which must be the same.
+/// </summary>
 internal static class OwnUrls
 {
     /// <summary>The first difference between the texts, in etcd's words, or null.</summary>

@@ -1,6 +1,8 @@
 namespace KvStore.Server;
 
-/// <summary>Flags of etcd 3.5 that 3.6 deprecated. KvStore still accepts them, because older manifests use them.</summary>
+/// <summary>
+/// Flags of etcd 3.5 that 3.6 deprecated. KvStore still accepts them, because older manifests use them.
+/// </summary>
 internal static class RenamedFlags
 {
     /// <summary>The prefix of experimental flags in 3.5. Later versions have the same flags without it.</summary>

@@ -1,9 +1,10 @@
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds the flags of a command line by the rules of Go's flag package, which System.CommandLine does not support. A flag has one dash or two. Its value
-/// follows `=` or is the next word; a boolean without a value is true. Reading stops at the first word that is not a flag.
-/// <see cref="Settings"/> reads the values later, together with variables or a file.
+/// Finds the flags of a command line by the rules of Go's flag package, which System.CommandLine does not support. A
+/// flag has one dash or two. Its value follows `=` or is the next word; a boolean without a value is true. Reading
+/// stops at the first word that is not a flag. <see cref="Settings"/> reads the values later, together with variables
+/// or a file.
 /// </summary>
 internal static class ServerCommandLine
 {
@@ -67,7 +68,10 @@ internal static class ServerCommandLine
         return new CommandLineResult(CommandLineAction.Serve, values, legacy);
     }
 
-    /// <summary>As in etcd, the last of repeated flags wins, but feature gates add up, and an empty list of URLs changes nothing.</summary>
+    /// <summary>
+    /// As in etcd, the last of repeated flags wins, but feature gates add up, and an empty list of URLs changes
+    /// nothing.
+    /// </summary>
     private static string Combine(ServerFlag flag, string? earlier, string value)
     {
         if (flag == ServerOptions.FeatureGatesFlag && earlier is not null)

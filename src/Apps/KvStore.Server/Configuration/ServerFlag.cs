@@ -2,7 +2,10 @@ using System.CommandLine;
 
 namespace KvStore.Server;
 
-/// <summary>One setting: a flag, an environment variable and a key of the configuration file. All are declared in <see cref="ServerOptions"/>.</summary>
+/// <summary>
+/// One setting: a flag, an environment variable and a key of the configuration file. All are declared in
+/// <see cref="ServerOptions"/>.
+/// </summary>
 internal abstract class ServerFlag(string name)
 {
     /// <summary>Without dashes.</summary>
@@ -65,6 +68,8 @@ internal enum FlagEffect
     /// <summary>Accepted without effect, so that unit files and manifests for etcd work. A warning is logged.</summary>
     Inert,
 
-    /// <summary>The member does not start with a value other than the default, because ignoring it would be unsafe or wrong.</summary>
+    /// <summary>
+    /// The member does not start with a value other than the default, because ignoring it would be unsafe or wrong.
+    /// </summary>
     Refused,
 }

@@ -3,10 +3,14 @@ using System.Net.Security;
 namespace KvStore.Server;
 
 /// <summary>
-/// The flags of the server: each with its group in the help, its default, its help and its key in the configuration file. Below each flag is the option
-/// that it sets. To add a flag, add two lines: the flag, and an option that reads it, such as <see cref="PreVote"/>.
+/// The flags of the server: each with its group in the help, its default, its help and its key in the configuration
+/// file. Below each flag is the option that it sets. To add a flag, add two lines: the flag, and an option that reads
+/// it, such as <see cref="PreVote"/>.
 /// </summary>
-/// <remarks><see cref="ServerOptionsReader"/> sets the required options. They depend on several flags, or are checked in a fixed order.</remarks>
+/// <remarks>
+/// <see cref="ServerOptionsReader"/> sets the required options. They depend on several flags, or are checked in a fixed
+/// order.
+/// </remarks>
 /// <param name="Settings">The values of the flags.</param>
 internal sealed record ServerOptions(Settings Settings)
 {
@@ -131,7 +135,9 @@ internal sealed record ServerOptions(Settings Settings)
 
     public static readonly ServerFlag<string> DiscoverySrvFlag = Cluster.Text("discovery-srv", "", "DNS domain whose SRV records list the members of a new cluster.");
     public static readonly ServerFlag<string> DiscoverySrvNameFlag = Cluster.Text("discovery-srv-name", "", "Suffix of the SRV service name, for a domain with several clusters.");
-    /// <summary>The domain where a member without data finds its cluster. Null: <see cref="InitialCluster"/> lists the members.</summary>
+    /// <summary>
+    /// The domain where a member without data finds its cluster. Null: <see cref="InitialCluster"/> lists the members.
+    /// </summary>
     public required SrvDomain? DiscoveryDomain { get; init; }
 
     public static readonly ServerFlag<TimeSpan> DiscoveryDialTimeoutFlag = Cluster.Duration("discovery-dial-timeout", "2s", "Maximum time to connect to the discovery service.", key: "discovery-config.client.dial-timeout");

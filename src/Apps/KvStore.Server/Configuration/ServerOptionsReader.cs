@@ -112,7 +112,8 @@ internal static class ServerOptionsReader
                     : DefaultClientPingTimeMin,
             KeepAliveInterval = keepAliveInterval,
             KeepAliveTimeout = keepAliveTimeout,
-            // Not etcd's default of 10000: a busy member applies that many entries in 100 ms, and a flush costs more than etcd's snapshot file.
+            // Not etcd's default of 10000: a busy member applies that many entries in 100 ms, and a flush costs more
+            // than etcd's snapshot file.
             SnapshotCount = settings.IsSet(SnapshotCountFlag) ? Math.Max(settings.Get(SnapshotCountFlag), 1) : null,
             SnapshotCatchUpEntries = settings.IsSet(SnapshotCatchupEntriesFlag)
                 ? settings.Get(SnapshotCatchupEntriesFlag)
@@ -160,13 +161,15 @@ internal static class ServerOptionsReader
         };
     }
 
-    /// <summary>Null for an empty value, which an unset variable of the shell leaves. etcd then uses the default, too.</summary>
+    /// <summary>
+    /// Null for an empty value, which an unset variable of the shell leaves. etcd then uses the default, too.
+    /// </summary>
     private static string? ReadDirectory(Settings settings, ServerFlag<string> flag) =>
         settings.Get(flag) is { Length: > 0 } directory ? WithoutLostBytes(settings, flag, directory) : null;
 
     /// <summary>
-    /// .NET reads bytes of arguments and variables that are not UTF-8 as U+FFFD, so the member would start empty in another directory. If that
-    /// directory exists, an earlier release has put the data there.
+    /// .NET reads bytes of arguments and variables that are not UTF-8 as U+FFFD, so the member would start empty in
+    /// another directory. If that directory exists, an earlier release has put the data there.
     /// </summary>
     private static string WithoutLostBytes(Settings settings, ServerFlag flag, string directory) =>
         directory.Contains('\uFFFD', StringComparison.Ordinal) && !Directory.Exists(directory)
@@ -215,7 +218,10 @@ internal static class ServerOptionsReader
             ),
         };
 
-    /// <summary>As in etcd, the two flags may differ for a member that joins: the cluster knows it by the URLs in --initial-cluster.</summary>
+    /// <summary>
+    /// As in etcd, the two flags may differ for a member that joins: the cluster knows it by the URLs in
+    /// --initial-cluster.
+    /// </summary>
     private static IReadOnlyList<string> UrlsOfJoiningMember(
         Settings settings,
         string name,
@@ -231,8 +237,8 @@ internal static class ServerOptionsReader
     }
 
     /// <summary>
-    /// Names and URLs of the initial members. A member that has its log does not need them, and the cluster may have changed since. An error in the
-    /// flag is then only a warning; etcd does not read the flag at all.
+    /// Names and URLs of the initial members. A member that has its log does not need them, and the cluster may have
+    /// changed since. An error in the flag is then only a warning; etcd does not read the flag at all.
     /// </summary>
     private static Dictionary<string, IReadOnlyList<string>> ReadClusterOfNewMember(
         Settings settings,
@@ -281,8 +287,9 @@ internal static class ServerOptionsReader
     }
 
     /// <summary>
-    /// False: this member is the only one, or discovery finds the others. As in etcd, the flag's default follows the member's name, even if it
-    /// is written out. An empty value without discovery is an error, because the member would found a cluster of its own.
+    /// False: this member is the only one, or discovery finds the others. As in etcd, the flag's default follows the
+    /// member's name, even if it is written out. An empty value without discovery is an error, because the member would
+    /// found a cluster of its own.
     /// </summary>
     private static bool ListsMembers(Settings settings, string name) =>
         settings.IsSet(InitialClusterFlag)
@@ -322,7 +329,8 @@ internal static class ServerOptionsReader
             .Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url).Url)
             .Distinct(StringComparer.Ordinal)
             .ToArray();
-        // If one list has a host name and the other an address, they are compared later, because a DNS lookup takes time.
+        // If one list has a host name and the other an address, they are compared later, because a DNS lookup takes
+        // time.
         if (!SameMember.IsPossible(own, mine) && OwnUrls.Difference(name, own, mine) is { } difference)
             throw new ConfigurationException(difference);
     }
@@ -332,7 +340,8 @@ internal static class ServerOptionsReader
         var endpoints = new List<ServerUrl>();
         foreach (var endpoint in settings.Get(flag).Select(url => ServerUrl.Parse(flag.Name, url)))
         {
-            // A URL may be listed twice: a template with the machine's address and 127.0.0.1 can produce the same one. With port 0, each is a new port.
+            // A URL may be listed twice: a template with the machine's address and 127.0.0.1 can produce the same one.
+            // With port 0, each is a new port.
             if (
                 (endpoint.IsUnix || endpoint.Port > 0)
                 && endpoints.Exists(other => other.Scheme == endpoint.Scheme && other.IsAtSamePlace(endpoint))
@@ -433,7 +442,9 @@ internal static class ServerOptionsReader
         return count;
     }
 
-    /// <summary>A larger value than the maximum is reduced with a warning, because etcd starts with any value.</summary>
+    /// <summary>
+    /// A larger value than the maximum is reduced with a warning, because etcd starts with any value.
+    /// </summary>
     private static int ReadLimit(Settings settings, ServerFlag<ulong> flag, int max)
     {
         var value = settings.Get(flag);

@@ -13,10 +13,15 @@ internal sealed record ServerUrl(string Scheme, string Host, int Port, string Ur
     /// <summary>Whether both URLs use the same port or socket. http and https may share one.</summary>
     public bool IsAtSamePlace(ServerUrl other) => (IsUnix, Host, Port) == (other.IsUnix, other.Host, other.Port);
 
-    /// <summary>The file of a unix socket. As in etcd, a host and port in the URL are part of the file's name.</summary>
+    /// <summary>
+    /// The file of a unix socket. As in etcd, a host and port in the URL are part of the file's name.
+    /// </summary>
     public string SocketPath => Host;
 
-    /// <summary>Parses a URL of this member. It may have the host 0.0.0.0 or the port 0, with which other members cannot connect.</summary>
+    /// <summary>
+    /// Parses a URL of this member. It may have the host 0.0.0.0 or the port 0, with which other members cannot
+    /// connect.
+    /// </summary>
     /// <exception cref="ConfigurationException">etcd does not accept the URL.</exception>
     public static ServerUrl Parse(string flag, string url) =>
         MemberUrl.TryReadOwn(MemberUrl.WithoutSlash(url), out var read, out var problem)

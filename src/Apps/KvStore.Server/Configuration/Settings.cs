@@ -4,8 +4,8 @@ using static KvStore.Server.ServerOptions;
 namespace KvStore.Server;
 
 /// <summary>
-/// The values of all flags. A flag on the command line wins over its environment variable, and the variable over the default. If there is a configuration
-/// file, it is the only source, as in etcd.
+/// The values of all flags. A flag on the command line wins over its environment variable, and the variable over the
+/// default. If there is a configuration file, it is the only source, as in etcd.
 /// </summary>
 internal sealed class Settings
 {
@@ -101,13 +101,18 @@ internal sealed class Settings
     /// <summary>The value in lower case, for flags with a fixed list of values.</summary>
     public string Word(ServerFlag<string> flag) => Get(flag).ToLowerInvariant();
 
-    /// <summary>As <see cref="Word"/>, for flags where etcd takes an empty value, such as an unset variable of the shell, for the default.</summary>
+    /// <summary>
+    /// As <see cref="Word"/>, for flags where etcd takes an empty value, such as an unset variable of the shell, for
+    /// the default.
+    /// </summary>
     public string WordOrDefault(ServerFlag<string> flag) => Word(flag) is { Length: > 0 } word ? word : flag.Default;
 
     /// <summary>The value as the operator wrote it.</summary>
     public string TextOf(ServerFlag flag) => _values.TryGetValue(flag.Name, out var value) ? value.Text : flag.Default;
 
-    /// <summary>The error for an invalid value. Its text and exit code depend on the source of the value, as in etcd.</summary>
+    /// <summary>
+    /// The error for an invalid value. Its text and exit code depend on the source of the value, as in etcd.
+    /// </summary>
     public ConfigurationException Invalid(ServerFlag flag, string reason, string kind = "") =>
         _values.GetValueOrDefault(flag.Name, new GivenValue(flag.Default, ValueSource.CommandLine)) switch
         {
@@ -264,7 +269,9 @@ internal sealed class ConfigurationException(string message, int exitCode = 1) :
     /// <summary>2 for a command line that cannot be parsed, as in Go's flag package. Otherwise 1.</summary>
     public int ExitCode { get; } = exitCode;
 
-    /// <summary>The name of the invalid setting, if the message does not contain it. Messages of etcd are not changed.</summary>
+    /// <summary>
+    /// The name of the invalid setting, if the message does not contain it. Messages of etcd are not changed.
+    /// </summary>
     public string? Setting { get; init; }
 
     /// <summary>True if the message already begins with the flag of the file that has the problem.</summary>
@@ -272,8 +279,8 @@ internal sealed class ConfigurationException(string message, int exitCode = 1) :
 }
 
 /// <summary>
-/// Cleans values of environment variables. `docker --env-file` keeps quotation marks, which a shell would remove, and carriage returns, which editors on
-/// Windows add.
+/// Cleans values of environment variables. `docker --env-file` keeps quotation marks, which a shell would remove, and
+/// carriage returns, which editors on Windows add.
 /// </summary>
 internal static class VariableValue
 {

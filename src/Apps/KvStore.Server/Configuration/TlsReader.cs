@@ -48,14 +48,16 @@ internal static class TlsReader
         CheckAuthorities(files, ClientCertAuthFlag, TrustedCaFileFlag);
         return files with
         {
-            RevocationList = settings.Get(ClientCrlFileFlag), // if it is missing, the member starts but refuses all certificates
+            // if it is missing, the member starts but refuses all certificates
+            RevocationList = settings.Get(ClientCrlFileFlag),
             AllowedHostNames = settings.Get(ClientCertAllowedHostnameFlag),
         };
     }
 
     public static TlsSettings ReadPeer(Settings settings, string dataDirectory)
     {
-        // A self-signed certificate passes no check, so members with any would never form a cluster. etcd drops the checks, too.
+        // A self-signed certificate passes no check, so members with any would never form a cluster. etcd drops the
+        // checks, too.
         if (settings.Get(PeerAutoTlsFlag) && !_peerCertificates.Any(settings.HasValue))
         {
             foreach (
@@ -181,7 +183,10 @@ internal static class TlsReader
         return settings.Get(automatic) && !files.HasCertificate ? SelfSigned(files, dataDirectory, side) : files;
     }
 
-    /// <summary>etcd would trust the system's CAs, and so everybody who has a certificate for a public web site. With --auto-tls, it lets everybody in.</summary>
+    /// <summary>
+    /// etcd would trust the system's CAs, and so everybody who has a certificate for a public web site. With
+    /// --auto-tls, it lets everybody in.
+    /// </summary>
     private static void CheckAuthorities(TlsSettings files, ServerFlag demanded, ServerFlag authorities)
     {
         if (files.ClientCertificateDemanded && files.TrustedAuthorities.Length == 0)
@@ -240,7 +245,8 @@ internal sealed record TlsSettings(
 internal static class CipherSuites
 {
     /// <summary>
-    /// The suites of TLS 1.3. As in etcd, the flag does not apply to them. Without them in the list, the platform would turn off TLS 1.3.
+    /// The suites of TLS 1.3. As in etcd, the flag does not apply to them. Without them in the list, the platform would
+    /// turn off TLS 1.3.
     /// </summary>
     private static readonly TlsCipherSuite[] _always =
     [

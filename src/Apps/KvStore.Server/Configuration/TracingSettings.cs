@@ -8,7 +8,9 @@ namespace KvStore.Server;
 /// <param name="Collector">Receives the traces: OTLP over gRPC without TLS, as in etcd.</param>
 /// <param name="ServiceName">The service name in traces.</param>
 /// <param name="InstanceId">The instance ID in traces. Empty: none.</param>
-/// <param name="SampledInAMillion">Calls to trace per million, 0 to 1,000,000, if the caller does not send its own trace.</param>
+/// <param name="SampledInAMillion">
+/// Calls to trace per million, 0 to 1,000,000, if the caller does not send its own trace.
+/// </param>
 internal sealed record TracingSettings(Uri Collector, string ServiceName, string InstanceId, long SampledInAMillion)
 {
     private const long Million = 1_000_000;

@@ -1,7 +1,8 @@
 namespace KvStore.Server;
 
 /// <summary>
-/// Explains how to correct a file that is not valid YAML. The parser's errors say what it expected, and often name a line far after the wrong one.
+/// Explains how to correct a file that is not valid YAML. The parser's errors say what it expected, and often name a
+/// line far after the wrong one.
 /// </summary>
 internal static class YamlAdvice
 {

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Server;
 
 /// <summary>
-/// Reads whole numbers in the forms that etcd accepts: 1_000, 0x3e8, 0o1750, 0b11 and +5. Also 1e3 and 1000.0, because some programs write large numbers
-/// so.
+/// Reads whole numbers in the forms that etcd accepts: 1_000, 0x3e8, 0o1750, 0b11 and +5. Also 1e3 and 1000.0, because
+/// some programs write large numbers so.
 /// </summary>
 internal static class YamlNumber
 {
@@ -12,8 +12,8 @@ internal static class YamlNumber
         NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
 
     /// <summary>
-    /// Null for a text that is not a whole number or has two meanings: 0100 is 64 in YAML 1.1 and 100 in YAML 1.2, and 10.000 is ten thousand in many
-    /// countries. Also null for 8.59E+09, which spreadsheets write for 8589934592.
+    /// Null for a text that is not a whole number or has two meanings: 0100 is 64 in YAML 1.1 and 100 in YAML 1.2, and
+    /// 10.000 is ten thousand in many countries. Also null for 8.59E+09, which spreadsheets write for 8589934592.
     /// </summary>
     public static decimal? Read(string text)
     {

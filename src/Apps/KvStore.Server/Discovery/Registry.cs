@@ -42,7 +42,9 @@ internal sealed class Registry : IDisposable
         _options = new CallOptions { Timeout = settings.RequestTimeout };
     }
 
-    /// <summary>Logs in if a user is set. Call it again after each failure, because the token may have expired.</summary>
+    /// <summary>
+    /// Logs in if a user is set. Call it again after each failure, because the token may have expired.
+    /// </summary>
     public async Task LogInAsync(CancellationToken stop)
     {
         if (_settings.User.Length == 0)

@@ -7,15 +7,18 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds the members of a new cluster with a discovery service, as etcd does (v3). Each member registers itself and waits until there are as many as the
-/// operator has configured. The first ones form the cluster. Later members get the error that the cluster is full.
+/// Finds the members of a new cluster with a discovery service, as etcd does (v3). Each member registers itself and
+/// waits until there are as many as the operator has configured. The first ones form the cluster. Later members get the
+/// error that the cluster is full.
 /// </summary>
 internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
 {
     /// <summary>As in etcd, the pause after a failure is two seconds and doubles each time, up to this often.</summary>
     private const int DoublingsMax = 8;
 
-    /// <summary>How often to look for new members. etcd uses a watch, but polling is simpler and enough for a few seconds.</summary>
+    /// <summary>
+    /// How often to look for new members. etcd uses a watch, but polling is simpler and enough for a few seconds.
+    /// </summary>
     private static readonly TimeSpan _askAfter = TimeSpan.FromMilliseconds(250);
 
     /// <exception cref="StartException">The size is missing or invalid, or the cluster is full.</exception>

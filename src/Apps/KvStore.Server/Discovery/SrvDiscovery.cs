@@ -8,14 +8,15 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds the members of a new cluster in DNS, as etcd does: in the SRV records of _etcd-server-ssl._tcp and _etcd-server._tcp under a domain. A record
-/// with an address that this member advertises is its own. Other members get their address as a name, until they publish their real one.
+/// Finds the members of a new cluster in DNS, as etcd does: in the SRV records of _etcd-server-ssl._tcp and
+/// _etcd-server._tcp under a domain. A record with an address that this member advertises is its own. Other members get
+/// their address as a name, until they publish their real one.
 /// </summary>
 internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, TimeProvider time)
 {
     /// <summary>
-    /// How long to repeat a query if the name server does not answer or refuses, because it may be starting too. etcd resolves host names for the same time.
-    /// systemd waits three times as long for a start.
+    /// How long to repeat a query if the name server does not answer or refuses, because it may be starting too. etcd
+    /// resolves host names for the same time. systemd waits three times as long for a start.
     /// </summary>
     private static readonly TimeSpan _patience = TimeSpan.FromSeconds(30);
 
@@ -146,7 +147,9 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         urls.Add(url.Text);
     }
 
-    /// <summary>Empty if the name does not resolve. The member may not be running yet, but still belongs to the cluster.</summary>
+    /// <summary>
+    /// Empty if the name does not resolve. The member may not be running yet, but still belongs to the cluster.
+    /// </summary>
     private static async Task<IPAddress[]> AddressesAsync(string host, CancellationToken stop)
     {
         // .NET cannot look up 0.0.0.0 and [::].

@@ -7,12 +7,15 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Server;
 
 /// <summary>
-/// Checks HTTP requests on the client ports, but not gRPC calls: the host name of the request, against DNS rebinding (CVE-2018-5702), and the
-/// origin of the web page that sent it. The defaults are etcd's, but etcd serves other origins and only leaves out the CORS headers.
+/// Checks HTTP requests on the client ports, but not gRPC calls: the host name of the request, against DNS rebinding
+/// (CVE-2018-5702), and the origin of the web page that sent it. The defaults are etcd's, but etcd serves other origins
+/// and only leaves out the CORS headers.
 /// </summary>
 /// <param name="hosts">--host-whitelist. "*" or empty: any.</param>
 /// <param name="origins">--cors. "*" or empty: any.</param>
-/// <param name="certificatesName">Whether a gRPC client is the user in its certificate: client certificates are required, and authentication is on.</param>
+/// <param name="certificatesName">
+/// Whether a gRPC client is the user in its certificate: client certificates are required, and authentication is on.
+/// </param>
 internal sealed class AccessControl(
     IReadOnlyCollection<string> hosts,
     IReadOnlyCollection<string> origins,
@@ -28,7 +31,9 @@ internal sealed class AccessControl(
     private const string OtherOrigin =
         "Requests from this origin are not allowed. Add the origin of the web page to --cors.\n";
 
-    /// <summary>Answers refused requests and CORS preflight requests, and passes all other requests to <paramref name="next"/>.</summary>
+    /// <summary>
+    /// Answers refused requests and CORS preflight requests, and passes all other requests to <paramref name="next"/>.
+    /// </summary>
     public Task InvokeAsync(HttpContext http, RequestDelegate next)
     {
         // With TLS, the client has verified that the name belongs to this server.
@@ -46,7 +51,8 @@ internal sealed class AccessControl(
 
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
-        // A browser sends a POST of plain text and opens a WebSocket without asking first, so missing headers would stop neither.
+        // A browser sends a POST of plain text and opens a WebSocket without asking first, so missing headers would
+        // stop neither.
         return origin.Length == 0 || IsAllowed(origins, origin)
             ? next(http)
             : WriteAsync(http, StatusCodes.Status403Forbidden, OtherOrigin);
@@ -59,7 +65,9 @@ internal sealed class AccessControl(
     private static bool IsAllowed(IReadOnlyCollection<string> list, string name) =>
         list.Count == 0 || list.Contains(Any) || list.Contains(name);
 
-    /// <summary>Whether a client may expect to be the user in its certificate. The JSON gateway does not support that.</summary>
+    /// <summary>
+    /// Whether a client may expect to be the user in its certificate. The JSON gateway does not support that.
+    /// </summary>
     private bool IsMistakenForItsName(HttpContext http) =>
         GrpcKestrel.IsEncrypted(http)
         && IsJson(http.Request.Path.Value ?? "")

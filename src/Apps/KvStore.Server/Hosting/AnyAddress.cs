@@ -6,8 +6,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Binds listening sockets, and gives 0.0.0.0 and [::] the meaning that they have in etcd: all addresses of both families, or those of IPv4
-/// on a machine without IPv6. Any thread.
+/// Binds listening sockets, and gives 0.0.0.0 and [::] the meaning that they have in etcd: all addresses of both
+/// families, or those of IPv4 on a machine without IPv6. Any thread.
 /// </summary>
 /// <param name="isIpv4Only">--listen-ipv4-only.</param>
 /// <param name="logger">Gets a line for each port of 0.0.0.0 that accepts IPv6, or should and cannot.</param>
@@ -42,7 +42,8 @@ internal sealed class AnyAddress(bool isIpv4Only, ILogger logger)
         }
         catch (SocketException refused)
         {
-            // Another program may have the port for IPv6, such as a relay in front of a release that listened only on IPv4.
+            // Another program may have the port for IPv6, such as a relay in front of a release that listened only on
+            // IPv4.
             var socket = bind(address);
             if (_loggedPorts.TryAdd(address.Port, true))
                 logger.Warn(

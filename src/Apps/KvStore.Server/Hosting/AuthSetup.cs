@@ -7,7 +7,10 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Sets up tokens and passwords from the options. Needed before the node starts, because the node assigns tokens when it applies its log.</summary>
+/// <summary>
+/// Sets up tokens and passwords from the options. Needed before the node starts, because the node assigns tokens when
+/// it applies its log.
+/// </summary>
 internal sealed class AuthSetup : IDisposable
 {
     private readonly SimpleTokens? _simple;
@@ -75,8 +78,8 @@ internal sealed class AuthSetup : IDisposable
 }
 
 /// <summary>
-/// Loads new JWT keys when their files change. Tokens signed with the old keys stop working, which is the purpose of a key change; clients log in
-/// again. If the new files are invalid, the old keys stay in use and one warning is logged.
+/// Loads new JWT keys when their files change. Tokens signed with the old keys stop working, which is the purpose of a
+/// key change; clients log in again. If the new files are invalid, the old keys stay in use and one warning is logged.
 /// </summary>
 internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILogger logger)
 {
@@ -112,7 +115,8 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
             seen = files.Fingerprint();
             if (seen == inForce)
                 return inForce;
-            // The operator may replace one file before the other. If the keys do not match yet, the next change loads them.
+            // The operator may replace one file before the other. If the keys do not match yet, the next change loads
+            // them.
             tokens.Replace(files.Load());
             logger.Info("loaded new JWT signing keys; clients must log in again", ("sign-method", files.Method));
         }

@@ -9,18 +9,21 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Decides how a member starts, by etcd's rules. Without data, it creates a cluster with the other members of --initial-cluster, or joins a cluster
-/// that has added it. A member with data reads its identity from its log.
+/// Decides how a member starts, by etcd's rules. Without data, it creates a cluster with the other members of
+/// --initial-cluster, or joins a cluster that has added it. A member with data reads its identity from its log.
 /// </summary>
 internal static class Bootstrap
 {
     /// <summary>
-    /// How long a member of a new cluster waits for the other members to say whether they know it. In a new cluster they are not running yet, so the
-    /// connection fails at once. In a running cluster they may be slow, and without their answer the member could vote twice.
+    /// How long a member of a new cluster waits for the other members to say whether they know it. In a new cluster
+    /// they are not running yet, so the connection fails at once. In a running cluster they may be slow, and without
+    /// their answer the member could vote twice.
     /// </summary>
     private static readonly TimeSpan FounderPatience = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a joining member tries to reach its cluster. After that it exits, and the supervisor starts it again.</summary>
+    /// <summary>
+    /// How long a joining member tries to reach its cluster. After that it exits, and the supervisor starts it again.
+    /// </summary>
     private static readonly TimeSpan JoinPatience = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(200);
@@ -73,7 +76,9 @@ internal static class Bootstrap
         return founding;
     }
 
-    /// <summary>Checks that two flags have the same URLs, also if one has the host's name and the other its address.</summary>
+    /// <summary>
+    /// Checks that two flags have the same URLs, also if one has the host's name and the other its address.
+    /// </summary>
     private static async Task CheckOwnUrlsAsync(ServerOptions options, ILogger logger, CancellationToken stop)
     {
         var own = options.InitialCluster[options.Name];
@@ -104,8 +109,9 @@ internal static class Bootstrap
         );
 
     /// <summary>
-    /// C8: a member that lost its data must not start again under its old id. It has forgotten its votes and could elect a leader without writes that it
-    /// had acknowledged. The other members know that it had started, because they have its client URLs.
+    /// C8: a member that lost its data must not start again under its old id. It has forgotten its votes and could
+    /// elect a leader without writes that it had acknowledged. The other members know that it had started, because they
+    /// have its client URLs.
     /// </summary>
     private static async Task RefuseIfBootstrappedAsync(
         ServerOptions options,

@@ -6,8 +6,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs and publishes when the member's certificates and CAs expire. Of each file, the certificate that expires first counts. Changed files are read again, as
-/// for a handshake. Any thread.
+/// Logs and publishes when the member's certificates and CAs expire. Of each file, the certificate that expires first
+/// counts. Changed files are read again, as for a handshake. Any thread.
 /// </summary>
 internal sealed class CertificateExpiry(
     IReadOnlyList<(string Path, TlsMaterialSource Source)> files,

@@ -10,8 +10,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The listeners for clients and for monitoring. Metrics and health are served from the start, the client ports only when the member is ready
-/// or finds no leader.
+/// The listeners for clients and for monitoring. Metrics and health are served from the start, the client ports only
+/// when the member is ready or finds no leader.
 /// </summary>
 internal sealed class ClientListeners : IAsyncDisposable
 {
@@ -93,7 +93,8 @@ internal sealed class ClientListeners : IAsyncDisposable
     public static GrpcKestrelOptions Limits(ServerOptions options, string flag) =>
         options.Memory.Limit(new GrpcKestrelOptions()) with
         {
-            // The ping limit counts gRPC calls as activity. On a port without them, it would close connections with plain HTTP requests.
+            // The ping limit counts gRPC calls as activity. On a port without them, it would close connections with
+            // plain HTTP requests.
             ClientPingTimeMin = flag == ClientUrls ? options.ClientPingTimeMin : null,
             KeepAliveInterval = options.KeepAliveInterval,
             KeepAliveTimeout = options.KeepAliveTimeout,
@@ -140,14 +141,17 @@ internal sealed class ClientListeners : IAsyncDisposable
             await poll.WaitForNextTickAsync();
     }
 
-    /// <summary>Starts a listener. All of them use the client TLS rules, with the revocation list (GHSA-3wh4-j44w-pg92).</summary>
+    /// <summary>
+    /// Starts a listener. All of them use the client TLS rules, with the revocation list (GHSA-3wh4-j44w-pg92).
+    /// </summary>
     private async Task ListenAsync(
         IReadOnlyList<ServerUrl> endpoints,
         string flag,
         Action<IApplicationBuilder> pipeline
     )
     {
-        // Probes and scrapes must arrive when clients have used up their memory. Their few connections have a limit of their own.
+        // Probes and scrapes must arrive when clients have used up their memory. Their few connections have a limit of
+        // their own.
         var limits = Limits(_options, flag) with { Memory = flag == MetricsUrls ? null : _memory };
         var role = flag == MetricsUrls ? "metrics" : "client";
         _open.Add(

@@ -8,8 +8,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Server;
 
 /// <summary>
-/// Asks other members for the member list, for a member without data. It does not know any ids yet, so the answer does not depend on them; only the
-/// TLS of the peer listener protects it.
+/// Asks other members for the member list, for a member without data. It does not know any ids yet, so the answer does
+/// not depend on them; only the TLS of the peer listener protects it.
 /// </summary>
 internal static class ClusterInquiry
 {

@@ -4,12 +4,15 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Divides the file descriptors of the process between the store and the connections. Without these limits, a flood of connections could take the
-/// descriptors that the log and the store need, and the member would have to stop.
+/// Divides the file descriptors of the process between the store and the connections. Without these limits, a flood of
+/// connections could take the descriptors that the log and the store need, and the member would have to stop.
 /// </summary>
 internal sealed record DescriptorBudget
 {
-    /// <summary>For the member itself. An idle one uses 35, or about 200 on .NET's runtime. The rest is for log files, snapshots and calls to peers.</summary>
+    /// <summary>
+    /// For the member itself. An idle one uses 35, or about 200 on .NET's runtime. The rest is for log files, snapshots
+    /// and calls to peers.
+    /// </summary>
     private const int Reserved = 300;
 
     /// <summary>KvStore's default for RocksDB, which closes and reopens rarely used files above it.</summary>

@@ -5,8 +5,8 @@ using KvStore.Grpc.Client;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps a member without data from starting beside etcd. After a wrong mount, two such members would found an empty cluster with the
-/// IDs of the real one, and accept writes.
+/// Keeps a member without data from starting beside etcd. After a wrong mount, two such members would found an empty
+/// cluster with the IDs of the real one, and accept writes.
 /// </summary>
 internal static class EtcdPeers
 {

@@ -11,8 +11,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps out peers of another history, and peers that have lost data: it applies the rules of <see cref="Acquaintances"/> to connections,
-/// and stores what they learn. The file is written on a thread of its own. A peer waits only for its own ID and the history's. Any thread.
+/// Keeps out peers of another history, and peers that have lost data: it applies the rules of
+/// <see cref="Acquaintances"/> to connections, and stores what they learn. The file is written on a thread of its own.
+/// A peer waits only for its own ID and the history's. Any thread.
 /// </summary>
 internal sealed class HistoryGate : IPeerGate
 {
@@ -49,7 +50,9 @@ internal sealed class HistoryGate : IPeerGate
             file.Write(_known.ToStore());
     }
 
-    /// <summary>Why this member must stop, once a peer has shown that its data directory is not the right one.</summary>
+    /// <summary>
+    /// Why this member must stop, once a peer has shown that its data directory is not the right one.
+    /// </summary>
     public string? OwnFault => _ownFault;
 
     /// <inheritdoc cref="Acquaintances.History"/>
@@ -62,7 +65,9 @@ internal sealed class HistoryGate : IPeerGate
         }
     }
 
-    /// <summary>True if the cluster has gone on with another history. This member's data must then not pass for the cluster's.</summary>
+    /// <summary>
+    /// True if the cluster has gone on with another history. This member's data must then not pass for the cluster's.
+    /// </summary>
     public bool IsOutvoted
     {
         get
@@ -122,7 +127,8 @@ internal sealed class HistoryGate : IPeerGate
 
         if (learned > needed)
             _ = SaveUpTo(learned);
-        // Otherwise this member could count a vote of the peer, crash, and not know afterwards which directory had voted.
+        // Otherwise this member could count a vote of the peer, crash, and not know afterwards which directory had
+        // voted.
         while (answer.IsOK && SaveUpTo(needed) is { } saving)
         {
             if (!await saving.WaitAsync(cancellationToken))
@@ -133,7 +139,10 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>Call this when a peer has accepted a stream of this member, or refused it.</summary>
-    /// <remarks>A member whose peer port is closed gets no introductions, so it learns only from these answers that its data is refused.</remarks>
+    /// <remarks>
+    /// A member whose peer port is closed gets no introductions, so it learns only from these answers that its data is
+    /// refused.
+    /// </remarks>
     public void OnAnswer(MemberId peer, GrpcStatus answer)
     {
         var self = _status().Self;
@@ -146,7 +155,9 @@ internal sealed class HistoryGate : IPeerGate
             _known.OnAnswer(peer, refusesData);
     }
 
-    /// <summary>Call this once per tick. Returns a command to propose if the history needs an ID. Never waits for the disk.</summary>
+    /// <summary>
+    /// Call this once per tick. Returns a command to propose if the history needs an ID. Never waits for the disk.
+    /// </summary>
     public byte[]? OnTick(Instant now)
     {
         var status = _status();

@@ -14,20 +14,28 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The composition root: creates the node with its files, threads, network and store, and then the listeners. This type mainly defines the order of
-/// starting and stopping.
+/// The composition root: creates the node with its files, threads, network and store, and then the listeners. This type
+/// mainly defines the order of starting and stopping.
 /// </summary>
 internal sealed class KvServer : IAsyncDisposable
 {
     private const string PeerUrls = "listen-peer-urls";
 
-    /// <summary>A removed member keeps running this long, so that a client that removed it through this member gets the answer.</summary>
+    /// <summary>
+    /// A removed member keeps running this long, so that a client that removed it through this member gets the answer.
+    /// </summary>
     private static readonly TimeSpan RemovedGrace = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a removed leader waits until the other members know about the removal. They keep their connections to it as long.</summary>
+    /// <summary>
+    /// How long a removed leader waits until the other members know about the removal. They keep their connections to
+    /// it as long.
+    /// </summary>
     private static readonly TimeSpan LeavingMax = TimeSpan.FromMinutes(1);
 
-    /// <summary>A restarted member opens its client ports after so many election timeouts without a leader. An election takes up to two.</summary>
+    /// <summary>
+    /// A restarted member opens its client ports after so many election timeouts without a leader. An election takes up
+    /// to two.
+    /// </summary>
     private const int StrandedTimeouts = 3;
 
     private static readonly TimeSpan LeavingPoll = TimeSpan.FromMilliseconds(100);
@@ -115,7 +123,9 @@ internal sealed class KvServer : IAsyncDisposable
         _quorum = new QuorumLog(logger, options.ElectionTimeout, member => _network!.ConnectedFor(member));
     }
 
-    /// <summary>Completes if the member has fetched a store that is to replace its own. It must be stopped for that.</summary>
+    /// <summary>
+    /// Completes if the member has fetched a store that is to replace its own. It must be stopped for that.
+    /// </summary>
     public Task<StoreRepair> Repair => _repair.Task;
 
     private RocksStoreOptions Store =>
@@ -145,7 +155,10 @@ internal sealed class KvServer : IAsyncDisposable
         }
     }
 
-    /// <summary>The order is: transfer the leadership, end streams and long calls, close the listeners, stop the lanes, close the files.</summary>
+    /// <summary>
+    /// The order is: transfer the leadership, end streams and long calls, close the listeners, stop the lanes, close
+    /// the files.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         var started = Stopwatch.GetTimestamp();
@@ -349,8 +362,8 @@ internal sealed class KvServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Stops the process, because the store cannot be read. Not during the start, which fails by itself, and not for a lack of file descriptors, which
-    /// fails only this read.
+    /// Stops the process, because the store cannot be read. Not during the start, which fails by itself, and not for a
+    /// lack of file descriptors, which fails only this read.
     /// </summary>
     private void OnReadFailed(StorageException failed)
     {
@@ -372,7 +385,9 @@ internal sealed class KvServer : IAsyncDisposable
             (ClientListeners.MetricsUrls, options.ListenMetrics),
         ];
 
-    /// <summary>Gives the directory of --wal-dir the permissions of the data directory, and syncs its entry to disk.</summary>
+    /// <summary>
+    /// Gives the directory of --wal-dir the permissions of the data directory, and syncs its entry to disk.
+    /// </summary>
     private void PrepareLogDirectory()
     {
         if (_options.WalDirectory is not { } directory)
@@ -424,7 +439,9 @@ internal sealed class KvServer : IAsyncDisposable
         };
     }
 
-    /// <summary>A removed leader is heard while it leads (RAFT-16). The messages of any other removed member are ignored.</summary>
+    /// <summary>
+    /// A removed leader is heard while it leads (RAFT-16). The messages of any other removed member are ignored.
+    /// </summary>
     private bool IsDismissed(MemberId member) =>
         _node!.Status is var status && member != status.Leader && status.RemovedMembers.Contains(member);
 
@@ -449,8 +466,9 @@ internal sealed class KvServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Opens the client ports when the member is up to date. Earlier, it could only give old answers or the error "no leader", which ends some watches.
-    /// While the ports are closed, clients use another member. A member that has data and finds no leader opens them anyway, for disaster recovery.
+    /// Opens the client ports when the member is up to date. Earlier, it could only give old answers or the error "no
+    /// leader", which ends some watches. While the ports are closed, clients use another member. A member that has data
+    /// and finds no leader opens them anyway, for disaster recovery.
     /// </summary>
     private async Task ServeWhenReadyAsync(KvNode node, EtcdServices services, ClientListeners listeners)
     {
@@ -461,7 +479,8 @@ internal sealed class KvServer : IAsyncDisposable
                 () => services.Calls.AskAsync(call: null, NodeRequest.ReadIndex)
             );
             var ready = readiness.WaitAsync(_stopping.Token);
-            // A restored member normally waits for the others to start. So does one that was just converted, while etcd serves the clients.
+            // A restored member normally waits for the others to start. So does one that was just converted, while etcd
+            // serves the clients.
             bool MayBeStranded() =>
                 _takeover is null
                 && (node.Opened.HasHadLeader || (node.Opened.RestoredAt != Revision.Zero && _gate!.IsOutvoted));
@@ -511,7 +530,9 @@ internal sealed class KvServer : IAsyncDisposable
         SystemdNotification.Ready();
     }
 
-    /// <summary>All periodic work shares one timer, because each further timer would wake two threads of an idle member.</summary>
+    /// <summary>
+    /// All periodic work shares one timer, because each further timer would wake two threads of an idle member.
+    /// </summary>
     private void Tick(Instant now)
     {
         // This must be first: peers answer a heartbeat at once, and those answers must not count as waiting work.
@@ -535,7 +556,9 @@ internal sealed class KvServer : IAsyncDisposable
             _noMember.TrySetResult();
     }
 
-    /// <summary>Stops the process when the member was removed, or when its log does not match the cluster's (R10).</summary>
+    /// <summary>
+    /// Stops the process when the member was removed, or when its log does not match the cluster's (R10).
+    /// </summary>
     private async Task WatchForTheEndAsync(KvNode node)
     {
         try
@@ -575,7 +598,10 @@ internal sealed class KvServer : IAsyncDisposable
         _ending.TrySetResult(1);
     }
 
-    /// <summary>A removed leader keeps running until the other members know about the removal (RAFT-16). Without it, they might not have a majority.</summary>
+    /// <summary>
+    /// A removed leader keeps running until the other members know about the removal (RAFT-16). Without it, they might
+    /// not have a majority.
+    /// </summary>
     private async Task WhileOthersNeedItAsync(KvNode node)
     {
         using var poll = new PeriodicTimer(LeavingPoll);

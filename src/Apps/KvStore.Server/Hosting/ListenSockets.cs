@@ -6,22 +6,25 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace KvStore.Server;
 
 /// <summary>
-/// The sockets of all listeners. They are bound before the member writes any file, so that a start that fails because of a port leaves no data behind.
-/// They start to listen only when Kestrel takes them. Until then, connections are refused, and clients try the next endpoint at once.
+/// The sockets of all listeners. They are bound before the member writes any file, so that a start that fails because
+/// of a port leaves no data behind. They start to listen only when Kestrel takes them. Until then, connections are
+/// refused, and clients try the next endpoint at once.
 /// </summary>
 /// <param name="sharesPorts">--socket-reuse-port.</param>
 /// <param name="anyAddress">Decides which families 0.0.0.0 accepts.</param>
 internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : IDisposable
 {
     /// <summary>
-    /// The bound sockets by the text of their address, because unix socket addresses compare equal only as text. Several sockets have the same address only
-    /// with port 0; their order does not matter.
+    /// The bound sockets by the text of their address, because unix socket addresses compare equal only as text.
+    /// Several sockets have the same address only with port 0; their order does not matter.
     /// </summary>
     private readonly Dictionary<string, Queue<Socket>> _bound = new(StringComparer.Ordinal);
 
     private readonly List<IPEndPoint> _addresses = [];
 
-    /// <exception cref="StartException">An address is in use, belongs to another machine, or is not permitted.</exception>
+    /// <exception cref="StartException">
+    /// An address is in use, belongs to another machine, or is not permitted.
+    /// </exception>
     public void Bind(string flag, IReadOnlyList<ServerUrl> endpoints)
     {
         foreach (var endpoint in Listeners.ByPlace(endpoints).Select(static shared => shared[0]))
@@ -35,12 +38,15 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         }
     }
 
-    /// <summary>Returns a socket for Kestrel, which closes it. If binding the address failed before, tries it again.</summary>
+    /// <summary>
+    /// Returns a socket for Kestrel, which closes it. If binding the address failed before, tries it again.
+    /// </summary>
     public Socket Take(EndPoint address)
     {
         var socket =
             _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var first) ? first : null;
-        // 0.0.0.0 gets IPv6 only now, when all listeners are known: it leaves that family to one that names an IPv6 address with its port.
+        // 0.0.0.0 gets IPv6 only now, when all listeners are known: it leaves that family to one that names an IPv6
+        // address with its port.
         if (
             address is not IPEndPoint ip
             || !anyAddress.Widens(ip)
@@ -98,7 +104,8 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
 
     private void Bind(string flag, string url, EndPoint address)
     {
-        // The system lets two sockets bind the same port until they listen, so conflicts between our own sockets are checked here.
+        // The system lets two sockets bind the same port until they listen, so conflicts between our own sockets are
+        // checked here.
         if (address is IPEndPoint ip)
         {
             if (!sharesPorts && _addresses.Exists(other => Collide(ip, other)))
@@ -148,7 +155,9 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         || (wide.Equals(IPAddress.Any) && narrow.AddressFamily == AddressFamily.InterNetwork);
 }
 
-/// <summary>Binds sockets for --socket-reuse-port: another process may listen on the same port and gets some of the connections.</summary>
+/// <summary>
+/// Binds sockets for --socket-reuse-port: another process may listen on the same port and gets some of the connections.
+/// </summary>
 internal static class SharedPorts
 {
     // SO_REUSEPORT, which .NET does not define.

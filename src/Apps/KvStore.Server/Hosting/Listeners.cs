@@ -21,10 +21,14 @@ internal static class Listeners
     /// <summary>How long a stopping listener waits for open requests. Streams were ended before.</summary>
     public static readonly TimeSpan StopTime = TimeSpan.FromMilliseconds(300);
 
-    /// <summary>How long a stopping listener waits for snapshots that it is sending. etcd waits as long for all calls.</summary>
+    /// <summary>
+    /// How long a stopping listener waits for snapshots that it is sending. etcd waits as long for all calls.
+    /// </summary>
     public static readonly TimeSpan SnapshotTime = TimeSpan.FromSeconds(7);
 
-    /// <summary>After this time without data, the kernel probes whether the client still exists, as with etcd.</summary>
+    /// <summary>
+    /// After this time without data, the kernel probes whether the client still exists, as with etcd.
+    /// </summary>
     private static readonly TimeSpan ProbeAfter = TimeSpan.FromSeconds(30);
 
     public static async Task<WebApplication> StartAsync(
@@ -52,8 +56,8 @@ internal static class Listeners
                 foreach (var shared in ByPlace(endpoints))
                     Bind(kestrel, shared, flag, limits, tls);
             });
-        // Reading a message from a peer and posting it to a lane is so quick that switching threads would cost more than the work. For clients, the switch
-        // pays off: the answers of many calls share one write.
+        // Reading a message from a peer and posting it to a lane is so quick that switching threads would cost more
+        // than the work. For clients, the switch pays off: the answers of many calls share one write.
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             sockets.UnsafePreferInlineScheduling = isForPeers;
@@ -120,9 +124,9 @@ internal static class Listeners
     }
 
     /// <summary>
-    /// Version 2 of control groups counts the buffers of sockets, which Linux lets grow to several megabytes each. TCP_NOTSENT_LOWAT limits
-    /// only what the client has no room for, so it slows down no distant client. A fixed receive buffer does.
-    /// Accepted sockets inherit both options.
+    /// Version 2 of control groups counts the buffers of sockets, which Linux lets grow to several megabytes each.
+    /// TCP_NOTSENT_LOWAT limits only what the client has no room for, so it slows down no distant client. A fixed
+    /// receive buffer does. Accepted sockets inherit both options.
     /// </summary>
     private static void LimitKernelBuffers(Socket listening, GrpcKestrelOptions limits)
     {

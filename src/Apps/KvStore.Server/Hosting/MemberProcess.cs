@@ -6,7 +6,9 @@ using Serilog.Events;
 
 namespace KvStore.Server;
 
-/// <summary>Starts the member, waits for a signal or a fatal error, stops the member, and returns the exit code.</summary>
+/// <summary>
+/// Starts the member, waits for a signal or a fatal error, stops the member, and returns the exit code.
+/// </summary>
 internal static class MemberProcess
 {
     private const int ExitFailure = 1;
@@ -84,8 +86,9 @@ internal static class MemberProcess
     }
 
     /// <summary>
-    /// Ends the process after an exception in a lane, or if the store cannot be read. The state in memory may be wrong, so the leadership is not transferred
-    /// and nothing is flushed. The supervisor restarts the member, which recovers from its log. Standard error gets the reason once, wherever the log goes.
+    /// Ends the process after an exception in a lane, or if the store cannot be read. The state in memory may be wrong,
+    /// so the leadership is not transferred and nothing is flushed. The supervisor restarts the member, which recovers
+    /// from its log. Standard error gets the reason once, wherever the log goes.
     /// </summary>
     [DoesNotReturn]
     public static void Crash(ILogger logger, string lane, Exception exception)
@@ -162,7 +165,9 @@ internal static class MemberProcess
         }
     }
 
-    /// <summary>Logs the reason at any log level. Also writes it to standard error if the log does not go there.</summary>
+    /// <summary>
+    /// Logs the reason at any log level. Also writes it to standard error if the log does not go there.
+    /// </summary>
     private static void Refuse(ServerOptions options, ILogger logger, string reason)
     {
         logger.FatalEvent("the member cannot start", ("error", reason));
@@ -171,5 +176,7 @@ internal static class MemberProcess
     }
 }
 
-/// <summary>The member cannot start, for example because a port is in use. The message is the one line that the operator sees.</summary>
+/// <summary>
+/// The member cannot start, for example because a port is in use. The message is the one line that the operator sees.
+/// </summary>
 internal sealed class StartException(string message, Exception? inner = null) : Exception(message, inner);

@@ -62,8 +62,8 @@ internal static class NodeSetup
             Now = () => clock.Now,
             Seed = Entropy.NextSeed(),
         };
-        // Without pre-votes, a converted member that waits for the others would vote for itself, and so close the way back.
-        // Its leader was an etcd, and clients are waiting, so it asks early.
+        // Without pre-votes, a converted member that waits for the others would vote for itself, and so close the way
+        // back. Its leader was an etcd, and clients are waiting, so it asks early.
         var node = Options(options, entries, calls, tokens) with
         {
             PreVote = options.PreVote || takeover is not null,
@@ -183,7 +183,8 @@ internal static class NodeSetup
             CommandBytesMax = options.RequestBytesMax,
             FlushAfterEntries = options.SnapshotCount ?? node.FlushAfterEntries,
             CatchUpEntries = options.SnapshotCatchUpEntries,
-            // This matters only with --snapshot-catchup-entries or on a lone member. Otherwise the other members and the disk decide when old entries are deleted.
+            // This matters only with --snapshot-catchup-entries or on a lone member. Otherwise the other members and
+            // the disk decide when old entries are deleted.
             CompactLogEvery = Math.Min(options.SnapshotCount ?? node.CompactLogEvery, node.CompactLogEvery),
             SweepVersionsMax = options.CompactionBatch ?? node.SweepVersionsMax,
             SweepPause = options.CompactionPause ?? node.SweepPause,

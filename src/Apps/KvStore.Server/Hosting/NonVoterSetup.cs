@@ -4,7 +4,9 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs when a member without a vote stops serving, and keeps for its next start that its data differs.</summary>
+/// <summary>
+/// Logs when a member without a vote stops serving, and keeps for its next start that its data differs.
+/// </summary>
 internal static class NonVoterSetup
 {
     public static void Attach(NonVoterGuard guard, ServerOptions options, ILogger logger)

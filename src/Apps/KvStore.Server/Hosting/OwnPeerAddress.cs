@@ -4,8 +4,8 @@ using KvStore.Grpc;
 namespace KvStore.Server;
 
 /// <summary>
-/// For the feature gate SetMemberLocalAddr: a member connects to other members from the address that it advertises. On a machine with several addresses,
-/// firewalls and certificates may allow only that one.
+/// For the feature gate SetMemberLocalAddr: a member connects to other members from the address that it advertises. On
+/// a machine with several addresses, firewalls and certificates may allow only that one.
 /// </summary>
 internal static class OwnPeerAddress
 {

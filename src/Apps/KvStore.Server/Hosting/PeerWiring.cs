@@ -6,7 +6,9 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs and counts the events of the peer transport. The log lines are etcd's, because alerts search for them.</summary>
+/// <summary>
+/// Logs and counts the events of the peer transport. The log lines are etcd's, because alerts search for them.
+/// </summary>
 internal static class PeerLog
 {
     private const string ClusterMismatch = "cluster ID mismatch";
@@ -108,8 +110,8 @@ internal sealed class ServerPeerCalls(PeerNetwork network) : IPeerCalls
 }
 
 /// <summary>
-/// Stands in for the peer transport until it exists, because the transport needs ids that only a restored node knows. It remembers which peers were set
-/// or removed, and drops messages, as the interface allows.
+/// Stands in for the peer transport until it exists, because the transport needs ids that only a restored node knows.
+/// It remembers which peers were set or removed, and drops messages, as the interface allows.
 /// </summary>
 internal sealed class LatePeerNetwork : IPeerNetwork
 {

@@ -16,7 +16,9 @@ internal sealed class PeriodicMaintenance(
 {
     private readonly CorruptionCheck _check = services.Corruption;
 
-    /// <summary>Compares the data before the member serves clients (--feature-gates=InitialCorruptCheck=true).</summary>
+    /// <summary>
+    /// Compares the data before the member serves clients (--feature-gates=InitialCorruptCheck=true).
+    /// </summary>
     public async Task CheckAsync(CancellationToken stopping)
     {
         if (!settings.ChecksAtStart)

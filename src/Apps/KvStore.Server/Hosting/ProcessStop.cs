@@ -7,16 +7,17 @@ using Serilog.Core;
 namespace KvStore.Server;
 
 /// <summary>
-/// Turns signals into an orderly stop of a member or a proxy, and ends the process if that takes too long, because a file may hang at any
-/// step. That is as safe as a crash: everything acknowledged is in the log. It needs no thread of the pool.
+/// Turns signals into an orderly stop of a member or a proxy, and ends the process if that takes too long, because a
+/// file may hang at any step. That is as safe as a crash: everything acknowledged is in the log. It needs no thread of
+/// the pool.
 /// </summary>
 internal sealed class ProcessStop : IDisposable
 {
     private const int ExitFailure = 1;
 
     /// <summary>
-    /// Enough to transfer the leadership and to finish snapshots. With <see cref="LastLineTime"/> it stays below the 10 s that the manual
-    /// states, and that Docker waits by default.
+    /// Enough to transfer the leadership and to finish snapshots. With <see cref="LastLineTime"/> it stays below the 10
+    /// s that the manual states, and that Docker waits by default.
     /// </summary>
     private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(9);
 
@@ -33,7 +34,9 @@ internal sealed class ProcessStop : IDisposable
     private int _isLimited;
     private int _isClosing;
 
-    /// <summary>Create it before any file is read. The first process of a container ignores the signals that it does not handle.</summary>
+    /// <summary>
+    /// Create it before any file is read. The first process of a container ignores the signals that it does not handle.
+    /// </summary>
     public ProcessStop() =>
         // SIGQUIT too, because the web server's own handler would ignore it.
         _signals = [
@@ -45,7 +48,9 @@ internal sealed class ProcessStop : IDisposable
     /// <summary>Cancelled by the first signal.</summary>
     public CancellationToken Asked => _asked.Token;
 
-    /// <summary>Creates the log. Until then there is nothing to put in order, and a signal ends the process at once.</summary>
+    /// <summary>
+    /// Creates the log. Until then there is nothing to put in order, and a signal ends the process at once.
+    /// </summary>
     public ILogger OpenLog(ServerOptions options) => _logger = LogSetup.Create(options);
 
     /// <summary>The process ends within the time limit from now on. A signal also does this.</summary>
@@ -55,7 +60,9 @@ internal sealed class ProcessStop : IDisposable
             new Thread(EndAtTheLimit) { Name = "stop limit", IsBackground = true }.Start();
     }
 
-    /// <summary>Writes the rest of the log, and returns the exit code. If the log hangs, it ends the process with that code.</summary>
+    /// <summary>
+    /// Writes the rest of the log, and returns the exit code. If the log hangs, it ends the process with that code.
+    /// </summary>
     public int Finish(int code)
     {
         var closing = new Thread(CloseLog) { Name = "last lines", IsBackground = true };
@@ -92,7 +99,8 @@ internal sealed class ProcessStop : IDisposable
         PosixSignal? before;
         lock (_lock)
             (before, _first) = (_first, _first ?? context.Signal);
-        // The second signal of the same kind ends the process at once. A different one does not: a terminal and a script may both send one.
+        // The second signal of the same kind ends the process at once. A different one does not: a terminal and a
+        // script may both send one.
         if (before == context.Signal)
             End();
         if (before is not null)

@@ -4,11 +4,14 @@ using KvStore.StateMachine;
 namespace KvStore.Server;
 
 /// <summary>
-/// Waits until a member is up to date, so that it may report that it is ready. A restarted member finds the leader at once, but still lacks recent writes.
-/// If it was ready then, a rolling restart would stop the next member too early, and clients would read old data.
+/// Waits until a member is up to date, so that it may report that it is ready. A restarted member finds the leader at
+/// once, but still lacks recent writes. If it was ready then, a rolling restart would stop the next member too early,
+/// and clients would read old data.
 /// </summary>
 /// <param name="status">The node's status.</param>
-/// <param name="read">Completes when this member has applied everything that was committed at the time of the call.</param>
+/// <param name="read">
+/// Completes when this member has applied everything that was committed at the time of the call.
+/// </param>
 internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> read)
 {
     private static readonly TimeSpan _poll = TimeSpan.FromMilliseconds(5);
@@ -26,8 +29,8 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     }
 
     /// <summary>
-    /// Waits until the member is ready, or has applied its log and had no leader for so long that it will hardly get one. Its data may
-    /// then be the last that is left, and the operator must be able to see and save it.
+    /// Waits until the member is ready, or has applied its log and had no leader for so long that it will hardly get
+    /// one. Its data may then be the last that is left, and the operator must be able to see and save it.
     /// </summary>
     /// <param name="ready">The task of <see cref="WaitAsync"/>.</param>
     /// <param name="mayBeStranded">False while the member must go on waiting for a leader.</param>

@@ -8,8 +8,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Creates the certificates of --auto-tls and --peer-auto-tls in the data directory, for the hosts that the member listens on. The next start uses them
-/// again. They encrypt but do not authenticate: a client cannot tell which server it has reached.
+/// Creates the certificates of --auto-tls and --peer-auto-tls in the data directory, for the hosts that the member
+/// listens on. The next start uses them again. They encrypt but do not authenticate: a client cannot tell which server
+/// it has reached.
 /// </summary>
 internal static class SelfSignedCertificates
 {

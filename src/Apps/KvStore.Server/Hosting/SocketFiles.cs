@@ -2,13 +2,17 @@ using System.Net.Sockets;
 
 namespace KvStore.Server;
 
-/// <summary>A process that is killed leaves the files of its unix sockets behind, and nobody can bind their paths again.</summary>
+/// <summary>
+/// A process that is killed leaves the files of its unix sockets behind, and nobody can bind their paths again.
+/// </summary>
 internal static class SocketFiles
 {
     /// <summary>ENXIO, which opening a socket's file fails with.</summary>
     private const int ErrorNoDevice = 6;
 
-    /// <summary>Leaves any other kind of file, and a socket that a process still has. Binding then reports the path as in use.</summary>
+    /// <summary>
+    /// Leaves any other kind of file, and a socket that a process still has. Binding then reports the path as in use.
+    /// </summary>
     public static void RemoveIfAbandoned(UnixDomainSocketEndPoint address)
     {
         var path = address.ToString();
@@ -24,8 +28,8 @@ internal static class SocketFiles
     }
 
     /// <summary>
-    /// A stream would also be refused by a member that is starting, and does not listen yet. A datagram socket gets another error from
-    /// every stream socket that exists: the wrong type.
+    /// A stream would also be refused by a member that is starting, and does not listen yet. A datagram socket gets
+    /// another error from every stream socket that exists: the wrong type.
     /// </summary>
     private static bool HasNoOwner(UnixDomainSocketEndPoint address)
     {

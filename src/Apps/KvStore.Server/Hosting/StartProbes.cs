@@ -4,7 +4,9 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Answers probes while etcd's data is converted and no node exists: the member is alive, and not ready.</summary>
+/// <summary>
+/// Answers probes while etcd's data is converted and no node exists: the member is alive, and not ready.
+/// </summary>
 internal sealed class StartProbes(
     ServerOptions options,
     ListenSockets sockets,
@@ -25,7 +27,9 @@ internal sealed class StartProbes(
             _metrics = await ListenAsync(options.ListenMetrics, ClientListeners.MetricsUrls, speaksHttp2: true);
     }
 
-    /// <summary>From now on the member answers on --listen-metrics-urls. A new listener would refuse probes for a moment.</summary>
+    /// <summary>
+    /// From now on the member answers on --listen-metrics-urls. A new listener would refuse probes for a moment.
+    /// </summary>
     /// <returns>False if nothing listens there.</returns>
     public bool TryHandOver(RequestDelegate answer)
     {
@@ -33,7 +37,10 @@ internal sealed class StartProbes(
         return _metrics is not null;
     }
 
-    /// <summary>Waits for the conversion. If it takes long, probes are answered on the client port too, which stays useless for gRPC.</summary>
+    /// <summary>
+    /// Waits for the conversion. If it takes long, probes are answered on the client port too, which stays useless for
+    /// gRPC.
+    /// </summary>
     public async Task DuringAsync(Task conversion)
     {
         var (urls, flag) =

@@ -8,14 +8,16 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// A start on etcd's data directory: holds etcd's locks, converts the data, and takes the directory over when the member first takes
-/// part in its cluster. <see cref="TakeoverFiles"/> has the rules.
+/// A start on etcd's data directory: holds etcd's locks, converts the data, and takes the directory over when the
+/// member first takes part in its cluster. <see cref="TakeoverFiles"/> has the rules.
 /// </summary>
 internal sealed class Takeover : IDisposable
 {
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>How often to check whether etcd's files were removed. The locks keep them open, and so their space in use.</summary>
+    /// <summary>
+    /// How often to check whether etcd's files were removed. The locks keep them open, and so their space in use.
+    /// </summary>
     private static readonly TimeSpan RemovalInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -37,7 +39,10 @@ internal sealed class Takeover : IDisposable
     /// <summary>The members that must come with a directory of etcd. Known after the conversion.</summary>
     public IReadOnlyList<MemberId> MembersWithData { get; private set; } = [];
 
-    /// <summary>Null if there is nothing to convert. Call this before anything in the directories is changed, even their permissions.</summary>
+    /// <summary>
+    /// Null if there is nothing to convert. Call this before anything in the directories is changed, even their
+    /// permissions.
+    /// </summary>
     /// <exception cref="StorageException">The directory cannot be used. The message has the remedy.</exception>
     public static Takeover? Begin(ServerOptions options, ILogger logger)
     {

@@ -8,18 +8,22 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// After a takeover, repeats the comparison of the members until a majority of the voters has this member's state. Members can differ
-/// because etcd's did, or because one imported etcd's result of an entry that another applied itself.
+/// After a takeover, repeats the comparison of the members until a majority of the voters has this member's state.
+/// Members can differ because etcd's did, or because one imported etcd's result of an entry that another applied
+/// itself.
 /// </summary>
 /// <remarks>
-/// Each member judges only itself. If a majority has another state, it fetches the store of one of them. If that does not help, or members
-/// differ and no majority agrees, it raises the CORRUPT alarm.
+/// Each member judges only itself. If a majority has another state, it fetches the store of one of them. If that does
+/// not help, or members differ and no majority agrees, it raises the CORRUPT alarm.
 /// </remarks>
 internal sealed class TakeoverComparison(KvNode node, MemberComparison comparison, PeerNetwork network, ILogger logger)
 {
     private const string SendMethod = "send-store";
 
-    /// <summary>How many comparisons may find a difference before the alarm. A missing voter may decide it, and a transfer may fail.</summary>
+    /// <summary>
+    /// How many comparisons may find a difference before the alarm. A missing voter may decide it, and a transfer may
+    /// fail.
+    /// </summary>
     private const int AttemptsMax = 5;
 
     /// <summary>Multiplied by the number of the attempt, so a voter has half a minute to come.</summary>
@@ -33,7 +37,10 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
 
     private static readonly TimeSpan RepairPoll = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>True while an alarm says that members differ and no majority agrees. Earlier releases raised it for the hashes of passwords.</summary>
+    /// <summary>
+    /// True while an alarm says that members differ and no majority agrees. Earlier releases raised it for the hashes
+    /// of passwords.
+    /// </summary>
     private bool IsStopped => node.Applied.IsNamedCorrupt(MemberId.None);
 
     /// <summary>Every member answers, also one that has finished its own comparison or joined later.</summary>
@@ -44,9 +51,13 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             return ValueTask.FromResult(ReadOnlyMemory<byte>.Empty);
         });
 
-    /// <param name="wasRepaired">True if this process has replaced the store already. A second time would not help.</param>
+    /// <param name="wasRepaired">
+    /// True if this process has replaced the store already. A second time would not help.
+    /// </param>
     /// <param name="stopping">Ends the comparison; the next start repeats it.</param>
-    /// <returns>Whether the state is the majority's; and if not, possibly the majority's store, which is ready to replace it.</returns>
+    /// <returns>
+    /// Whether the state is the majority's; and if not, possibly the majority's store, which is ready to replace it.
+    /// </returns>
     public async Task<(bool IsSound, StoreRepair? Repair)> RunAsync(bool wasRepaired, CancellationToken stopping)
     {
         if (node.Status.Members.Count == 1)

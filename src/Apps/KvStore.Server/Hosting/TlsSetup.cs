@@ -81,8 +81,8 @@ internal static class TlsSetup
             };
 
     /// <summary>
-    /// Reads every file once, so that an invalid one stops the start with an error that names it. Otherwise the member would run, but refuse every
-    /// connection.
+    /// Reads every file once, so that an invalid one stops the start with an error that names it. Otherwise the member
+    /// would run, but refuse every connection.
     /// </summary>
     /// <returns>The files of certificates and CAs.</returns>
     public static IReadOnlyList<(string Path, TlsMaterialSource Source)> Check(ServerOptions options, ILogger logger)
@@ -102,7 +102,9 @@ internal static class TlsSetup
         return read;
     }
 
-    /// <summary>As in etcd, the member also starts with an invalid revocation list, and loads it when it is valid.</summary>
+    /// <summary>
+    /// As in etcd, the member also starts with an invalid revocation list, and loads it when it is valid.
+    /// </summary>
     private static void WarnOfRevocationList(TlsMaterial material, string role, ILogger logger)
     {
         if (material.RevocationFailure is { } failure)

@@ -6,7 +6,10 @@ using OpenTelemetry.Trace;
 
 namespace KvStore.Server;
 
-/// <summary>Sends traces of calls to a collector. If the collector is slow or unreachable, traces are lost, but calls are not delayed.</summary>
+/// <summary>
+/// Sends traces of calls to a collector. If the collector is slow or unreachable, traces are lost, but calls are not
+/// delayed.
+/// </summary>
 internal static class Tracing
 {
     private const double Million = 1_000_000;

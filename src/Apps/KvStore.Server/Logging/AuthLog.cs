@@ -3,7 +3,10 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs the differences between two states of users and roles, with etcd's lines and fields. Never logs a password or its hash.</summary>
+/// <summary>
+/// Logs the differences between two states of users and roles, with etcd's lines and fields. Never logs a password or
+/// its hash.
+/// </summary>
 internal static class AuthLog
 {
     public static void Write(ILogger logger, AuthTable before, AuthTable after)

@@ -5,8 +5,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs changes of members, alarms and authentication, with etcd's lines and fields. It compares states, so that it also logs changes that arrive in a
-/// snapshot, and alarms that were raised before a restart. Called by one thread at a time.
+/// Logs changes of members, alarms and authentication, with etcd's lines and fields. It compares states, so that it
+/// also logs changes that arrive in a snapshot, and alarms that were raised before a restart. Called by one thread at a
+/// time.
 /// </summary>
 internal sealed class ClusterLog(ILogger logger)
 {

@@ -6,7 +6,9 @@ using Serilog.Formatting;
 
 namespace KvStore.Server;
 
-/// <summary>Writes one JSON object per line with etcd's names: level, ts, caller, msg, then the fields of the event.</summary>
+/// <summary>
+/// Writes one JSON object per line with etcd's names: level, ts, caller, msg, then the fields of the event.
+/// </summary>
 internal sealed class EtcdJsonFormatter : ITextFormatter
 {
     private static readonly JsonWriterOptions WriterOptions = new()

@@ -6,7 +6,9 @@ using Serilog.Formatting;
 
 namespace KvStore.Server;
 
-/// <summary>Writes log lines to a file, which is rotated when it reaches its maximum size. Called by one thread.</summary>
+/// <summary>
+/// Writes log lines to a file, which is rotated when it reaches its maximum size. Called by one thread.
+/// </summary>
 internal sealed class LogFile : ILogEventSink, IDisposable
 {
     private readonly string _path;
@@ -16,7 +18,9 @@ internal sealed class LogFile : ILogEventSink, IDisposable
     private StreamWriter _writer;
     private long _bytes;
 
-    /// <summary>Opens or creates the file. Throws <see cref="IOException"/> or <see cref="UnauthorizedAccessException"/>.</summary>
+    /// <summary>
+    /// Opens or creates the file. Throws <see cref="IOException"/> or <see cref="UnauthorizedAccessException"/>.
+    /// </summary>
     public LogFile(string path, ITextFormatter formatter, LogRotation? rotation, TimeProvider time)
     {
         _path = Path.GetFullPath(path);
@@ -77,7 +81,8 @@ internal sealed class LogFile : ILogEventSink, IDisposable
         }
         catch (Exception stuck) when (stuck is IOException or UnauthorizedAccessException)
         {
-            // If the rotation fails, keep writing to the open file, and try again when it has grown by the maximum size once more.
+            // If the rotation fails, keep writing to the open file, and try again when it has grown by the maximum size
+            // once more.
             _bytes = 0;
             return;
         }

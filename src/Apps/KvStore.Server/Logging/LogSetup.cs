@@ -10,7 +10,10 @@ namespace KvStore.Server;
 /// <summary>Creates the logger of the process. Log lines never contain passwords or values of keys.</summary>
 internal static class LogSetup
 {
-    /// <summary>How many log lines may wait for a slow terminal or disk. Further lines are dropped, so that they do not block a lane.</summary>
+    /// <summary>
+    /// How many log lines may wait for a slow terminal or disk. Further lines are dropped, so that they do not block a
+    /// lane.
+    /// </summary>
     private const int WaitingLinesMax = 10_000;
 
     public static Logger Create(ServerOptions options)
@@ -20,7 +23,8 @@ internal static class LogSetup
             .MinimumLevel.Is(Level(options.LogLevel))
             // At lower levels, ASP.NET Core logs each broken connection.
             .MinimumLevel.Override("Microsoft", LogEventLevel.Warning)
-            // Kestrel warns that HTTP/2 cannot be negotiated without TLS. KestrelPreface recognises it by its first bytes.
+            // Kestrel warns that HTTP/2 cannot be negotiated without TLS. KestrelPreface recognises it by its first
+            // bytes.
             .MinimumLevel.Override("Microsoft.AspNetCore.Server.Kestrel", LogEventLevel.Error)
             // Listeners reports a failed start in one line.
             .MinimumLevel.Override("Microsoft.Extensions.Hosting", LogEventLevel.Fatal);

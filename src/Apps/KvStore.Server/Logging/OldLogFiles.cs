@@ -5,8 +5,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Server;
 
 /// <summary>
-/// Names, compresses and deletes the rotated files of the log at the full path <paramref name="current"/>. A name contains the time of the
-/// rotation, as in etcd (<c>etcd-2026-01-02T15-04-05.000.log</c>). Called by one thread.
+/// Names, compresses and deletes the rotated files of the log at the full path <paramref name="current"/>. A name
+/// contains the time of the rotation, as in etcd (<c>etcd-2026-01-02T15-04-05.000.log</c>). Called by one thread.
 /// </summary>
 internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProvider clock)
 {
@@ -19,7 +19,10 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
     public string NextName() =>
         Beginning + Now.ToString(TimeFormat, CultureInfo.InvariantCulture) + Path.GetExtension(current);
 
-    /// <summary>Works on a thread of its own: compressing takes seconds, in which the log's queue could overflow, and the disk may hang.</summary>
+    /// <summary>
+    /// Works on a thread of its own: compressing takes seconds, in which the log's queue could overflow, and the disk
+    /// may hang.
+    /// </summary>
     public void BeginTidying() =>
         Tidied = Tidied.ContinueWith(
             _ => Tidy(),
@@ -85,7 +88,8 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
         File.Delete(path + UnfinishedEnd);
     }
 
-    // Writes to a temporary name first, and syncs before it deletes, so that a crash or a loss of power leaves one whole file.
+    // Writes to a temporary name first, and syncs before it deletes, so that a crash or a loss of power leaves one
+    // whole file.
     private static void Compress(string path)
     {
         var unfinished = path + UnfinishedEnd;

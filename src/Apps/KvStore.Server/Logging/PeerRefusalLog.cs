@@ -8,10 +8,16 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs the peers that this member refuses. They try again several times a second, so a refusal is repeated only now and then. Any thread.</summary>
+/// <summary>
+/// Logs the peers that this member refuses. They try again several times a second, so a refusal is repeated only now
+/// and then. Any thread.
+/// </summary>
 internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
 {
-    /// <summary>Far more than the members of a cluster cause. Callers choose their IDs, so any further refusals share one throttle.</summary>
+    /// <summary>
+    /// Far more than the members of a cluster cause. Callers choose their IDs, so any further refusals share one
+    /// throttle.
+    /// </summary>
     private const int KindsMax = 256;
 
     private readonly ConcurrentDictionary<(MemberId From, string Reason), LogThrottle> _kinds = new();

@@ -11,10 +11,15 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
     /// <summary>An election begins within two timeouts, so a normal one is not logged.</summary>
     private const int SilentElectionTimeouts = 3;
 
-    /// <summary>Often enough that the line is on the last screen of the log, between those of failed elections.</summary>
+    /// <summary>
+    /// Often enough that the line is on the last screen of the log, between those of failed elections.
+    /// </summary>
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(15);
 
-    /// <summary>A frozen member keeps its connections open. It is missing when it has not answered two probes, which are sent every four seconds.</summary>
+    /// <summary>
+    /// A frozen member keeps its connections open. It is missing when it has not answered two probes, which are sent
+    /// every four seconds.
+    /// </summary>
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentDictionary<MemberId, Instant> _answeredAt = new();

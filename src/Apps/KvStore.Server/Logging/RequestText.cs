@@ -8,12 +8,14 @@ using KvStore.StateMachine;
 namespace KvStore.Server;
 
 /// <summary>
-/// A request as etcd's log shows it: in protobuf's text format, with the size of each value instead of the value. It has keys, but never
-/// a value, a user's name or a password.
+/// A request as etcd's log shows it: in protobuf's text format, with the size of each value instead of the value. It
+/// has keys, but never a value, a user's name or a password.
 /// </summary>
 internal static class RequestText
 {
-    /// <summary>A request may have megabytes, and a log line should not. This also limits the depth of nested transactions.</summary>
+    /// <summary>
+    /// A request may have megabytes, and a log line should not. This also limits the depth of nested transactions.
+    /// </summary>
     public const int CharactersMax = 1024;
 
     /// <summary>A request of the KV service.</summary>

@@ -4,10 +4,15 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs a stall while it lasts, and its end. The line <c>slow fdatasync</c> comes only afterwards. Only the thread of the ticks.</summary>
+/// <summary>
+/// Logs a stall while it lasts, and its end. The line <c>slow fdatasync</c> comes only afterwards. Only the thread of
+/// the ticks.
+/// </summary>
 internal sealed class StallLog(ILogger logger)
 {
-    /// <summary>Keeps the line on the last screen of the log, and a disk that stalls at each sync from filling it.</summary>
+    /// <summary>
+    /// Keeps the line on the last screen of the log, and a disk that stalls at each sync from filling it.
+    /// </summary>
     private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(15);
 
     private Stall? _logged;

@@ -4,7 +4,10 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs the events of Core, with etcd's lines where etcd logs the same event. Syncs and batches are too frequent; they are only measured.</summary>
+/// <summary>
+/// Logs the events of Core, with etcd's lines where etcd logs the same event. Syncs and batches are too frequent; they
+/// are only measured.
+/// </summary>
 internal sealed class TraceLog(ILogger logger) : ITraceSink
 {
     // Only the Consensus lane reports leaders, so this field needs no lock.

@@ -4,13 +4,13 @@ using KvStore.Grpc.Server;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps a part of a limited heap free, because a lane cannot go on after one of its objects did not fit (ADR 0048). The runtime collects
-/// large arrays only at the limit, and may then fail an allocation although other threads have just freed memory. And the shares of the
-/// budget can add up to more than the heap. Any thread.
+/// Keeps a part of a limited heap free, because a lane cannot go on after one of its objects did not fit (ADR 0048).
+/// The runtime collects large arrays only at the limit, and may then fail an allocation although other threads have
+/// just freed memory. And the shares of the budget can add up to more than the heap. Any thread.
 /// </summary>
 /// <remarks>
-/// A small heap is collected at once, while all threads stop. For a large one, that could cause an election. It is collected in the
-/// background instead, and its free part is large enough for the time that this takes.
+/// A small heap is collected at once, while all threads stop. For a large one, that could cause an election. It is
+/// collected in the background instead, and its free part is large enough for the time that this takes.
 /// </remarks>
 internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHeap heap)
 {
@@ -39,15 +39,15 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     private long LiveBytesMax => heapBytes / 16 * 13;
 
     /// <summary>
-    /// How much connections must give back, those that are closing included. A flood always must. A few ordinary clients must only if
-    /// that is enough, and not again at once: the excess may be a deletion, the log or events.
+    /// How much connections must give back, those that are closing included. A flood always must. A few ordinary
+    /// clients must only if that is enough, and not again at once: the excess may be a deletion, the log or events.
     /// </summary>
     public static long BytesToFree(long heapBytes, long excess, long clientBytes, TimeSpan sinceClosing) =>
         clientBytes >= heapBytes / 16 || (clientBytes >= excess && sinceClosing >= _closingPeriod) ? 2 * excess : 0;
 
     /// <summary>
-    /// Collects if the heap is getting full. If that frees too little, may close the connections that hold most. The caller then waits for
-    /// their memory, or it would take the rest of the heap meanwhile.
+    /// Collects if the heap is getting full. If that frees too little, may close the connections that hold most. The
+    /// caller then waits for their memory, or it would take the rest of the heap meanwhile.
     /// </summary>
     public void BeforeAllocation(int bytes)
     {
@@ -84,7 +84,9 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         }
     }
 
-    /// <summary>Call this with each tick. After a collection in the background, it may close the connections that hold most.</summary>
+    /// <summary>
+    /// Call this with each tick. After a collection in the background, it may close the connections that hold most.
+    /// </summary>
     public void OnTick()
     {
         if (!_lock.TryEnter())
@@ -105,7 +107,9 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             CloseConnections(heap.UsedBytes - LiveBytesMax);
     }
 
-    /// <summary>Compacts a small heap if the runtime holds more than its share. What a large one may borrow does not matter.</summary>
+    /// <summary>
+    /// Compacts a small heap if the runtime holds more than its share. What a large one may borrow does not matter.
+    /// </summary>
     public void GiveBackBorrowed()
     {
         if (IsLarge || !_lock.TryEnter())
@@ -132,14 +136,16 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             attempt <= GentleAttemptsMax ? QuietConnectionBytes : 0
         );
         clients.Trim();
-        // A collection stops all threads. So callers share one, and the member runs for at least as long before the next.
+        // A collection stops all threads. So callers share one, and the member runs for at least as long before the
+        // next.
         lock (_lock)
         {
             if (_rounds != rounds)
                 return true;
             if (attempt > 1)
                 Thread.Sleep(_lastCollection > _freeingTime ? _lastCollection : _freeingTime);
-            // The runtime has just collected, and does so with each attempt. An election is only better than the end of the member.
+            // The runtime has just collected, and does so with each attempt. An election is only better than the end of
+            // the member.
             if (!IsLarge || attempt > GentleAttemptsMax)
                 Compact();
             _rounds++;

@@ -28,7 +28,10 @@ internal class ManagedHeap
     public virtual void Collect() =>
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
 
-    /// <summary>Stops all threads, and returns for how long. Only this kind also gives up the free space that is kept for small objects.</summary>
+    /// <summary>
+    /// Stops all threads, and returns for how long. Only this kind also gives up the free space that is kept for small
+    /// objects.
+    /// </summary>
     public virtual TimeSpan Compact()
     {
         var paused = GC.GetTotalPauseDuration();

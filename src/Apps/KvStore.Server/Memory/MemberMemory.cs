@@ -67,7 +67,9 @@ internal sealed class MemberMemory
 
     public EntryLimits Entries { get; } = new();
 
-    /// <summary>Call this before anything large is allocated. Near the limit, the runtime collects more often.</summary>
+    /// <summary>
+    /// Call this before anything large is allocated. Near the limit, the runtime collects more often.
+    /// </summary>
     public static void LimitHeaps(MemoryBudget budget)
     {
         NativeHeap.KeepSmall(

@@ -3,20 +3,26 @@ using KvStore.RocksDb;
 namespace KvStore.Server;
 
 /// <summary>
-/// The memory of a member, and its largest parts, in bytes (docs/concepts/memory.md). <see cref="MemoryShares"/> divides
-/// <see cref="WorkBytes"/> further.
+/// The memory of a member, and its largest parts, in bytes (docs/concepts/memory.md). <see cref="MemoryShares"/>
+/// divides <see cref="WorkBytes"/> further.
 /// </summary>
 internal sealed record MemoryBudget
 {
     public const long Mebi = 1L << 20;
 
-    /// <summary>The smallest heap that passes a request of etcd's largest size through a cluster, with room for keys.</summary>
+    /// <summary>
+    /// The smallest heap that passes a request of etcd's largest size through a cluster, with room for keys.
+    /// </summary>
     public const long BytesMin = 64 * Mebi;
 
-    /// <summary>For code, stacks, TLS, internal data of .NET and RocksDB, and freed memory that the C library keeps.</summary>
+    /// <summary>
+    /// For code, stacks, TLS, internal data of .NET and RocksDB, and freed memory that the C library keeps.
+    /// </summary>
     private const long OutsideBytesMax = 192 * Mebi;
 
-    /// <summary>A larger cache would take memory from the system's file cache, which holds the same blocks, compressed.</summary>
+    /// <summary>
+    /// A larger cache would take memory from the system's file cache, which holds the same blocks, compressed.
+    /// </summary>
     private const long BlockCacheBytesMax = 1024 * Mebi;
 
     /// <summary>The heap of a member without keys and clients.</summary>
@@ -32,7 +38,9 @@ internal sealed record MemoryBudget
     /// <summary>True if the member writes an archive.</summary>
     public bool HasArchive { get; init; }
 
-    /// <summary>True if a few of the largest values are a large part of the budget. The member then gives up speed for memory.</summary>
+    /// <summary>
+    /// True if a few of the largest values are a large part of the budget. The member then gives up speed for memory.
+    /// </summary>
     public bool IsSmall => Bytes <= 256 * Mebi;
 
     /// <summary>For the store's cache of blocks.</summary>
@@ -49,8 +57,8 @@ internal sealed record MemoryBudget
         - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
 
     /// <summary>
-    /// The runtime's limit. Closed connections free their memory late, and a flood goes on meanwhile. So the heap may borrow from the
-    /// other shares for a moment (ADR 0048).
+    /// The runtime's limit. Closed connections free their memory late, and a flood goes on meanwhile. So the heap may
+    /// borrow from the other shares for a moment (ADR 0048).
     /// </summary>
     public long HeapBytesMax => HeapBytes + Math.Min(Bytes / 32 * 3, 24 * Mebi);
 
@@ -69,8 +77,9 @@ internal sealed record MemoryBudget
     private long ArchiveBytes => HasArchive ? this.ArchiveQueueBytes() * 3L / 2 : 0;
 
     /// <summary>
-    /// The budget of this process. The runtime finds the limit of its control group, of either version, and limits the heap to three
-    /// quarters of it. It cannot see the groups above a cgroup namespace. A heap limit from the environment counts in the same way.
+    /// The budget of this process. The runtime finds the limit of its control group, of either version, and limits the
+    /// heap to three quarters of it. It cannot see the groups above a cgroup namespace. A heap limit from the
+    /// environment counts in the same way.
     /// </summary>
     public static MemoryBudget OfProcess(long flagBytes)
     {
@@ -80,7 +89,9 @@ internal sealed record MemoryBudget
     }
 
     /// <param name="flagBytes">The value of --memory-bytes; 0 if it is not set.</param>
-    /// <param name="containerBytes">The limit of the container; null if there is none. The flag cannot raise it.</param>
+    /// <param name="containerBytes">
+    /// The limit of the container; null if there is none. The flag cannot raise it.
+    /// </param>
     /// <param name="machineBytes">The memory of the machine.</param>
     /// <exception cref="ConfigurationException">The flag is too low for a member.</exception>
     public static MemoryBudget Of(long flagBytes, long? containerBytes, long machineBytes)

@@ -8,9 +8,9 @@ using KvStore.RocksDb;
 namespace KvStore.Server;
 
 /// <summary>
-/// Derives every limit in bytes from the budget, and never raises one above its default. The shares of the work memory add up to more
-/// than all of it, because each counts its worst case, and large requests pass through several of them. Found with the hostile loads of
-/// the tests (ADR 0045).
+/// Derives every limit in bytes from the budget, and never raises one above its default. The shares of the work memory
+/// add up to more than all of it, because each counts its worst case, and large requests pass through several of them.
+/// Found with the hostile loads of the tests (ADR 0045).
 /// </summary>
 internal static class MemoryShares
 {
@@ -80,7 +80,10 @@ internal static class MemoryShares
         };
     }
 
-    /// <summary>At least one request of etcd's largest size fits. The archive's other buffers take half as much again, and more only for a backlog or a large change.</summary>
+    /// <summary>
+    /// At least one request of etcd's largest size fits. The archive's other buffers take half as much again, and more
+    /// only for a backlog or a large change.
+    /// </summary>
     public static int ArchiveQueueBytes(this MemoryBudget budget) =>
         (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
 
@@ -88,7 +91,8 @@ internal static class MemoryShares
         peers with
         {
             MemoryBytes = budget.Bytes,
-            // Raft's window, and the proposals of a follower. Each follower that is slow fills its queue, because heartbeats open the window.
+            // Raft's window, and the proposals of a follower. Each follower that is slow fills its queue, because
+            // heartbeats open the window.
             LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 10),
         };
 
@@ -103,7 +107,8 @@ internal static class MemoryShares
                 // For a larger budget, a reserve for deleting all keys at once would cost millions of keys.
                 WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
                 Entries = entries,
-                // A power of two, as pooled arrays are. About 80 lists can be sent at once with 128 MiB, and at least 250 from 512 MiB on.
+                // A power of two, as pooled arrays are. About 80 lists can be sent at once with 128 MiB, and at least
+                // 250 from 512 MiB on.
                 PieceBytes =
                     1
                     << BitOperations.Log2((ulong)Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
@@ -113,7 +118,9 @@ internal static class MemoryShares
             },
         };
 
-    /// <summary>Lowers or raises the limits to what this budget and those of the peers allow. A larger budget may allow less.</summary>
+    /// <summary>
+    /// Lowers or raises the limits to what this budget and those of the peers allow. A larger budget may allow less.
+    /// </summary>
     public static void Limit(this MemoryBudget budget, EntryLimits entries, IEnumerable<long> peerBytes)
     {
         var (heap, deletion) = (budget.HeapBytes, budget.DeletionBytes());
@@ -163,7 +170,10 @@ internal static class MemoryShares
     public static int BufferBytes(this MemoryBudget budget, int usual, int share) =>
         Part(usual, Math.Max(budget.WorkBytes / share, Mebi));
 
-    /// <summary>With long keys, nearly all of a deletion is in the heap. Small budgets are protected by the reserve for all keys.</summary>
+    /// <summary>
+    /// With long keys, nearly all of a deletion is in the heap. Small budgets are protected by the reserve for all
+    /// keys.
+    /// </summary>
     private static long DeletionBytes(this MemoryBudget budget) =>
         budget.IsSmall ? budget.Bytes / 8 * 5 : budget.HeapBytes / 4 * 3;
 

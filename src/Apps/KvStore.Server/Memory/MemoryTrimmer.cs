@@ -6,9 +6,10 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Returns memory to the system when a load has ended, or after many clients have disconnected. By itself, .NET does not: it collects only
-/// when something is allocated. Nor does the C library, which keeps RocksDB's freed memory tables. Measured with ten thousand connections:
-/// 92 MiB before, 446 MiB during and 491 MiB after them, or 106 MiB after them with this type.
+/// Returns memory to the system when a load has ended, or after many clients have disconnected. By itself, .NET does
+/// not: it collects only when something is allocated. Nor does the C library, which keeps RocksDB's freed memory
+/// tables. Measured with ten thousand connections: 92 MiB before, 446 MiB during and 491 MiB after them, or 106 MiB
+/// after them with this type.
 /// </summary>
 internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory, ILogger logger)
 {
@@ -17,7 +18,9 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
 
     private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(5);
 
-    /// <summary>The minimum time between two collections for clients that are gone, because each one stops the member.</summary>
+    /// <summary>
+    /// The minimum time between two collections for clients that are gone, because each one stops the member.
+    /// </summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMinutes(5);
 
     private readonly ManagedHeap _heap = new();
@@ -50,7 +53,9 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         }
     }
 
-    /// <summary>True when clients have stopped disconnecting. A collection before that would free only part of the memory.</summary>
+    /// <summary>
+    /// True when clients have stopped disconnecting. A collection before that would free only part of the memory.
+    /// </summary>
     private bool AreClientsGone()
     {
         // Clients may connect and disconnect between two ticks.

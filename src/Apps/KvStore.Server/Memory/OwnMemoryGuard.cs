@@ -4,12 +4,16 @@ using KvStore.Primitives;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps the memory that the system cannot take back below the budget, with room for the program's code (ADR 0048). The shares do not
-/// count what is free but not given back: the C library holds twice the bytes of a busy block cache. One thread.
+/// Keeps the memory that the system cannot take back below the budget, with room for the program's code (ADR 0048). The
+/// shares do not count what is free but not given back: the C library holds twice the bytes of a busy block cache. One
+/// thread.
 /// </summary>
 /// <param name="ownBytesMax">Above it, memory is given back.</param>
 /// <param name="ownBytes">Measures the process.</param>
-/// <param name="remedies">Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough. The first also runs after much growth.</param>
+/// <param name="remedies">
+/// Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough. The first also
+/// runs after much growth.
+/// </param>
 /// <param name="time">Measures the remedies.</param>
 internal sealed class OwnMemoryGuard(
     long ownBytesMax,
@@ -18,7 +22,10 @@ internal sealed class OwnMemoryGuard(
     TimeProvider time
 )
 {
-    /// <summary>One thread frees the blocks of the cache, and another takes new ones from another arena. So a member can grow although its need does not.</summary>
+    /// <summary>
+    /// One thread frees the blocks of the cache, and another takes new ones from another arena. So a member can grow
+    /// although its need does not.
+    /// </summary>
     private const long GrowthBytesMax = 64L << 20;
 
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(500);
@@ -26,7 +33,9 @@ internal sealed class OwnMemoryGuard(
     private Instant _due;
     private long _afterRemedies;
 
-    /// <summary>RssAnon, from statm in proc(5): the resident pages, less those of files. Zero where the system does not tell.</summary>
+    /// <summary>
+    /// RssAnon, from statm in proc(5): the resident pages, less those of files. Zero where the system does not tell.
+    /// </summary>
     public static long OfProcess()
     {
         try

@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Server;
 
-/// <summary>Measures how long commands take to apply, by kind and success. Written by the Apply lane, read by any thread.</summary>
+/// <summary>
+/// Measures how long commands take to apply, by kind and success. Written by the Apply lane, read by any thread.
+/// </summary>
 internal sealed class ApplyTimes(TimeProvider time)
 {
     private const string Family = "etcd_server_apply_duration_seconds";
@@ -53,7 +55,9 @@ internal sealed class ApplyTimes(TimeProvider time)
         };
 }
 
-/// <summary>Measures how long compactions and their steps take. Written by the Apply lane, read by any thread.</summary>
+/// <summary>
+/// Measures how long compactions and their steps take. Written by the Apply lane, read by any thread.
+/// </summary>
 internal sealed class CompactionTimes(TimeProvider time)
 {
     // In milliseconds, as in etcd.

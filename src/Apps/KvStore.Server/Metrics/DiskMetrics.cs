@@ -4,7 +4,9 @@ using KvStore.Platform;
 
 namespace KvStore.Server;
 
-/// <summary>Publishes how full the disks of the member's directories are. A disk that hangs keeps its last figures. Any thread.</summary>
+/// <summary>
+/// Publishes how full the disks of the member's directories are. A disk that hangs keeps its last figures. Any thread.
+/// </summary>
 internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directories)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);

@@ -23,7 +23,10 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         MilliSeconds
     );
 
-    /// <summary>etcd's metrics of snapshot files. In KvStore, they show flushes of the store, after which old log entries can be deleted too.</summary>
+    /// <summary>
+    /// etcd's metrics of snapshot files. In KvStore, they show flushes of the store, after which old log entries can be
+    /// deleted too.
+    /// </summary>
     private readonly Histogram[] _flushes =
     [
         new("etcd_snap_fsync_duration_seconds", MilliSeconds),
@@ -31,7 +34,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         new("etcd_debugging_snap_save_total_duration_seconds", MilliSeconds),
     ];
 
-    /// <summary>Metrics of things that KvStore does not have. They always show 0, so that queries for etcd get a result.</summary>
+    /// <summary>
+    /// Metrics of things that KvStore does not have. They always show 0, so that queries for etcd get a result.
+    /// </summary>
     private readonly Histogram[] _never =
     [
         new("etcd_debugging_disk_backend_commit_rebalance_duration_seconds", MilliSeconds),

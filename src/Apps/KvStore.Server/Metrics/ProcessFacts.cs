@@ -43,7 +43,10 @@ internal static class ProcessFacts
     private static double Column(string[][] rows, string name) =>
         rows is [var names, var values] ? Number(values.ElementAtOrDefault(Array.IndexOf(names, name))) ?? 0 : 0;
 
-    /// <summary>The words after the title, for each line that begins with it. Empty if the system does not have or hides the file.</summary>
+    /// <summary>
+    /// The words after the title, for each line that begins with it. Empty if the system does not have or hides the
+    /// file.
+    /// </summary>
     private static string[][] Rows(string path, string title)
     {
         try

@@ -2,7 +2,10 @@ using KvStore.Api;
 
 namespace KvStore.Server;
 
-/// <summary>The metrics of .NET's garbage collector and thread pool. They replace etcd's `go_` metrics, and cost nothing between scrapes.</summary>
+/// <summary>
+/// The metrics of .NET's garbage collector and thread pool. They replace etcd's `go_` metrics, and cost nothing between
+/// scrapes.
+/// </summary>
 internal static class RuntimeMetrics
 {
     public static void WriteTo(PrometheusText text)

@@ -11,7 +11,10 @@ internal sealed class ScrapeCounts
     private long _answered;
     private long _failed;
 
-    /// <summary>The page that <paramref name="write"/> writes, followed by these counts. The current request counts as in flight.</summary>
+    /// <summary>
+    /// The page that <paramref name="write"/> writes, followed by these counts. The current request counts as in
+    /// flight.
+    /// </summary>
     public string Answer(Action<PrometheusText> write)
     {
         Interlocked.Increment(ref _inFlight);
@@ -37,7 +40,8 @@ internal sealed class ScrapeCounts
         text.Family(Total);
         text.Sample(Total, "code=\"200\"", Interlocked.Read(ref _answered));
         text.Sample(Total, "code=\"500\"", Interlocked.Read(ref _failed));
-        // Always 0: in Prometheus' library, this is the answer above a limit of parallel requests, which KvStore does not have.
+        // Always 0: in Prometheus' library, this is the answer above a limit of parallel requests, which KvStore does
+        // not have.
         text.Sample(Total, "code=\"503\"", 0);
     }
 }

@@ -14,7 +14,9 @@ namespace KvStore.Server;
 /// <summary>`kvstore grpc-proxy start`.</summary>
 internal sealed class GrpcProxyCommand : IProxyCommand
 {
-    /// <summary>As in etcd's proxy. So a request a little above --max-send-bytes gets the error that names that limit.</summary>
+    /// <summary>
+    /// As in etcd's proxy. So a request a little above --max-send-bytes gets the error that names that limit.
+    /// </summary>
     private const int ReceiveBytesMin = 4 * 1024 * 1024;
 
     private static readonly TimeSpan _stopPoll = TimeSpan.FromMilliseconds(100);
@@ -124,7 +126,10 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         }
     }
 
-    /// <summary>The calls end at least one pause before the listeners stop, so that clients get their statuses before the GOAWAY frame.</summary>
+    /// <summary>
+    /// The calls end at least one pause before the listeners stop, so that clients get their statuses before the GOAWAY
+    /// frame.
+    /// </summary>
     private static async Task EndCallsAsync(GrpcProxy proxy, GrpcMiddleware calls, CancellationToken late)
     {
         var hadCalls = calls.CallsInFlight > 0;

@@ -178,7 +178,10 @@ internal sealed class ProxyAddresses
         return targets;
     }
 
-    /// <summary>Answers of DNS can be forged, so an endpoint must show a certificate for the domain itself. Returns the problem, or null.</summary>
+    /// <summary>
+    /// Answers of DNS can be forged, so an endpoint must show a certificate for the domain itself. Returns the problem,
+    /// or null.
+    /// </summary>
     private static async Task<string?> VerifyAsync(
         EndpointName endpoint,
         string domain,

@@ -3,8 +3,8 @@ using System.CommandLine;
 namespace KvStore.Server;
 
 /// <summary>
-/// The words after `gateway` or `grpc-proxy`. etcd reads these by other rules than a member's: a flag has two dashes, a repeated
-/// list grows, and environment variables do not count.
+/// The words after `gateway` or `grpc-proxy`. etcd reads these by other rules than a member's: a flag has two dashes, a
+/// repeated list grows, and environment variables do not count.
 /// </summary>
 internal sealed class ProxyCommandLine
 {
@@ -68,7 +68,9 @@ internal sealed class ProxyCommandLine
         );
     }
 
-    /// <summary>The words that are not flags. The first is the command, which may stand anywhere among the flags.</summary>
+    /// <summary>
+    /// The words that are not flags. The first is the command, which may stand anywhere among the flags.
+    /// </summary>
     public List<string> Words { get; } = [];
 
     public List<string> Warnings { get; }

@@ -6,7 +6,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Server;
 
-/// <summary>The HTTP paths of the gRPC proxy. As in etcd, /metrics shows a member, and /proxy/metrics the proxy.</summary>
+/// <summary>
+/// The HTTP paths of the gRPC proxy. As in etcd, /metrics shows a member, and /proxy/metrics the proxy.
+/// </summary>
 internal sealed class ProxyPages(GrpcProxy proxy)
 {
     private const string Text = "text/plain; charset=utf-8";

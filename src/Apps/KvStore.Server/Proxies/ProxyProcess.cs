@@ -13,7 +13,9 @@ internal interface IProxyCommand
     Task RunAsync(ILogger logger, Action onReady, CancellationToken stop);
 }
 
-/// <summary>Runs `kvstore gateway start` or `kvstore grpc-proxy start` until a signal, and returns the exit code.</summary>
+/// <summary>
+/// Runs `kvstore gateway start` or `kvstore grpc-proxy start` until a signal, and returns the exit code.
+/// </summary>
 internal static class ProxyProcess
 {
     public const string Gateway = "gateway";

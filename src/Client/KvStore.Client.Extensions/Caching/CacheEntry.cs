@@ -5,7 +5,10 @@ using Google.Protobuf;
 namespace KvStore.Client.Extensions;
 
 /// <summary>The stored form of a cached value.</summary>
-/// <remarks>Layout: "kvc" and the version 1 (4 bytes) · 1 if the expiry slides, else 0 · the deadline in UTC ticks (8 bytes, little-endian) · the value.</remarks>
+/// <remarks>
+/// Layout: "kvc" and the version 1 (4 bytes) · 1 if the expiry slides, else 0 · the deadline in UTC ticks (8 bytes,
+/// little-endian) · the value.
+/// </remarks>
 internal readonly record struct CacheEntry(bool Slides, long DeadlineTicks, ReadOnlySequence<byte> Value)
 {
     public const long NoDeadline = long.MaxValue;

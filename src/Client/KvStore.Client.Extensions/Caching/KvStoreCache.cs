@@ -7,8 +7,9 @@ using Microsoft.Extensions.Caching.Distributed;
 namespace KvStore.Client.Extensions;
 
 /// <summary>
-/// A distributed cache with one lease for each entry that expires. Reading a sliding entry renews its lease, which makes no new revision.
-/// Renewals and changes of leader extend a lease, so an absolute deadline is also stored with the value, and each reader checks it.
+/// A distributed cache with one lease for each entry that expires. Reading a sliding entry renews its lease, which
+/// makes no new revision. Renewals and changes of leader extend a lease, so an absolute deadline is also stored with
+/// the value, and each reader checks it.
 /// </summary>
 internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvider time) : IBufferDistributedCache
 {
@@ -108,7 +109,9 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         return entry;
     }
 
-    /// <summary>If both kinds of absolute expiration are set, the relative one applies, as in Microsoft's distributed caches.</summary>
+    /// <summary>
+    /// If both kinds of absolute expiration are set, the relative one applies, as in Microsoft's distributed caches.
+    /// </summary>
     private (CacheEntry Entry, TimeSpan? TimeToLive) Plan(
         ReadOnlySequence<byte> value,
         DistributedCacheEntryOptions options
@@ -165,7 +168,10 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
         await RevokeAsync(LeaseOf(deleted.Previous.SingleOrDefault()), token).ConfigureAwait(false);
     }
 
-    /// <summary>Without this, a key that is written often would leave many empty leases in the members' memory. The token ends only the wait.</summary>
+    /// <summary>
+    /// Without this, a key that is written often would leave many empty leases in the members' memory. The token ends
+    /// only the wait.
+    /// </summary>
     private Task RevokeAsync(LeaseId lease, CancellationToken token) =>
         lease.IsNone
             ? Task.CompletedTask
@@ -177,7 +183,9 @@ internal sealed class KvStoreCache(IKvClient client, KvBytes prefix, TimeProvide
 
     private static TimeSpan? Capped(TimeSpan? life) => life > LeaseMax ? LeaseMax : life;
 
-    /// <summary>The empty key is valid in a cache, but not in a view with a prefix. So the cache adds its prefix itself.</summary>
+    /// <summary>
+    /// The empty key is valid in a cache, but not in a view with a prefix. So the cache adds its prefix itself.
+    /// </summary>
     private KvBytes Encode(string key)
     {
         ArgumentNullException.ThrowIfNull(key);

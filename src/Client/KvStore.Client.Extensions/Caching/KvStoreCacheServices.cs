@@ -9,11 +9,14 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class KvStoreCacheServices
 {
     /// <summary>
-    /// Registers an <see cref="IDistributedCache"/> that uses the registered client. Session state and <c>AddHybridCache</c> then use it, too.
-    /// Absolute expirations follow the registered <see cref="TimeProvider"/>, or else the system's clock.
+    /// Registers an <see cref="IDistributedCache"/> that uses the registered client. Session state and
+    /// <c>AddHybridCache</c> then use it, too. Absolute expirations follow the registered <see cref="TimeProvider"/>,
+    /// or else the system's clock.
     /// </summary>
     /// <param name="services">The services.</param>
-    /// <param name="prefix">The prefix of the cache's keys. It must not be empty, so that a cache key cannot name other data.</param>
+    /// <param name="prefix">
+    /// The prefix of the cache's keys. It must not be empty, so that a cache key cannot name other data.
+    /// </param>
     /// <param name="clientKey">The key of a keyed client. Null: the client without a key.</param>
     public static IServiceCollection AddKvStoreCache(
         this IServiceCollection services,

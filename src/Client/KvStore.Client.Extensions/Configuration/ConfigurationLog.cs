@@ -4,7 +4,9 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client.Extensions;
 
-/// <summary>Gives the host's log to the configuration providers. A host loads its configuration before it has a log.</summary>
+/// <summary>
+/// Gives the host's log to the configuration providers. A host loads its configuration before it has a log.
+/// </summary>
 internal sealed class ConfigurationLog(IConfiguration? configuration = null, ILoggerFactory? logs = null)
     : IHostedService
 {

@@ -7,15 +7,18 @@ public sealed record KvStoreConfigurationOptions
     public required KvClientOptions Client { get; init; }
 
     /// <summary>
-    /// The prefix of the configuration's keys. It is removed, and `/` becomes `:`. For example, with the prefix `app/`, the key
-    /// `app/Logging/LogLevel/Default` becomes `Logging:LogLevel:Default`. Every key with this prefix becomes a setting, so keep other data out of it.
+    /// The prefix of the configuration's keys. It is removed, and `/` becomes `:`. For example, with the prefix `app/`,
+    /// the key `app/Logging/LogLevel/Default` becomes `Logging:LogLevel:Default`. Every key with this prefix becomes a
+    /// setting, so keep other data out of it.
     /// </summary>
     public string Prefix { get; init; } = "";
 
     /// <summary>True: watch the keys, and reload the configuration when one changes.</summary>
     public bool ReloadsOnChange { get; init; } = true;
 
-    /// <summary>True: if the cluster does not answer in time, start without this configuration and load it later.</summary>
+    /// <summary>
+    /// True: if the cluster does not answer in time, start without this configuration and load it later.
+    /// </summary>
     public bool IsOptional { get; init; }
 
     /// <summary>Maximum time of the first load. The application waits for it.</summary>
@@ -25,8 +28,9 @@ public sealed record KvStoreConfigurationOptions
     public TimeSpan RetryPause { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Called after each failure to load or watch the keys, by any thread. An interrupted watch counts as failed after 10 s. The configuration does not change,
-    /// and the watch is started again. An exception from this callback is logged and has no other effect.
+    /// Called after each failure to load or watch the keys, by any thread. An interrupted watch counts as failed after
+    /// 10 s. The configuration does not change, and the watch is started again. An exception from this callback is
+    /// logged and has no other effect.
     /// </summary>
     public Action<Exception>? OnFailure { get; init; }
 }

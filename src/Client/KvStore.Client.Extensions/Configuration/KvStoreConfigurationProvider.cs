@@ -6,12 +6,15 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Client.Extensions;
 
 /// <summary>
-/// Reads configuration from a cluster. The application waits for the first load. After that, the keys are watched in the background. All changes of a transaction
-/// become visible together. The configuration root disposes this provider.
+/// Reads configuration from a cluster. The application waits for the first load. After that, the keys are watched in
+/// the background. All changes of a transaction become visible together. The configuration root disposes this provider.
 /// </summary>
 public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
-    /// <summary>An interruption of the watch is a failure after this time. An election or the restart of a member takes a few seconds.</summary>
+    /// <summary>
+    /// An interruption of the watch is a failure after this time. An election or the restart of a member takes a few
+    /// seconds.
+    /// </summary>
     private static readonly TimeSpan OutageTimeout = TimeSpan.FromSeconds(10);
 
     private readonly KvStoreConfigurationOptions _options;
@@ -19,12 +22,14 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     private readonly KvClient? _ownClient;
     private readonly CancellationTokenSource _closing = new();
 
-    // Several keys may have one path, such as Name and name. The last in the order of their bytes wins, so all of them are kept.
+    // Several keys may have one path, such as Name and name. The last in the order of their bytes wins, so all of them
+    // are kept.
     private readonly SortedDictionary<KvBytes, (string Path, string Value)> _keys = new(
         Comparer<KvBytes>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span))
     );
 
-    // Guards the changes of the keys, Data, LastFailure and the follower, which is the task that watches the keys. A cancelled follower changes nothing.
+    // Guards the changes of the keys, Data, LastFailure and the follower, which is the task that watches the keys. A
+    // cancelled follower changes nothing.
     private readonly Lock _gate = new();
     private CancellationTokenSource? _followerStop;
     private Task _follower = Task.CompletedTask;
@@ -49,19 +54,22 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
     internal IEnumerable<KeyValuePair<string, string?>> Snapshot => Data;
 
     /// <summary>Reads the keys, and starts to watch them if the options ask for it.</summary>
-    /// <exception cref="GrpcException">The cluster refused the read or did not answer in time, and the source is not optional.</exception>
+    /// <exception cref="GrpcException">
+    /// The cluster refused the read or did not answer in time, and the source is not optional.
+    /// </exception>
     public override void Load()
     {
         Exception? failure = null;
         var isNew = false;
-        // Revisions cannot tell which data is newer, because a restored cluster may have a lower one. So the lock is held during the read: no batch is
-        // applied meanwhile, and a new watch continues from the revision of the read.
+        // Revisions cannot tell which data is newer, because a restored cluster may have a lower one. So the lock is
+        // held during the read: no batch is applied meanwhile, and a new watch continues from the revision of the read.
         lock (_gate)
         {
             Revision? loaded = null;
             try
             {
-                // This interface is synchronous. The work runs on a pool thread, so that it cannot deadlock with the caller's synchronization context.
+                // This interface is synchronous. The work runs on a pool thread, so that it cannot deadlock with the
+                // caller's synchronization context.
                 var held = Task.Run(ReadInTimeAsync).GetAwaiter().GetResult();
                 (failure, isNew) = (Replacement(held), true);
                 loaded = Replace(held);
@@ -85,7 +93,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         if (_closing.IsCancellationRequested)
             return;
         _closing.Cancel();
-        // It does not wait for the follower, because a listener that the follower runs may be the caller, or may wait for the caller.
+        // It does not wait for the follower, because a listener that the follower runs may be the caller, or may wait
+        // for the caller.
         lock (_gate)
             _followerStop?.Dispose();
         _ownClient?.Dispose();
@@ -204,7 +213,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         var (previous, stop) = (_follower, _followerStop.Token);
         _follower = Task.Run(async () =>
         {
-            // Load cannot wait for the previous follower, because a listener that this follower runs may be the caller of Load.
+            // Load cannot wait for the previous follower, because a listener that this follower runs may be the caller
+            // of Load.
             await previous.ConfigureAwait(false);
             await FollowAsync(loaded, stop).ConfigureAwait(false);
         });
@@ -278,7 +288,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
         catch (AggregateException refused)
         {
-            // A listener of the application threw, for example because a value is invalid. Reading the same keys again would not help.
+            // A listener of the application threw, for example because a value is invalid. Reading the same keys again
+            // would not help.
             _log?.LogWarning(
                 refused,
                 "The application did not accept the new configuration with the prefix {Prefix}",
@@ -288,7 +299,9 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         }
     }
 
-    /// <summary>Changes only the settings of the batch's keys, so that values that the program has set for others stay.</summary>
+    /// <summary>
+    /// Changes only the settings of the batch's keys, so that values that the program has set for others stay.
+    /// </summary>
     private void Apply(WatchBatch batch)
     {
         var changed = new HashSet<string>(StringComparer.OrdinalIgnoreCase);

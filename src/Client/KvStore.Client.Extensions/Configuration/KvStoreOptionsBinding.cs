@@ -14,12 +14,17 @@ public static class KvStoreOptionsBinding
         "Binds by reflection. In a trimmed program, use AddKvStore on the configuration and bind a section.";
 
     /// <summary>
-    /// Binds the options to the keys with a prefix, through the registered client. <see cref="IOptionsMonitor{TOptions}"/> follows their changes, each
-    /// transaction as a whole. The keys are read at the first use of the options, or at the start with `ValidateOnStart`.
+    /// Binds the options to the keys with a prefix, through the registered client.
+    /// <see cref="IOptionsMonitor{TOptions}"/> follows their changes, each transaction as a whole. The keys are read at
+    /// the first use of the options, or at the start with `ValidateOnStart`.
     /// </summary>
     /// <param name="builder">The options.</param>
-    /// <param name="prefix">The prefix of the keys. With `shop/`, the key `shop/Limits/Items` sets the property `Limits.Items`.</param>
-    /// <param name="isOptional">True: if the cluster does not answer, start with the defaults and load the keys later.</param>
+    /// <param name="prefix">
+    /// The prefix of the keys. With `shop/`, the key `shop/Limits/Items` sets the property `Limits.Items`.
+    /// </param>
+    /// <param name="isOptional">
+    /// True: if the cluster does not answer, start with the defaults and load the keys later.
+    /// </param>
     /// <param name="clientKey">The key of the client, if it is a keyed service.</param>
     [RequiresUnreferencedCode(UsesReflection)]
     [RequiresDynamicCode(UsesReflection)]

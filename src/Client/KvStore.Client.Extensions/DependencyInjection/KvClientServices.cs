@@ -8,7 +8,8 @@ using Microsoft.Extensions.Logging;
 namespace Microsoft.Extensions.DependencyInjection;
 
 /// <summary>
-/// Registers clients as singletons, each as <see cref="KvClient"/> and as <see cref="IKvClient"/>. The container creates a client at its first use, and disposes it.
+/// Registers clients as singletons, each as <see cref="KvClient"/> and as <see cref="IKvClient"/>. The container
+/// creates a client at its first use, and disposes it.
 /// </summary>
 public static class KvClientServices
 {
@@ -27,10 +28,13 @@ public static class KvClientServices
             .AddSingleton<IKvClient>(static provider => provider.GetRequiredService<KvClient>());
 
     /// <summary>
-    /// Registers a client with options from a configuration section. It contains properties of <see cref="KvClientOptions"/>, such as `Endpoints:0`, `User`,
-    /// `CallTimeout` and `Tls:CaFile`. They are read once, when the client is created.
+    /// Registers a client with options from a configuration section. It contains properties of
+    /// <see cref="KvClientOptions"/>, such as `Endpoints:0`, `User`, `CallTimeout` and `Tls:CaFile`. They are read
+    /// once, when the client is created.
     /// </summary>
-    /// <exception cref="InvalidOperationException">The section has no endpoint. Thrown at once, not at the first use.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The section has no endpoint. Thrown at once, not at the first use.
+    /// </exception>
     public static IServiceCollection AddKvClient(this IServiceCollection services, IConfiguration section) =>
         services.AddKvClient(section.GetKvClientOptions());
 
@@ -57,7 +61,10 @@ public static class KvClientServices
                 provider.GetRequiredKeyedService<KvClient>(asked)
             );
 
-    /// <summary>Reads client options from a configuration section, as <see cref="AddKvClient(IServiceCollection, IConfiguration)"/> does.</summary>
+    /// <summary>
+    /// Reads client options from a configuration section, as
+    /// <see cref="AddKvClient(IServiceCollection, IConfiguration)"/> does.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The section has no endpoint.</exception>
     public static KvClientOptions GetKvClientOptions(this IConfiguration section)
     {

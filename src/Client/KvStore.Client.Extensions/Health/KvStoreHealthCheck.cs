@@ -5,12 +5,15 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 namespace KvStore.Client.Extensions;
 
 /// <summary>
-/// The cluster is healthy if it answers a linearizable read, which needs a leader and a majority. It is degraded if an alarm is raised, because then it refuses
-/// writes.
+/// The cluster is healthy if it answers a linearizable read, which needs a leader and a majority. It is degraded if an
+/// alarm is raised, because then it refuses writes.
 /// </summary>
 internal sealed class KvStoreHealthCheck(IKvClient client) : IHealthCheck
 {
-    /// <summary>The key that `etcdctl endpoint health` reads. It does not have to exist, and the client needs no permission to read it.</summary>
+    /// <summary>
+    /// The key that `etcdctl endpoint health` reads. It does not have to exist, and the client needs no permission to
+    /// read it.
+    /// </summary>
     private const string Probe = "health";
 
     public async Task<HealthCheckResult> CheckHealthAsync(

@@ -11,8 +11,8 @@ public static class KvStoreHealthChecks
     private static readonly TimeSpan TimeoutDefault = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Adds a health check for the cluster of the registered client. It is healthy if the cluster answers a linearizable read, and degraded if an alarm is
-    /// raised.
+    /// Adds a health check for the cluster of the registered client. It is healthy if the cluster answers a
+    /// linearizable read, and degraded if an alarm is raised.
     /// </summary>
     /// <param name="builder">The application's health checks.</param>
     /// <param name="name">The name of the check.</param>

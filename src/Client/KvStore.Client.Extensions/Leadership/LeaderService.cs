@@ -5,12 +5,16 @@ using Microsoft.Extensions.Logging;
 namespace KvStore.Client.Extensions;
 
 /// <summary>
-/// A background service that works in only one instance of an application at a time. Override <see cref="LeadAsync"/>, and register the class
-/// with <c>AddHostedService</c>. The service campaigns again whenever it loses the leadership or the store.
+/// A background service that works in only one instance of an application at a time. Override <see cref="LeadAsync"/>,
+/// and register the class with <c>AddHostedService</c>. The service campaigns again whenever it loses the leadership or
+/// the store.
 /// </summary>
 public abstract class LeaderService : BackgroundService
 {
-    /// <summary>The pause before a new campaign. It doubles while campaigns or the work fail, so that a lasting error does not flood the log.</summary>
+    /// <summary>
+    /// The pause before a new campaign. It doubles while campaigns or the work fail, so that a lasting error does not
+    /// flood the log.
+    /// </summary>
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(4);
@@ -32,18 +36,29 @@ public abstract class LeaderService : BackgroundService
         (_client, _election, _logger) = (client, election, logger);
     }
 
-    /// <summary>How long the other instances wait for a leader that has died or cannot reach the store. The default is 15 seconds.</summary>
+    /// <summary>
+    /// How long the other instances wait for a leader that has died or cannot reach the store. The default is 15
+    /// seconds.
+    /// </summary>
     protected virtual TimeSpan TimeToLive => TimeSpan.FromSeconds(15);
 
-    /// <summary>The value that observers of the election see while this instance leads. The default is the machine's name and the process ID.</summary>
+    /// <summary>
+    /// The value that observers of the election see while this instance leads. The default is the machine's name and
+    /// the process ID.
+    /// </summary>
     protected virtual string Identity => $"{Environment.MachineName}:{Environment.ProcessId}";
 
-    /// <summary>Does the leader's work. It is called each time this instance is elected, and never twice at once.</summary>
+    /// <summary>
+    /// Does the leader's work. It is called each time this instance is elected, and never twice at once.
+    /// </summary>
     /// <remarks>
-    /// When the method returns or throws an exception of the client, the service resigns and campaigns again. After an error of the
-    /// application's own, it resigns and fails as any <see cref="BackgroundService"/> does.
+    /// When the method returns or throws an exception of the client, the service resigns and campaigns again. After an
+    /// error of the application's own, it resigns and fails as any <see cref="BackgroundService"/> does.
     /// </remarks>
-    /// <param name="leadership">Make <see cref="ILeadership.IsHeld"/> a condition of each write, because a paused process notices a loss too late.</param>
+    /// <param name="leadership">
+    /// Make <see cref="ILeadership.IsHeld"/> a condition of each write, because a paused process notices a loss too
+    /// late.
+    /// </param>
     /// <param name="cancellationToken">Cancelled when the leadership is lost or the host stops.</param>
     protected abstract Task LeadAsync(ILeadership leadership, CancellationToken cancellationToken);
 
@@ -101,8 +116,8 @@ public abstract class LeaderService : BackgroundService
     }
 
     /// <summary>
-    /// The next candidate leads as soon as the key is deleted. The session alone would notice a revoked lease only at its next renewal, and a
-    /// deleted key never.
+    /// The next candidate leads as soon as the key is deleted. The session alone would notice a revoked lease only at
+    /// its next renewal, and a deleted key never.
     /// </summary>
     private async Task CancelWhenDeletedAsync(ILeadership leadership, CancellationTokenSource term)
     {

@@ -5,8 +5,8 @@ using KvStore.Protocol.Election;
 namespace KvStore.Client;
 
 /// <summary>
-/// Elects a leader among clients. A member of the cluster waits on behalf of the client. With <see cref="Elections"/>, the client waits itself, so that the
-/// election continues if the member fails. Thread-safe.
+/// Elects a leader among clients. A member of the cluster waits on behalf of the client. With <see cref="Elections"/>,
+/// the client waits itself, so that the election continues if the member fails. Thread-safe.
 /// </summary>
 public sealed class ElectionCalls
 {
@@ -20,7 +20,10 @@ public sealed class ElectionCalls
         _prefix = prefix;
     }
 
-    /// <summary>Waits without a time limit until this client is elected. To repeat it, use a new lease, as with <see cref="LockCalls.LockAsync"/>.</summary>
+    /// <summary>
+    /// Waits without a time limit until this client is elected. To repeat it, use a new lease, as with
+    /// <see cref="LockCalls.LockAsync"/>.
+    /// </summary>
     public async Task<CampaignResponse> CampaignAsync(
         CampaignRequest request,
         CancellationToken cancellationToken = default
@@ -64,8 +67,8 @@ public sealed class ElectionCalls
     }
 
     /// <summary>
-    /// Returns each new leader and its value, until the token is cancelled. A broken stream is opened again. It starts with the current leader, so the same leader
-    /// may be returned twice.
+    /// Returns each new leader and its value, until the token is cancelled. A broken stream is opened again. It starts
+    /// with the current leader, so the same leader may be returned twice.
     /// </summary>
     public async IAsyncEnumerable<LeaderResponse> ObserveAsync(
         LeaderRequest request,

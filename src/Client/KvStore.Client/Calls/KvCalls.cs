@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Reads and writes keys. Each operation has two methods: one with .NET types, and one with the message of etcd's API, for options that the first does not
-/// have. Thread-safe.
+/// Reads and writes keys. Each operation has two methods: one with .NET types, and one with the message of etcd's API,
+/// for options that the first does not have. Thread-safe.
 /// </summary>
 public sealed class KvCalls : IKvCalls
 {
@@ -129,7 +129,9 @@ public sealed class KvCalls : IKvCalls
         return new DeleteResult(new Revision(answer.Header.Revision), answer.Deleted, KvEntry.All(answer.PrevKvs));
     }
 
-    /// <summary>Starts building a transaction. Nothing is sent before <see cref="KvStore.Client.Transaction.CommitAsync"/>.</summary>
+    /// <summary>
+    /// Starts building a transaction. Nothing is sent before <see cref="KvStore.Client.Transaction.CommitAsync"/>.
+    /// </summary>
     public Transaction Transaction() => new(this);
 
     /// <inheritdoc />
@@ -214,7 +216,10 @@ public sealed class KvCalls : IKvCalls
 
     internal static bool IsReadOnly(TxnRequest request) => request.Success.Concat(request.Failure).All(IsReadOnly);
 
-    /// <summary>Sends a transaction that may be applied twice without harm, as <see cref="CallSender.WriteIdempotentAsync"/> does.</summary>
+    /// <summary>
+    /// Sends a transaction that may be applied twice without harm, as <see cref="CallSender.WriteIdempotentAsync"/>
+    /// does.
+    /// </summary>
     internal async Task<TxnResponse> TxnIdempotentAsync(
         TxnRequest request,
         Action? onDoubt,

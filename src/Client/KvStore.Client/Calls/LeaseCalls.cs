@@ -13,13 +13,18 @@ namespace KvStore.Client;
 /// </summary>
 public sealed class LeaseCalls : ILeaseCalls
 {
-    /// <summary>etcd's error text for a lease that does not exist. A keep-alive answers with a TTL of zero instead.</summary>
+    /// <summary>
+    /// etcd's error text for a lease that does not exist. A keep-alive answers with a TTL of zero instead.
+    /// </summary>
     public const string NotFound = "etcdserver: requested lease not found";
 
     /// <summary>The longest lease that etcd grants, about 285 years.</summary>
     private const long TtlSecondsMax = 9_000_000_000;
 
-    /// <summary>IDs that one grant tries. A second one is needed only if a proxy has repeated the request, or after a long outage.</summary>
+    /// <summary>
+    /// IDs that one grant tries. A second one is needed only if a proxy has repeated the request, or after a long
+    /// outage.
+    /// </summary>
     private const int IdsMax = 3;
 
     private const string Service = "/etcdserverpb.Lease/";
@@ -189,7 +194,8 @@ public sealed class LeaseCalls : ILeaseCalls
     internal static long Seconds(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds);
 
     /// <summary>
-    /// Creates a lease with an ID that the client chooses. So the call can be repeated, and a lease that its caller does not get can be revoked.
+    /// Creates a lease with an ID that the client chooses. So the call can be repeated, and a lease that its caller
+    /// does not get can be revoked.
     /// </summary>
     internal async Task<LeaseGrantResponse> GrantOwnedAsync(long seconds, CancellationToken cancellationToken)
     {
@@ -239,7 +245,9 @@ public sealed class LeaseCalls : ILeaseCalls
         }
     }
 
-    /// <summary>Renews a lease once, on a new stream, so that no stream stays open between renewals. Null: try again.</summary>
+    /// <summary>
+    /// Renews a lease once, on a new stream, so that no stream stays open between renewals. Null: try again.
+    /// </summary>
     internal async Task<LeaseKeepAliveResponse?> TryRenewAsync(long id, CancellationToken cancellationToken)
     {
         var token = await _sender.Token.CurrentAsync(cancellationToken).ConfigureAwait(false);
@@ -258,7 +266,10 @@ public sealed class LeaseCalls : ILeaseCalls
         }
     }
 
-    /// <summary>Not from <see cref="Random"/>, whose state is copied with a process: two clones of a machine would draw the same IDs.</summary>
+    /// <summary>
+    /// Not from <see cref="Random"/>, whose state is copied with a process: two clones of a machine would draw the same
+    /// IDs.
+    /// </summary>
     private static long NewId() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
@@ -303,12 +314,15 @@ public sealed class LeaseCalls : ILeaseCalls
             }
             catch (GrpcException expired) when (expired.Code == StatusCode.NotFound)
             {
-                // The next attempt has a new ID, because the old one may belong to a revocation that is still on its way.
+                // The next attempt has a new ID, because the old one may belong to a revocation that is still on its
+                // way.
             }
         }
     }
 
-    /// <summary>Null also if the answer does not come in time, so that the lease can still be renewed at another member.</summary>
+    /// <summary>
+    /// Null also if the answer does not come in time, so that the lease can still be renewed at another member.
+    /// </summary>
     private async Task<LeaseKeepAliveResponse?> RenewWithinAsync(
         DuplexCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
         long id,

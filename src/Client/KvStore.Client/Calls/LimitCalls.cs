@@ -4,8 +4,8 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.Client;
 
 /// <summary>
-/// Limits the keys, bytes and writes of prefixes. Only KvStore has these calls; etcd answers Unimplemented. They need the role root. Prefixes are those of the
-/// whole cluster, also in a view with a prefix.
+/// Limits the keys, bytes and writes of prefixes. Only KvStore has these calls; etcd answers Unimplemented. They need
+/// the role root. Prefixes are those of the whole cluster, also in a view with a prefix.
 /// </summary>
 public sealed class LimitCalls
 {
@@ -15,8 +15,9 @@ public sealed class LimitCalls
     internal LimitCalls(CallSender sender) => _sender = sender;
 
     /// <summary>
-    /// Creates the limit of a prefix, or changes the figures that the request has. A figure of 0 is unlimited. If the member's release
-    /// has no bytes per second, a request with that figure fails with FailedPrecondition; its other figures may have been set.
+    /// Creates the limit of a prefix, or changes the figures that the request has. A figure of 0 is unlimited. If the
+    /// member's release has no bytes per second, a request with that figure fails with FailedPrecondition; its other
+    /// figures may have been set.
     /// </summary>
     public async Task<LimitSetResponse> SetAsync(LimitSetRequest request, CancellationToken cancellationToken = default)
     {

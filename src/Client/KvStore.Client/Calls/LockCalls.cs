@@ -3,8 +3,8 @@ using KvStore.Protocol.Lock;
 namespace KvStore.Client;
 
 /// <summary>
-/// Locks that last as long as a lease. A member of the cluster waits on behalf of the client. With <see cref="Locks"/>, the client waits itself, so that the
-/// wait continues if the member fails. Thread-safe.
+/// Locks that last as long as a lease. A member of the cluster waits on behalf of the client. With <see cref="Locks"/>,
+/// the client waits itself, so that the wait continues if the member fails. Thread-safe.
 /// </summary>
 public sealed class LockCalls
 {
@@ -19,8 +19,9 @@ public sealed class LockCalls
     }
 
     /// <summary>
-    /// Waits for the lock without a time limit. The client does not repeat this call, and a caller that repeats it must use a new lease. With the same lease, the
-    /// first member could release the lock of the second call, because it removes a client that disconnected from the queue.
+    /// Waits for the lock without a time limit. The client does not repeat this call, and a caller that repeats it must
+    /// use a new lease. With the same lease, the first member could release the lock of the second call, because it
+    /// removes a client that disconnected from the queue.
     /// </summary>
     public async Task<LockResponse> LockAsync(LockRequest request, CancellationToken cancellationToken = default)
     {

@@ -3,7 +3,9 @@ using KvStore.Protocol.Tops;
 
 namespace KvStore.Client;
 
-/// <summary>Maintains the cluster or a single member. To call a certain member, use a client with only its endpoint.</summary>
+/// <summary>
+/// Maintains the cluster or a single member. To call a certain member, use a client with only its endpoint.
+/// </summary>
 public sealed class MaintenanceCalls : IMaintenanceCalls
 {
     private const string Service = "/etcdserverpb.Maintenance/";
@@ -68,7 +70,10 @@ public sealed class MaintenanceCalls : IMaintenanceCalls
     public Task<string> MetricsAsync(CancellationToken cancellationToken = default) =>
         _sender.GetTextAsync("/metrics", cancellationToken);
 
-    /// <summary>Reports what one member stores and does, by prefix, user and client. Needs the root role. etcd answers "unimplemented".</summary>
+    /// <summary>
+    /// Reports what one member stores and does, by prefix, user and client. Needs the root role. etcd answers
+    /// "unimplemented".
+    /// </summary>
     public Task<TopResponse> TopAsync(TopRequest request, CancellationToken cancellationToken = default) =>
         _sender.ReadAsync("/kvstore.top.Top/Report", request, TopResponse.Parser, cancellationToken);
 

@@ -29,7 +29,8 @@ public sealed class WatchCalls : IWatchCalls
         [EnumeratorCancellation] CancellationToken cancellationToken = default
     )
     {
-        // Cancelling ends this watch, so it needs no KeyWatch, which makes two tasks for each batch to outlive a cancelled read.
+        // Cancelling ends this watch, so it needs no KeyWatch, which makes two tasks for each batch to outlive a
+        // cancelled read.
         var isConfirmed = false;
         var watcher = Open(range, options);
         await foreach (var answer in watcher.ReadAllAsync(cancellationToken).ConfigureAwait(false))
@@ -64,7 +65,8 @@ public sealed class WatchCalls : IWatchCalls
             StartRevision = options.From.Value,
             PrevKv = options.WithPrevious,
             ProgressNotify = options.WithProgress,
-            // The server may split a large revision into several messages, which the watcher joins. Otherwise, one message could exceed the limits of proxies.
+            // The server may split a large revision into several messages, which the watcher joins. Otherwise, one
+            // message could exceed the limits of proxies.
             Fragment = true,
         };
         if (options.IgnoresPuts)

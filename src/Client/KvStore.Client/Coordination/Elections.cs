@@ -4,18 +4,25 @@ using KvStore.Primitives;
 namespace KvStore.Client;
 
 /// <summary>
-/// Elections of one leader. They share one queue with etcd's clients (`concurrency.Election`), `etcdctl elect` and `kvctl elect`.
+/// Elections of one leader. They share one queue with etcd's clients (`concurrency.Election`), `etcdctl elect` and
+/// `kvctl elect`.
 /// </summary>
 public static class Elections
 {
     /// <summary>Waits until this session is elected.</summary>
-    /// <param name="session">The session. When it ends, the leadership ends too. It can be a candidate only once in each election.</param>
-    /// <param name="election">The name of the election. It is the prefix of the candidates' keys, without the slash at its end.</param>
+    /// <param name="session">
+    /// The session. When it ends, the leadership ends too. It can be a candidate only once in each election.
+    /// </param>
+    /// <param name="election">
+    /// The name of the election. It is the prefix of the candidates' keys, without the slash at its end.
+    /// </param>
     /// <param name="value">The value that the leader proclaims, for example its address.</param>
     /// <param name="cancellationToken">Ends the candidacy.</param>
     /// <exception cref="PlaceLostException">The session was lost while waiting.</exception>
     /// <exception cref="InvalidOperationException">The session is already a candidate.</exception>
-    /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
+    /// <exception cref="Grpc.GrpcException">
+    /// The server refused the call, for example because of missing permissions.
+    /// </exception>
     public static async Task<Leadership> CampaignAsync(
         this Session session,
         KvBytes election,
@@ -37,8 +44,8 @@ public static class Elections
     ) => (await LookAsync(client, election, cancellationToken).ConfigureAwait(false)).Leader;
 
     /// <summary>
-    /// Returns the current leader, and then each new leader or value, until the token is cancelled. If several changes follow quickly, only the last one may be
-    /// returned. Null: there is no leader.
+    /// Returns the current leader, and then each new leader or value, until the token is cancelled. If several changes
+    /// follow quickly, only the last one may be returned. Null: there is no leader.
     /// </summary>
     /// <exception cref="Grpc.GrpcException">The server refused the call.</exception>
     public static async IAsyncEnumerable<KvEntry?> ObserveLeaderAsync(

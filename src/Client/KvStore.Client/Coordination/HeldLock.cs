@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Client;
 
 /// <summary>
-/// A lock that this client holds, until it is disposed or its session is lost. Use <see cref="Lost"/> as the cancellation token of the work under the lock, and
-/// <see cref="IsHeld"/> as a condition of its writes to the store. If the process was paused, the token is cancelled too late.
+/// A lock that this client holds, until it is disposed or its session is lost. Use <see cref="Lost"/> as the
+/// cancellation token of the work under the lock, and <see cref="IsHeld"/> as a condition of its writes to the store.
+/// If the process was paused, the token is cancelled too late.
 /// </summary>
 public sealed class HeldLock : IHeldLock
 {
@@ -36,8 +37,8 @@ public sealed class HeldLock : IHeldLock
     public CancellationToken Lost { get; }
 
     /// <summary>
-    /// Releases the lock. The next client in the queue gets it. In an outage this returns after five seconds, and the client keeps trying in the
-    /// background.
+    /// Releases the lock. The next client in the queue gets it. In an outage this returns after five seconds, and the
+    /// client keeps trying in the background.
     /// </summary>
     public async ValueTask DisposeAsync()
     {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Client;
 
 /// <summary>
-/// The leadership of an election, until it is disposed or its session is lost. Use <see cref="Lost"/> as the cancellation token of the leader's work, and
-/// <see cref="IsHeld"/> as a condition of its writes to the store.
+/// The leadership of an election, until it is disposed or its session is lost. Use <see cref="Lost"/> as the
+/// cancellation token of the leader's work, and <see cref="IsHeld"/> as a condition of its writes to the store.
 /// </summary>
 public sealed class Leadership : ILeadership
 {
@@ -38,7 +38,9 @@ public sealed class Leadership : ILeadership
             throw _queue.Gone();
     }
 
-    /// <summary>Resigns. The next candidate becomes the leader. An outage is handled as by <see cref="HeldLock.DisposeAsync"/>.</summary>
+    /// <summary>
+    /// Resigns. The next candidate becomes the leader. An outage is handled as by <see cref="HeldLock.DisposeAsync"/>.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isResigned, 1) == 0)

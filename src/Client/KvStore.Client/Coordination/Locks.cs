@@ -1,19 +1,22 @@
 namespace KvStore.Client;
 
 /// <summary>
-/// Locks between processes. They share one queue with etcd's clients (`concurrency.Mutex`), `etcdctl lock` and `kvctl lock`.
+/// Locks between processes. They share one queue with etcd's clients (`concurrency.Mutex`), `etcdctl lock` and `kvctl
+/// lock`.
 /// </summary>
 public static class Locks
 {
-    /// <summary>
-    /// Waits for a lock with a new session, which ends with the lock.
-    /// </summary>
+    /// <summary>Waits for a lock with a new session, which ends with the lock.</summary>
     /// <param name="client">The client. Do not dispose it before the lock.</param>
-    /// <param name="name">The name of the lock. It is the prefix of the keys in the queue, without the slash at its end.</param>
+    /// <param name="name">
+    /// The name of the lock. It is the prefix of the keys in the queue, without the slash at its end.
+    /// </param>
     /// <param name="timeToLive">How long other clients wait if the holder of the lock fails.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PlaceLostException">The session was lost while waiting.</exception>
-    /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
+    /// <exception cref="Grpc.GrpcException">
+    /// The server refused the call, for example because of missing permissions.
+    /// </exception>
     public static async Task<HeldLock> LockAsync(
         this KvClient client,
         KvBytes name,
@@ -35,11 +38,15 @@ public static class Locks
 
     /// <summary>Waits for a lock. It is released at the latest when the session ends.</summary>
     /// <param name="session">The session. It may hold several locks, but each only once.</param>
-    /// <param name="name">The name of the lock. It is the prefix of the keys in the queue, without the slash at its end.</param>
+    /// <param name="name">
+    /// The name of the lock. It is the prefix of the keys in the queue, without the slash at its end.
+    /// </param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PlaceLostException">The session was lost while waiting.</exception>
     /// <exception cref="InvalidOperationException">The session already holds this lock or waits for it.</exception>
-    /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
+    /// <exception cref="Grpc.GrpcException">
+    /// The server refused the call, for example because of missing permissions.
+    /// </exception>
     public static Task<HeldLock> LockAsync(
         this Session session,
         KvBytes name,

@@ -1,13 +1,14 @@
 namespace KvStore.Client;
 
 /// <summary>
-/// What a session knows about its key in one queue. The key's name is the same each time that the session enters, so only its creation revision
-/// tells one use from the next. Thread-safe.
+/// What a session knows about its key in one queue. The key's name is the same each time that the session enters, so
+/// only its creation revision tells one use from the next. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A request with an unknown outcome may be applied at any later time (ADR 0043). So:
 /// a deletion names the creation revision, and the session never holds a key for which it has sent a deletion.
-/// after an entry with an unknown outcome, the session watches the key until it ends, and deletes it whenever nobody uses it.
+/// after an entry with an unknown outcome, the session watches the key until it ends, and deletes it whenever
+///   nobody uses it.
 /// </remarks>
 internal sealed class QueuePlace
 {
@@ -68,7 +69,10 @@ internal sealed class QueuePlace
             return created <= _condemnedUpTo;
     }
 
-    /// <summary>Allows the deletion of a key that was found. False if the place is taken: its user then holds the key, or deletes it.</summary>
+    /// <summary>
+    /// Allows the deletion of a key that was found. False if the place is taken: its user then holds the key, or
+    /// deletes it.
+    /// </summary>
     public bool TryCondemn(long created)
     {
         lock (_lock)

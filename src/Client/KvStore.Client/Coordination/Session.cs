@@ -4,12 +4,13 @@ using KvStore.Primitives;
 namespace KvStore.Client;
 
 /// <summary>
-/// A lease that is renewed while the session is open. When its owner fails, the keys with this lease are deleted. The session renews the lease in the
-/// background, after each third of its time to live, at any available member. Thread-safe.
+/// A lease that is renewed while the session is open. When its owner fails, the keys with this lease are deleted. The
+/// session renews the lease in the background, after each third of its time to live, at any available member.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// The session counts its time from when a renewal was <em>sent</em>, so it ends before the lease ends at the server. Use <see cref="Lost"/> as the cancellation
-/// token of work that needs the session.
+/// The session counts its time from when a renewal was <em>sent</em>, so it ends before the lease ends at the server.
+/// Use <see cref="Lost"/> as the cancellation token of work that needs the session.
 /// </remarks>
 public sealed class Session : IKvSession
 {
@@ -45,7 +46,9 @@ public sealed class Session : IKvSession
     internal KvClient Client => _client;
 
     /// <summary>Creates a lease and starts to renew it.</summary>
-    /// <param name="client">The client. If it is disposed first, the session is lost, and its lease stays until it expires.</param>
+    /// <param name="client">
+    /// The client. If it is disposed first, the session is lost, and its lease stays until it expires.
+    /// </param>
     /// <param name="timeToLive">How long the lease exists without a renewal, rounded up to whole seconds.</param>
     /// <param name="cancellationToken">Cancels the opening, but not an open session.</param>
     /// <exception cref="GrpcException">The lease was refused, or no member answered in time.</exception>
@@ -61,7 +64,8 @@ public sealed class Session : IKvSession
             .ConfigureAwait(false);
         if (client.Options.Time.GetElapsedTime(sentAt).TotalSeconds >= granted.TTL * 2.0 / 3)
         {
-            // The grant waited for the end of an outage. Counted from its start, the session would be lost before its first renewal.
+            // The grant waited for the end of an outage. Counted from its start, the session would be lost before its
+            // first renewal.
             sentAt = client.Options.Time.GetTimestamp();
             try
             {
@@ -78,8 +82,8 @@ public sealed class Session : IKvSession
     }
 
     /// <summary>
-    /// Closes the session and revokes its lease, which deletes its keys at once. In an outage it returns after five seconds, and the client keeps
-    /// trying in the background.
+    /// Closes the session and revokes its lease, which deletes its keys at once. In an outage it returns after five
+    /// seconds, and the client keeps trying in the background.
     /// </summary>
     public async ValueTask DisposeAsync()
     {
@@ -113,7 +117,10 @@ public sealed class Session : IKvSession
         CancellationToken cancellationToken
     ) => await Elections.CampaignAsync(this, election, value, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>Marks the session as being in a queue. Null if it already is, because a session has only one place in each queue.</summary>
+    /// <summary>
+    /// Marks the session as being in a queue. Null if it already is, because a session has only one place in each
+    /// queue.
+    /// </summary>
     internal QueuePlace? TryEnter(KvBytes line)
     {
         lock (_places)
@@ -153,7 +160,8 @@ public sealed class Session : IKvSession
         var end = await UntilEndAsync(sentAt).ConfigureAwait(false);
         if (end != SessionEnd.Closed)
             _client.Telemetry.OnSessionLost(Lease, end);
-        // The work must hear of the end before its locks are released. After a loss, a callback may dispose the session, and wait for this task.
+        // The work must hear of the end before its locks are released. After a loss, a callback may dispose the
+        // session, and wait for this task.
         var told = TellAsync();
         if (end == SessionEnd.Closed)
             await told.ConfigureAwait(false);
@@ -229,7 +237,8 @@ public enum SessionEnd
     LeaseGone,
 
     /// <summary>
-    /// The lease could not be renewed in time, or the client was disposed. It may still exist for a while, but the owner must not rely on it.
+    /// The lease could not be renewed in time, or the client was disposed. It may still exist for a while, but the
+    /// owner must not rely on it.
     /// </summary>
     NotRenewed,
 }

@@ -8,16 +8,20 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// The queue of a lock or an election, with the same keys as in etcd's client, so that both can wait in it. Each session has a key `name/lease-in-hex` with its
-/// lease. The oldest key is the first in the queue. Each session watches only the key before its own, so that a release wakes only one session.
+/// The queue of a lock or an election, with the same keys as in etcd's client, so that both can wait in it. Each
+/// session has a key `name/lease-in-hex` with its lease. The oldest key is the first in the queue. Each session watches
+/// only the key before its own, so that a release wakes only one session.
 /// </summary>
 /// <remarks>
-/// An instance is one stay in the queue. All operations are repeated while members are unavailable. Each write has a condition, so that it does no
-/// harm if it is applied twice, or late (<see cref="QueuePlace"/>).
+/// An instance is one stay in the queue. All operations are repeated while members are unavailable. Each write has a
+/// condition, so that it does no harm if it is applied twice, or late (<see cref="QueuePlace"/>).
 /// </remarks>
 internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSession)
 {
-    /// <summary>Repeats after errors that are no outage, such as a busy member or an answer that is too large. Enough for a reset stream. A guess.</summary>
+    /// <summary>
+    /// Repeats after errors that are no outage, such as a busy member or an answer that is too large. Enough for a
+    /// reset stream. A guess.
+    /// </summary>
     private const int LastingRepeatsMax = 4;
 
     private readonly KvCalls _kv = session.Client.Kv;
@@ -37,7 +41,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     /// <summary>The prefix of all keys in a queue.</summary>
     public static KvBytes PrefixOf(KvBytes name) => KvBytes.FromBytes([.. name.Span, (byte)'/']);
 
-    /// <summary>Enters the queue and waits until this session is the first. After a cancellation or an error, the session leaves the queue.</summary>
+    /// <summary>
+    /// Enters the queue and waits until this session is the first. After a cancellation or an error, the session leaves
+    /// the queue.
+    /// </summary>
     public async Task<SessionQueueEntry> WaitAsync(KvBytes value, CancellationToken cancellationToken)
     {
         TakePlace(cancellationToken);
@@ -86,7 +93,10 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         return null;
     }
 
-    /// <summary>Changes the value of the key. It names the last change, so a late attempt cannot replace a newer value. False if the key is gone.</summary>
+    /// <summary>
+    /// Changes the value of the key. It names the last change, so a late attempt cannot replace a newer value. False if
+    /// the key is gone.
+    /// </summary>
     public async Task<bool> TryChangeAsync(KvBytes value, CancellationToken cancellationToken)
     {
         while (true)
@@ -199,7 +209,9 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         }
     }
 
-    /// <summary>The owner of a session that ends with the failure revokes its lease, and waits for that instead.</summary>
+    /// <summary>
+    /// The owner of a session that ends with the failure revokes its lease, and waits for that instead.
+    /// </summary>
     private Task LeaveAfterFailureAsync() => ownsSession ? Task.CompletedTask : LeaveAsync();
 
     private async Task DeleteAsync()
@@ -230,7 +242,9 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
         }
     }
 
-    /// <summary>Deletes the key if it has this creation revision. Returns the creation revision of a key that stays.</summary>
+    /// <summary>
+    /// Deletes the key if it has this creation revision. Returns the creation revision of a key that stays.
+    /// </summary>
     private async Task<long?> DeleteIfAsync(long created, CancellationToken cancellationToken)
     {
         var request = new TxnRequest
@@ -335,14 +349,17 @@ internal sealed class SessionQueue(Session session, KvBytes name, bool ownsSessi
     }
 }
 
-/// <summary>An entry in a queue. Its creation revision defines the order, and shows whether the key was created again.</summary>
+/// <summary>
+/// An entry in a queue. Its creation revision defines the order, and shows whether the key was created again.
+/// </summary>
 internal readonly record struct SessionQueueEntry(ByteString Key, Revision Created)
 {
     public Condition IsHeld => Condition.CreateRevision(KeyRange.One(Key)).Is(Created);
 }
 
 /// <summary>
-/// A lock or a leadership was lost or not acquired, because the session ended or the key was deleted. Another client may have it now.
+/// A lock or a leadership was lost or not acquired, because the session ended or the key was deleted. Another client
+/// may have it now.
 /// </summary>
 public sealed class PlaceLostException : Exception
 {

@@ -5,7 +5,10 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Client;
 
-/// <summary>The span and the durations of one unary call, with OpenTelemetry's names for database and RPC clients. Keys and values are never recorded.</summary>
+/// <summary>
+/// The span and the durations of one unary call, with OpenTelemetry's names for database and RPC clients. Keys and
+/// values are never recorded.
+/// </summary>
 internal sealed class ObservedCall
 {
     private const string DatabaseSystem = "kvstore";

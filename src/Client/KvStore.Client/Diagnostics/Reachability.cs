@@ -5,10 +5,15 @@ using Microsoft.Extensions.Logging;
 
 namespace KvStore.Client;
 
-/// <summary>Remembers which endpoints cannot be reached and why, logs the changes, and puts the causes into errors. Thread-safe.</summary>
+/// <summary>
+/// Remembers which endpoints cannot be reached and why, logs the changes, and puts the causes into errors. Thread-safe.
+/// </summary>
 internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string> endpoints, Telemetry telemetry)
 {
-    /// <summary>How often the same failure is a warning again, so that a long outage neither floods the log nor disappears from it.</summary>
+    /// <summary>
+    /// How often the same failure is a warning again, so that a long outage neither floods the log nor disappears from
+    /// it.
+    /// </summary>
     private static readonly TimeSpan WarningPeriod = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<string, (ConnectionFailure Failure, long WarnedAt)> _failures = new(
@@ -42,8 +47,8 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     }
 
     /// <summary>
-    /// Throws if no endpoint can work with these options. Options that have worked once are not wrong: somebody is changing certificates, and watches
-    /// must outlive that.
+    /// Throws if no endpoint can work with these options. Options that have worked once are not wrong: somebody is
+    /// changing certificates, and watches must outlive that.
     /// </summary>
     public void ThrowIfMisconfigured(GrpcException? last)
     {
@@ -69,7 +74,10 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
             Detail = Describe(last),
         };
 
-    /// <summary>The same failure with its endpoint in the message. The texts of servers are left alone, because programs compare them.</summary>
+    /// <summary>
+    /// The same failure with its endpoint in the message. The texts of servers are left alone, because programs compare
+    /// them.
+    /// </summary>
     /// <param name="failure">The failure that ends the call.</param>
     /// <param name="before">The failure of the attempt before.</param>
     public GrpcException Explained(GrpcException failure, GrpcException? before = null)
@@ -91,8 +99,8 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
     }
 
     /// <summary>
-    /// Explains a refusal that a user without a password causes. Such options are no error by themselves: they work with a client certificate, or while
-    /// authentication is off.
+    /// Explains a refusal that a user without a password causes. Such options are no error by themselves: they work
+    /// with a client certificate, or while authentication is off.
     /// </summary>
     public GrpcException WithMissingPassword(GrpcException refused) =>
         options is { User.Length: > 0, Password: null, Token: null }
@@ -105,7 +113,9 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
             }
             : refused;
 
-    /// <summary>Why a call has no answer yet: the failure of its last attempt, or the state of each endpoint if it reached none.</summary>
+    /// <summary>
+    /// Why a call has no answer yet: the failure of its last attempt, or the state of each endpoint if it reached none.
+    /// </summary>
     public string Describe(GrpcException? last) =>
         last switch
         {
@@ -123,8 +133,8 @@ internal sealed class Reachability(KvClientOptions options, IReadOnlyList<string
 }
 
 /// <summary>
-/// No endpoint can work with the client's options, for example because of a missing file, a wrong scheme or an unknown CA. Nothing was sent. Correct the
-/// options or the files; repeating the call does not help before that.
+/// No endpoint can work with the client's options, for example because of a missing file, a wrong scheme or an unknown
+/// CA. Nothing was sent. Correct the options or the files; repeating the call does not help before that.
 /// </summary>
 public sealed class KvConfigurationException : GrpcException
 {

@@ -7,7 +7,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace KvStore.Client;
 
-/// <summary>The log, the spans and the metrics of one client. Without a listener, a call allocates nothing for them. Thread-safe.</summary>
+/// <summary>
+/// The log, the spans and the metrics of one client. Without a listener, a call allocates nothing for them.
+/// Thread-safe.
+/// </summary>
 internal sealed class Telemetry
 {
     public static readonly ActivitySource Source = new(KvClient.TelemetryName);

@@ -25,15 +25,20 @@ public interface IClusterCalls
     );
 
     /// <summary>
-    /// Adds a learner, which the leader promotes automatically when it has started and caught up. If the request names a voting member to replace, that member is
-    /// removed in the same step. Safe to repeat. etcd does not support this call and answers with the code unimplemented.
+    /// Adds a learner, which the leader promotes automatically when it has started and caught up. If the request names
+    /// a voting member to replace, that member is removed in the same step. Safe to repeat. etcd does not support this
+    /// call and answers with the code unimplemented.
     /// </summary>
     Task<JoinResponse> JoinAsync(JoinRequest request, CancellationToken cancellationToken = default);
 
-    /// <summary>Adds a read replica, or changes whether a learner is one. Safe to repeat. etcd does not support this call.</summary>
+    /// <summary>
+    /// Adds a read replica, or changes whether a learner is one. Safe to repeat. etcd does not support this call.
+    /// </summary>
     Task<JoinResponse> SetReplicaAsync(SetReplicaRequest request, CancellationToken cancellationToken = default) =>
         throw new NotSupportedException();
 
-    /// <summary>Shows how far each member has replicated the log, as the leader sees it. etcd does not support this call.</summary>
+    /// <summary>
+    /// Shows how far each member has replicated the log, as the leader sees it. etcd does not support this call.
+    /// </summary>
     Task<ProgressResponse> ProgressAsync(CancellationToken cancellationToken = default);
 }

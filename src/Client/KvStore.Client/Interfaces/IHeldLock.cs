@@ -8,7 +8,9 @@ public interface IHeldLock : IAsyncDisposable
     /// <summary>The key of the lock.</summary>
     KvBytes Key { get; }
 
-    /// <summary>A number that is larger for each new holder. A resource can remember the largest one and refuse former holders.</summary>
+    /// <summary>
+    /// A number that is larger for each new holder. A resource can remember the largest one and refuse former holders.
+    /// </summary>
     Revision Fence { get; }
 
     /// <summary>A condition for transactions. It holds while this client has the lock.</summary>

@@ -10,7 +10,9 @@ public interface IKvCalls
     /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
     Task<KvEntry?> GetAsync(KvBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads a range of keys in one answer. For ranges of unknown size, use <see cref="ReadAllAsync"/>.</summary>
+    /// <summary>
+    /// Reads a range of keys in one answer. For ranges of unknown size, use <see cref="ReadAllAsync"/>.
+    /// </summary>
     /// <exception cref="Grpc.GrpcException">The read was refused, or no member answered in time.</exception>
     Task<RangeResult> GetRangeAsync(
         KeyRange range,
@@ -23,14 +25,16 @@ public interface IKvCalls
     Task<long> CountAsync(KeyRange range, ReadOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Reads a range of keys page by page, in the order of their bytes. All pages show the same revision: that of the first page, or the one in the
-    /// options.
+    /// Reads a range of keys page by page, in the order of their bytes. All pages show the same revision: that of the
+    /// first page, or the one in the options.
     /// </summary>
     /// <param name="range">The keys.</param>
     /// <param name="options">How to read the keys.</param>
     /// <param name="pageEntries">The number of entries in a page.</param>
     /// <param name="cancellationToken">Ends the reading.</param>
-    /// <exception cref="Grpc.GrpcException">The read was refused, for example because its revision was compacted in the meantime.</exception>
+    /// <exception cref="Grpc.GrpcException">
+    /// The read was refused, for example because its revision was compacted in the meantime.
+    /// </exception>
     IAsyncEnumerable<KvEntry> ReadAllAsync(
         KeyRange range,
         ReadOptions? options = null,
@@ -38,8 +42,12 @@ public interface IKvCalls
         CancellationToken cancellationToken = default
     );
 
-    /// <summary>Sets a key. This is never sent twice. If it fails after it was sent, the key may or may not be set.</summary>
-    /// <exception cref="Grpc.GrpcException">The call was refused. With the code unavailable or deadline exceeded, its outcome is unknown.</exception>
+    /// <summary>
+    /// Sets a key. This is never sent twice. If it fails after it was sent, the key may or may not be set.
+    /// </summary>
+    /// <exception cref="Grpc.GrpcException">
+    /// The call was refused. With the code unavailable or deadline exceeded, its outcome is unknown.
+    /// </exception>
     Task<PutResult> PutAsync(
         KvBytes key,
         KvBytes value,
@@ -47,7 +55,10 @@ public interface IKvCalls
         CancellationToken cancellationToken = default
     );
 
-    /// <summary>Deletes keys. This is never sent twice, as <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>.</summary>
+    /// <summary>
+    /// Deletes keys. This is never sent twice, as
+    /// <see cref="PutAsync(KvBytes, KvBytes, PutOptions?, CancellationToken)"/>.
+    /// </summary>
     /// <param name="range">The keys. A string means one key.</param>
     /// <param name="withPrevious">True: return the deleted entries.</param>
     /// <param name="cancellationToken">Ends the wait. The keys may or may not be deleted then.</param>
@@ -58,11 +69,16 @@ public interface IKvCalls
         CancellationToken cancellationToken = default
     );
 
-    /// <summary>Sends a transaction. <see cref="KvStore.Client.Transaction.CommitAsync"/> calls this method, so a mock sets it up.</summary>
+    /// <summary>
+    /// Sends a transaction. <see cref="KvStore.Client.Transaction.CommitAsync"/> calls this method, so a mock sets it
+    /// up.
+    /// </summary>
     /// <exception cref="Grpc.GrpcException">The transaction was refused, or its outcome is unknown.</exception>
     Task<TransactionOutcome> CommitAsync(Transaction transaction, CancellationToken cancellationToken = default);
 
-    /// <summary>Deletes the history before a revision. Later reads and watches of older revisions are refused.</summary>
+    /// <summary>
+    /// Deletes the history before a revision. Later reads and watches of older revisions are refused.
+    /// </summary>
     /// <param name="revision">The oldest revision that can be read afterwards.</param>
     /// <param name="isPhysical">True: wait until the history is deleted from the disk.</param>
     /// <param name="cancellationToken">Ends the wait, but not the compaction.</param>
@@ -73,8 +89,9 @@ public interface IKvCalls
     Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Reads keys in several parts, for ranges that are too large for one answer. Needs KvStore or etcd 3.7. Together, the parts are the answer of
-    /// <see cref="RangeAsync"/>. If the stream breaks, this throws, because the result would be incomplete.
+    /// Reads keys in several parts, for ranges that are too large for one answer. Needs KvStore or etcd 3.7. Together,
+    /// the parts are the answer of <see cref="RangeAsync"/>. If the stream breaks, this throws, because the result
+    /// would be incomplete.
     /// </summary>
     IAsyncEnumerable<RangeResponse> RangeStreamAsync(
         RangeRequest request,

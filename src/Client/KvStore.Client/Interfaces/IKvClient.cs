@@ -1,7 +1,8 @@
 namespace KvStore.Client;
 
 /// <summary>
-/// A client of a cluster, for code that is tested with a mock. Implemented by <see cref="KvClient"/>. Every result is an interface or has a public constructor.
+/// A client of a cluster, for code that is tested with a mock. Implemented by <see cref="KvClient"/>. Every result is
+/// an interface or has a public constructor.
 /// </summary>
 public interface IKvClient : IDisposable
 {

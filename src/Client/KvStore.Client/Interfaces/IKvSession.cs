@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Client;
 
-/// <summary>A lease that is renewed in the background. Disposing revokes it. Implemented by <see cref="Session"/>.</summary>
+/// <summary>
+/// A lease that is renewed in the background. Disposing revokes it. Implemented by <see cref="Session"/>.
+/// </summary>
 /// <remarks>The name has a prefix, because every web project imports the `ISession` of ASP.NET.</remarks>
 public interface IKvSession : IAsyncDisposable
 {

@@ -19,6 +19,8 @@ public interface ILeadership : IAsyncDisposable
 
     /// <summary>Changes the value that the leader proclaims. This is repeated while members are unavailable.</summary>
     /// <exception cref="PlaceLostException">This client is no longer the leader.</exception>
-    /// <exception cref="Grpc.GrpcException">The server refused the call, for example because of missing permissions.</exception>
+    /// <exception cref="Grpc.GrpcException">
+    /// The server refused the call, for example because of missing permissions.
+    /// </exception>
     Task ProclaimAsync(KvBytes value, CancellationToken cancellationToken = default);
 }

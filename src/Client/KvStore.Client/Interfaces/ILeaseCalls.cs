@@ -8,13 +8,20 @@ namespace KvStore.Client;
 public interface ILeaseCalls
 {
     /// <summary>Creates a lease without renewing it. When it expires, the keys with this lease are deleted.</summary>
-    /// <param name="timeToLive">The time to live, rounded up to whole seconds. The server may make it longer. <see cref="Timeout.InfiniteTimeSpan"/>: the longest lease.</param>
-    /// <param name="cancellationToken">Ends the wait. If the lease was created, the client revokes it in the background.</param>
+    /// <param name="timeToLive">
+    /// The time to live, rounded up to whole seconds. The server may make it longer.
+    /// <see cref="Timeout.InfiniteTimeSpan"/>: the longest lease.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// Ends the wait. If the lease was created, the client revokes it in the background.
+    /// </param>
     /// <exception cref="GrpcException">The call was refused, or its outcome is unknown.</exception>
     Task<LeaseId> GrantAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default);
 
     /// <summary>Ends a lease and deletes its keys.</summary>
-    /// <exception cref="GrpcException">The lease does not exist (not found), the call was refused, or its outcome is unknown.</exception>
+    /// <exception cref="GrpcException">
+    /// The lease does not exist (not found), the call was refused, or its outcome is unknown.
+    /// </exception>
     Task RevokeAsync(LeaseId lease, CancellationToken cancellationToken = default);
 
     /// <summary>The remaining time of a lease. Null if it does not exist.</summary>
@@ -41,8 +48,8 @@ public interface ILeaseCalls
     Task<LeaseKeepAliveResponse> KeepAliveOnceAsync(long id, CancellationToken cancellationToken = default);
 
     /// <summary>
-    /// Renews a lease after each third of its time to live, until it is cancelled or the lease ends. A broken stream is opened again, if necessary with a new
-    /// token, because renewing twice does no harm.
+    /// Renews a lease after each third of its time to live, until it is cancelled or the lease ends. A broken stream is
+    /// opened again, if necessary with a new token, because renewing twice does no harm.
     /// </summary>
     IAsyncEnumerable<LeaseKeepAliveResponse> KeepAliveAsync(long id, CancellationToken cancellationToken = default);
 }

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// A condition of a transaction. For a range, it must hold for every key. An empty range always matches. A single key that does not exist has the version and
-/// revisions 0.
+/// A condition of a transaction. For a range, it must hold for every key. An empty range always matches. A single key
+/// that does not exist has the version and revisions 0.
 /// </summary>
 public sealed class Condition
 {

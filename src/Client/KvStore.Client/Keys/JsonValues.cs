@@ -6,7 +6,8 @@ using KvStore.Grpc;
 namespace KvStore.Client;
 
 /// <summary>
-/// Stores objects as JSON. Each method takes the type's metadata from a source-generated `JsonSerializerContext`, so it needs no reflection.
+/// Stores objects as JSON. Each method takes the type's metadata from a source-generated `JsonSerializerContext`, so it
+/// needs no reflection.
 /// </summary>
 public static class JsonValues
 {

@@ -6,8 +6,8 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Client;
 
 /// <summary>
-/// Adds a prefix to every key in a request, and removes it from every key in an answer. Requests belong to the caller, so they are cloned; answers are changed in
-/// place. Without a prefix, messages are not changed.
+/// Adds a prefix to every key in a request, and removes it from every key in an answer. Requests belong to the caller,
+/// so they are cloned; answers are changed in place. Without a prefix, messages are not changed.
 /// </summary>
 internal sealed class KeyPrefix(ByteString bytes)
 {

@@ -3,8 +3,8 @@ using Google.Protobuf;
 namespace KvStore.Client;
 
 /// <summary>
-/// A range of keys: one key, all keys with a prefix, or an interval in the order of the keys' bytes. A string or <see cref="KvBytes"/> is converted to a range of
-/// one key.
+/// A range of keys: one key, all keys with a prefix, or an interval in the order of the keys' bytes. A string or
+/// <see cref="KvBytes"/> is converted to a range of one key.
 /// </summary>
 public readonly record struct KeyRange
 {
@@ -66,7 +66,9 @@ public static class KeyRanges
     /// <summary>The range end that means "no end".</summary>
     public static ByteString FromKey { get; } = ByteString.CopyFrom(0);
 
-    /// <summary>The range end for all keys with a prefix: the prefix, with its last byte below 255 incremented.</summary>
+    /// <summary>
+    /// The range end for all keys with a prefix: the prefix, with its last byte below 255 incremented.
+    /// </summary>
     public static ByteString PrefixEnd(ReadOnlySpan<byte> prefix)
     {
         for (var last = prefix.Length - 1; last >= 0; last--)

@@ -3,7 +3,8 @@ using Google.Protobuf;
 namespace KvStore.Client;
 
 /// <summary>
-/// The bytes of a key or a value. Strings are converted to UTF-8, and arrays are copied. Two values are equal if their bytes are equal.
+/// The bytes of a key or a value. Strings are converted to UTF-8, and arrays are copied. Two values are equal if their
+/// bytes are equal.
 /// </summary>
 public readonly struct KvBytes : IEquatable<KvBytes>
 {

@@ -32,7 +32,9 @@ public sealed record PutOptions
 
 /// <summary>The result of a put.</summary>
 /// <param name="Revision">The revision of the put.</param>
-/// <param name="Previous">The previous entry, with <see cref="PutOptions.WithPrevious"/>. Null if the key did not exist.</param>
+/// <param name="Previous">
+/// The previous entry, with <see cref="PutOptions.WithPrevious"/>. Null if the key did not exist.
+/// </param>
 public sealed record PutResult(Revision Revision, KvEntry? Previous);
 
 /// <summary>The result of a deletion.</summary>

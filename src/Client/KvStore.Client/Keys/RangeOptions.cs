@@ -6,13 +6,18 @@ namespace KvStore.Client;
 /// <summary>How to read a range of keys.</summary>
 public sealed record RangeOptions : ReadOptions
 {
-    /// <summary>Maximum number of entries to return. 0: all. <see cref="RangeResult.HasMore"/> shows whether there are more.</summary>
+    /// <summary>
+    /// Maximum number of entries to return. 0: all. <see cref="RangeResult.HasMore"/> shows whether there are more.
+    /// </summary>
     public long EntriesMax { get; init; }
 
     /// <summary>True: return keys without values.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>How to sort the entries. For any order except <see cref="KeyOrder.Key"/>, the member reads the whole range first.</summary>
+    /// <summary>
+    /// How to sort the entries. For any order except <see cref="KeyOrder.Key"/>, the member reads the whole range
+    /// first.
+    /// </summary>
     public KeyOrder OrderBy { get; init; }
 
     /// <summary>True: sort in descending order.</summary>
@@ -64,7 +69,8 @@ public record ReadOptions
     public Revision AtRevision { get; init; }
 
     /// <summary>
-    /// True: the member answers from its own data, without asking other members. This is faster and works without a leader, but the data may be old.
+    /// True: the member answers from its own data, without asking other members. This is faster and works without a
+    /// leader, but the data may be old.
     /// </summary>
     public bool IsSerializable { get; init; }
 }

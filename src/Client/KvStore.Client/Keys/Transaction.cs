@@ -4,8 +4,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Builds a transaction. If all conditions hold, it runs the operations of <see cref="Then(ReadOnlySpan{Operation})"/>, otherwise those of <see cref="Else(ReadOnlySpan{Operation})"/>, all at one revision. Not
-/// thread-safe. Use an instance only once.
+/// Builds a transaction. If all conditions hold, it runs the operations of <see cref="Then(ReadOnlySpan{Operation})"/>,
+/// otherwise those of <see cref="Else(ReadOnlySpan{Operation})"/>, all at one revision. Not thread-safe. Use an
+/// instance only once.
 /// </summary>
 /// <example>
 /// <code>
@@ -23,7 +24,9 @@ public sealed class Transaction
 
     internal Transaction(IKvCalls calls) => _calls = calls;
 
-    /// <summary>Adds conditions. Without any, the operations of <see cref="Then(ReadOnlySpan{Operation})"/> run.</summary>
+    /// <summary>
+    /// Adds conditions. Without any, the operations of <see cref="Then(ReadOnlySpan{Operation})"/> run.
+    /// </summary>
     public Transaction If(params ReadOnlySpan<Condition> conditions)
     {
         foreach (var condition in conditions)
@@ -59,9 +62,12 @@ public sealed class Transaction
     public Transaction Else(params Operation[] operations) => Else(new ReadOnlySpan<Operation>(operations));
 
     /// <summary>
-    /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is repeated while members are unavailable.
+    /// Sends the transaction. If it contains writes, it is never sent twice. If it only reads, it is repeated while
+    /// members are unavailable.
     /// </summary>
-    /// <exception cref="Grpc.GrpcException">The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.</exception>
+    /// <exception cref="Grpc.GrpcException">
+    /// The transaction was refused. With the code unavailable or deadline exceeded, its outcome is unknown.
+    /// </exception>
     public Task<TransactionOutcome> CommitAsync(CancellationToken cancellationToken = default) =>
         _calls.CommitAsync(this, cancellationToken);
 
@@ -69,7 +75,9 @@ public sealed class Transaction
     public TxnRequest ToRequest() => _request;
 }
 
-/// <summary>Builds transactions. This is not a member of <see cref="IKvCalls"/>, so that it works on a mock without any setup.</summary>
+/// <summary>
+/// Builds transactions. This is not a member of <see cref="IKvCalls"/>, so that it works on a mock without any setup.
+/// </summary>
 public static class KvTransactions
 {
     /// <inheritdoc cref="KvCalls.Transaction" />
@@ -167,7 +175,9 @@ public sealed record OperationResult
 }
 
 /// <summary>The result of a transaction.</summary>
-/// <param name="Succeeded">True if all conditions held, so that the operations of <see cref="Transaction.Then(ReadOnlySpan{Operation})"/> ran.</param>
+/// <param name="Succeeded">
+/// True if all conditions held, so that the operations of <see cref="Transaction.Then(ReadOnlySpan{Operation})"/> ran.
+/// </param>
 /// <param name="Revision">The revision of the store afterwards. It is a new one only if a key was changed.</param>
 /// <param name="Results">The result of each operation that ran, in their order.</param>
 public sealed record TransactionOutcome(bool Succeeded, Revision Revision, IReadOnlyList<OperationResult> Results);

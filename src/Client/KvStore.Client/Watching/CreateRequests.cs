@@ -3,9 +3,10 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Sends the requests that create watches on one connection of a stream, and finds the watch of each answer. The order cannot tell, because etcd's
-/// proxy confirms a range that it already watches before an earlier one that is new. So each request has an ID. Older proxies ignore it; until a
-/// confirmation has repeated one, only one request is open at a time.
+/// Sends the requests that create watches on one connection of a stream, and finds the watch of each answer. The order
+/// cannot tell, because etcd's proxy confirms a range that it already watches before an earlier one that is new. So
+/// each request has an ID. Older proxies ignore it; until a confirmation has repeated one, only one request is open at
+/// a time.
 /// </summary>
 internal sealed class CreateRequests(Action<WatchCreateRequest> send)
 {
@@ -15,7 +16,8 @@ internal sealed class CreateRequests(Action<WatchCreateRequest> send)
     private readonly Queue<MemberWatch> _unsent = [];
     private readonly Dictionary<long, MemberWatch> _open = [];
 
-    // Answers without one of these IDs, such as refusals. They keep the order of their requests, and wait until the other requests are confirmed.
+    // Answers without one of these IDs, such as refusals. They keep the order of their requests, and wait until the
+    // other requests are confirmed.
     private readonly Queue<WatchResponse> _unnamed = [];
     private long _nextId = FirstId;
     private bool _areIdsKept;

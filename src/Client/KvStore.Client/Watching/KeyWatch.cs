@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// A watch that the server has confirmed. It misses no later change, even if connections or members fail. Only one reader is allowed; another thread may request
-/// progress. Disposing ends the watch.
+/// A watch that the server has confirmed. It misses no later change, even if connections or members fail. Only one
+/// reader is allowed; another thread may request progress. Disposing ends the watch.
 /// </summary>
 public sealed class KeyWatch : IKeyWatch
 {

@@ -1,12 +1,15 @@
 namespace KvStore.Client;
 
 /// <summary>
-/// The watches that wait for progress on one connection of a stream. A member answers for the whole stream, and the answer does not say to which
-/// request. An answer to an earlier request may be older than the watch, so each watch skips as many answers as were open when it asked.
+/// The watches that wait for progress on one connection of a stream. A member answers for the whole stream, and the
+/// answer does not say to which request. An answer to an earlier request may be older than the watch, so each watch
+/// skips as many answers as were open when it asked.
 /// </summary>
 internal sealed class ProgressRequests
 {
-    /// <summary>Members drop and join requests, so without a limit the number of open ones would only grow. A guess.</summary>
+    /// <summary>
+    /// Members drop and join requests, so without a limit the number of open ones would only grow. A guess.
+    /// </summary>
     private const int OpenMax = 16;
 
     private readonly Dictionary<Subscription, (int Skips, bool AsksAgain)> _waiting = [];

@@ -6,8 +6,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// One stream that carries many watches. It always reads, whatever their readers do. When it breaks, it is opened again, and creates its watches
-/// anew. It begins with its first watch and ends with its last. Call its methods with <see cref="SharedStreams.Gate"/> held.
+/// One stream that carries many watches. It always reads, whatever their readers do. When it breaks, it is opened
+/// again, and creates its watches anew. It begins with its first watch and ends with its last. Call its methods with
+/// <see cref="SharedStreams.Gate"/> held.
 /// </summary>
 #pragma warning disable CA1001 // The source has no timer, and the last watch may cancel it after the stream has failed.
 internal sealed class SharedStream(CallSender sender, bool requiresLeader, RefusedToken? refused)
@@ -16,10 +17,15 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
     /// <summary>The ID in a refusal, and in the progress of the whole stream.</summary>
     public const long NoWatch = -1;
 
-    /// <summary>More than one, because another stream may have fetched the same token just before it was refused.</summary>
+    /// <summary>
+    /// More than one, because another stream may have fetched the same token just before it was refused.
+    /// </summary>
     private const int TokenRefusalsMax = 3;
 
-    /// <summary>etcd drops a request for progress while any watch of the stream is behind, and lets watches catch up every 100 ms.</summary>
+    /// <summary>
+    /// etcd drops a request for progress while any watch of the stream is behind, and lets watches catch up every 100
+    /// ms.
+    /// </summary>
     private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
 
     private readonly SharedStreams _streams = sender.Watches;
@@ -67,7 +73,10 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         connection.RepeatsProgress = true;
     }
 
-    /// <summary>Moves all watches to other streams. Each waits for progress first, because the start of a quiet watch may have been compacted.</summary>
+    /// <summary>
+    /// Moves all watches to other streams. Each waits for progress first, because the start of a quiet watch may have
+    /// been compacted.
+    /// </summary>
     public void Retire()
     {
         _isRetiring = true;
@@ -105,7 +114,10 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         }
     }
 
-    /// <summary>Returns when the stream has ended. The connection is null if the log-in failed, and the failure if the member ended it with OK.</summary>
+    /// <summary>
+    /// Returns when the stream has ended. The connection is null if the log-in failed, and the failure if the member
+    /// ended it with OK.
+    /// </summary>
     private async Task<(Connection?, GrpcException?)> ConnectAndReadAsync()
     {
         Connection? connection = null;
@@ -230,7 +242,10 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
         _streams.Deliver(watch, answer);
     }
 
-    /// <summary>A member reports no progress while any watch of the stream starts in the future. Such watches move to other streams.</summary>
+    /// <summary>
+    /// A member reports no progress while any watch of the stream starts in the future. Such watches move to other
+    /// streams.
+    /// </summary>
     private async Task RepeatProgressAsync(Connection connection)
     {
         for (var pauses = 0; ; pauses++)
@@ -308,7 +323,10 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 : sender.Reachability.Describe(last),
         };
 
-    /// <summary>A message that is too large ends the stream without naming its watch. So the watches are halved until that one is alone.</summary>
+    /// <summary>
+    /// A message that is too large ends the stream without naming its watch. So the watches are halved until that one
+    /// is alone.
+    /// </summary>
     private void OnFailed(Exception failure)
     {
         var watches = _watches.ToList();

@@ -4,8 +4,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Puts the watches of a client on a few shared streams, and keeps a slow reader from holding up the others (ADR 0043). Thread-safe. One lock,
-/// <see cref="Gate"/>, guards this type, its streams and their watches; no I/O and no code of the application runs under it.
+/// Puts the watches of a client on a few shared streams, and keeps a slow reader from holding up the others (ADR 0043).
+/// Thread-safe. One lock, <see cref="Gate"/>, guards this type, its streams and their watches; no I/O and no code of
+/// the application runs under it.
 /// <code>
 /// begun ──► on a stream ──too much waits for the reader──► paused: cancelled at the member
 ///               ▲                                             │
@@ -14,16 +15,25 @@ namespace KvStore.Client;
 /// </summary>
 internal sealed class SharedStreams(CallSender sender)
 {
-    /// <summary>Streams that accept new watches, with and without a required leader each. Enough to use all members, and far below any limit of streams.</summary>
+    /// <summary>
+    /// Streams that accept new watches, with and without a required leader each. Enough to use all members, and far
+    /// below any limit of streams.
+    /// </summary>
     private const int StreamsMax = 4;
 
-    /// <summary>Streams that only keep their watches, after their token has expired or a split. Above it, the oldest gives its watches away.</summary>
+    /// <summary>
+    /// Streams that only keep their watches, after their token has expired or a split. Above it, the oldest gives its
+    /// watches away.
+    /// </summary>
     private const int SealedMax = 2 * StreamsMax;
 
     /// <summary>Answers that wait for one reader: a few values of the largest size.</summary>
     private const long WatchBytesMax = 4 * 1024 * 1024;
 
-    /// <summary>Answers that wait for all readers. Above it, each watch holds at most <see cref="ScarceBytesMax"/> and one answer. A guess.</summary>
+    /// <summary>
+    /// Answers that wait for all readers. Above it, each watch holds at most <see cref="ScarceBytesMax"/> and one
+    /// answer. A guess.
+    /// </summary>
     private const long BytesMax = 64 * 1024 * 1024;
 
     private const long ScarceBytesMax = 4 * 1024;
@@ -31,7 +41,9 @@ internal sealed class SharedStreams(CallSender sender)
     /// <summary>The objects around an answer.</summary>
     private const int OverheadBytes = 512;
 
-    /// <summary>All watches of a replaced store end at about the same time, and one warning is enough. A guess.</summary>
+    /// <summary>
+    /// All watches of a replaced store end at about the same time, and one warning is enough. A guess.
+    /// </summary>
     private static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(10);
 
     private readonly List<SharedStream> _open = [];
@@ -112,7 +124,10 @@ internal sealed class SharedStreams(CallSender sender)
         _sealed.RemoveAt(0);
     }
 
-    /// <summary>A stream has its token for life. Its watches go on after the token has expired, but new ones need another stream.</summary>
+    /// <summary>
+    /// A stream has its token for life. Its watches go on after the token has expired, but new ones need another
+    /// stream.
+    /// </summary>
     public void Seal(RefusedToken refused) => _open.FindAll(stream => stream.HasToken(refused.Token)).ForEach(Seal);
 
     /// <summary>A stream has lost its last watch.</summary>
@@ -175,7 +190,10 @@ internal sealed class SharedStreams(CallSender sender)
         _waitingBytes -= bytes;
     }
 
-    /// <summary>A member would wait silently until its revision reaches the watch's start, and then send changes of another history.</summary>
+    /// <summary>
+    /// A member would wait silently until its revision reaches the watch's start, and then send changes of another
+    /// history.
+    /// </summary>
     private async Task CheckStoreAsync(Subscription watch, long seen)
     {
         if (await Revisions.CurrentAsync(watch).ConfigureAwait(false) is not { } current || current.Revision >= seen)

@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// Finds the current revision of the store. A member that reports a low revision may only be behind; a linearizable read tells. Callers that wait
-/// at the same time share one read. Thread-safe.
+/// Finds the current revision of the store. A member that reports a low revision may only be behind; a linearizable
+/// read tells. Callers that wait at the same time share one read. Thread-safe.
 /// </summary>
 #pragma warning disable CA1001 // The semaphore holds no handle, and disposing it would leave its waiters waiting for ever.
 internal sealed class StoreRevisions(CallSender sender)
@@ -25,7 +25,10 @@ internal sealed class StoreRevisions(CallSender sender)
             highest = Interlocked.CompareExchange(ref _highestRead, revision, highest);
     }
 
-    /// <summary>The header of a read that began after this call. It waits for the end of an outage. Null if the read is refused or not needed any more.</summary>
+    /// <summary>
+    /// The header of a read that began after this call. It waits for the end of an outage. Null if the read is refused
+    /// or not needed any more.
+    /// </summary>
     /// <param name="watch">A watch that a member has accepted, so the client may read its keys.</param>
     public async Task<ResponseHeader?> CurrentAsync(Subscription watch)
     {

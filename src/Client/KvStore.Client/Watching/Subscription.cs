@@ -4,8 +4,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// One watch, on whichever stream: where it continues, and the answers that wait for its reader. The lock of <see cref="SharedStreams"/> guards
-/// all but <see cref="Answers"/>.
+/// One watch, on whichever stream: where it continues, and the answers that wait for its reader. The lock of
+/// <see cref="SharedStreams"/> guards all but <see cref="Answers"/>.
 /// </summary>
 internal sealed class Subscription(WatchCreateRequest request, bool requiresLeader, TimeSpan? outageTimeout)
 {
@@ -14,7 +14,9 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
     );
     private bool _isConfirmed;
 
-    /// <summary>Its start revision is the next one that the reader needs. Zero: from now on, and not confirmed yet.</summary>
+    /// <summary>
+    /// Its start revision is the next one that the reader needs. Zero: from now on, and not confirmed yet.
+    /// </summary>
     public WatchCreateRequest Request => request;
 
     public bool RequiresLeader => requiresLeader;
@@ -98,7 +100,9 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
 
 internal readonly record struct WaitingAnswer(WatchResponse Answer, long NextRevision, int Bytes);
 
-/// <summary>A watch on one connection of a stream. It waits for its confirmation even if its subscription has left.</summary>
+/// <summary>
+/// A watch on one connection of a stream. It waits for its confirmation even if its subscription has left.
+/// </summary>
 internal sealed class MemberWatch(Subscription owner)
 {
     public Subscription? Owner { get; set; } = owner;

@@ -6,8 +6,12 @@ namespace KvStore.Client;
 
 /// <summary>One change of one key.</summary>
 /// <param name="Kind">The kind of change.</param>
-/// <param name="Entry">The new entry. For a deleted key, only <see cref="KvEntry.Key"/> and <see cref="KvEntry.ModRevision"/> are set.</param>
-/// <param name="Previous">The previous entry, with <see cref="WatchOptions.WithPrevious"/>. Null if there was none, or if it was compacted.</param>
+/// <param name="Entry">
+/// The new entry. For a deleted key, only <see cref="KvEntry.Key"/> and <see cref="KvEntry.ModRevision"/> are set.
+/// </param>
+/// <param name="Previous">
+/// The previous entry, with <see cref="WatchOptions.WithPrevious"/>. Null if there was none, or if it was compacted.
+/// </param>
 public sealed record WatchEvent(WatchEventKind Kind, KvEntry Entry, KvEntry? Previous)
 {
     /// <summary>The key.</summary>
@@ -34,9 +38,12 @@ public enum WatchEventKind
     Delete,
 }
 
-/// <summary>Changes that arrived together. All changes of a revision are in one batch, so a transaction is never split.</summary>
+/// <summary>
+/// Changes that arrived together. All changes of a revision are in one batch, so a transaction is never split.
+/// </summary>
 /// <param name="Revision">
-/// All changes up to this revision were received. With events, it is the revision of the last one. Without events, it is the revision of the store.
+///  All changes up to this revision were received. With events, it is the revision of the last one. Without events, it
+///  is the revision of the store.
 /// </param>
 /// <param name="Events">The changes, in the order of their revisions. Empty in a progress notification.</param>
 public sealed record WatchBatch(Revision Revision, IReadOnlyList<WatchEvent> Events)

@@ -7,9 +7,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Client;
 
 /// <summary>
-/// A watch that continues after connection failures, at the revision after the last received one, so that no event is lost or repeated. Fragments
-/// are joined if the request asks for them. The watches of a client share a few streams. Only one reader is allowed; another thread may request
-/// progress.
+/// A watch that continues after connection failures, at the revision after the last received one, so that no event is
+/// lost or repeated. Fragments are joined if the request asks for them. The watches of a client share a few streams.
+/// Only one reader is allowed; another thread may request progress.
 /// </summary>
 public sealed class Watcher
 {
@@ -36,8 +36,8 @@ public sealed class Watcher
     }
 
     /// <summary>
-    /// Returns the server's answers. The first one is the confirmation (`created`). Ends after an answer with `canceled`, which contains the reason, such as a
-    /// compacted revision or a missing permission.
+    /// Returns the server's answers. The first one is the confirmation (`created`). Ends after an answer with
+    /// `canceled`, which contains the reason, such as a compacted revision or a missing permission.
     /// </summary>
     public async IAsyncEnumerable<WatchResponse> ReadAllAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken = default
@@ -64,7 +64,9 @@ public sealed class Watcher
         }
     }
 
-    /// <summary>Requests a progress notification. If the watch is moving to another member, the request is sent there.</summary>
+    /// <summary>
+    /// Requests a progress notification. If the watch is moving to another member, the request is sent there.
+    /// </summary>
     public Task RequestProgressAsync(CancellationToken cancellationToken = default)
     {
         if (_sender.Disposed.IsCancellationRequested)
@@ -91,7 +93,10 @@ public sealed class Watcher
         );
     }
 
-    /// <summary>A request that cannot be sent must not reach a shared stream. Its start revision may still grow, and it gets an ID.</summary>
+    /// <summary>
+    /// A request that cannot be sent must not reach a shared stream. Its start revision may still grow, and it gets an
+    /// ID.
+    /// </summary>
     private void CheckLength()
     {
         var longest = new WatchRequest
@@ -138,8 +143,8 @@ public sealed record WatchOptions
     public bool WithPrevious { get; init; }
 
     /// <summary>
-    /// While there are no changes, the server sends a batch without events from time to time. It contains the current revision, from which a new watch can
-    /// continue.
+    /// While there are no changes, the server sends a batch without events from time to time. It contains the current
+    /// revision, from which a new watch can continue.
     /// </summary>
     public bool WithProgress { get; init; }
 
@@ -150,14 +155,14 @@ public sealed record WatchOptions
     public bool IgnoresDeletes { get; init; }
 
     /// <summary>
-    /// True: continue at another member if this one has no leader. False: if the member is cut off from the cluster, the watch receives nothing until the member is
-    /// connected again.
+    /// True: continue at another member if this one has no leader. False: if the member is cut off from the cluster,
+    /// the watch receives nothing until the member is connected again.
     /// </summary>
     public bool RequiresLeader { get; init; } = true;
 
     /// <summary>
-    /// How long an interrupted watch tries to continue. The first attempt that fails after this time ends the watch with a <see cref="GrpcException"/>, which
-    /// names the endpoints and the causes. Null: no limit.
+    /// How long an interrupted watch tries to continue. The first attempt that fails after this time ends the watch
+    /// with a <see cref="GrpcException"/>, which names the endpoints and the causes. Null: no limit.
     /// </summary>
     public TimeSpan? OutageTimeout
     {
@@ -167,8 +172,8 @@ public sealed record WatchOptions
 }
 
 /// <summary>
-/// A watch cannot continue, because the revision that it needs was compacted, or the store was replaced. It has missed changes. Read the keys
-/// again, and start a new watch from the revision after that read.
+/// A watch cannot continue, because the revision that it needs was compacted, or the store was replaced. It has missed
+/// changes. Read the keys again, and start a new watch from the revision after that read.
 /// </summary>
 public sealed class CompactedException : Exception
 {
@@ -189,6 +194,9 @@ public sealed class CompactedException : Exception
     /// <summary>The oldest available revision. If the store was replaced, its current revision.</summary>
     public Revision CompactRevision { get; }
 
-    /// <summary>True if the store has come back with a lower revision, because it was restored or emptied. Older revisions mean something else now.</summary>
+    /// <summary>
+    /// True if the store has come back with a lower revision, because it was restored or emptied. Older revisions mean
+    /// something else now.
+    /// </summary>
     public bool IsStoreReplaced { get; }
 }

@@ -2,7 +2,10 @@ using KvStore.Platform;
 
 namespace KvStore.TestServer;
 
-/// <summary>A disk in memory that never fails and loses nothing. One thread at a time, which <see cref="PooledLanes"/> guarantees.</summary>
+/// <summary>
+/// A disk in memory that never fails and loses nothing. One thread at a time, which <see cref="PooledLanes"/>
+/// guarantees.
+/// </summary>
 internal sealed class MemoryFileSystem : IFileSystem
 {
     /// <summary>Files by their paths. Null stands for a directory.</summary>

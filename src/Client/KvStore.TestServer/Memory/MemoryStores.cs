@@ -5,8 +5,8 @@ using KvStore.Platform;
 namespace KvStore.TestServer;
 
 /// <summary>
-/// Ordered stores in memory. The content of a store is immutable, so any thread may read it, and a scan or a checkpoint copies nothing.
-/// All other calls come from one thread at a time.
+/// Ordered stores in memory. The content of a store is immutable, so any thread may read it, and a scan or a checkpoint
+/// copies nothing. All other calls come from one thread at a time.
 /// </summary>
 internal sealed class MemoryStores : IOrderedStoreProvider
 {

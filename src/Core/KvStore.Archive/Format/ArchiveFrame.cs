@@ -4,9 +4,13 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>A header, a body and the hash of both. Every object is one frame, except a merged one, which is several in a row.</summary>
+/// <summary>
+/// A header, a body and the hash of both. Every object is one frame, except a merged one, which is several in a row.
+/// </summary>
 /// <param name="Source">The name of the object that it was read from.</param>
-/// <param name="Header">Checked against the hash. Only opening the body proves that the owner of a key wrote it.</param>
+/// <param name="Header">
+/// Checked against the hash. Only opening the body proves that the owner of a key wrote it.
+/// </param>
 /// <param name="Bytes">The whole frame.</param>
 internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyMemory<byte> Bytes)
 {
@@ -55,7 +59,9 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
     }
 
     /// <summary>The frames of an object, which must have these numbers in this order.</summary>
-    /// <exception cref="ArchiveException">The object is cut, changed, newer than this release, or not the one that its name says.</exception>
+    /// <exception cref="ArchiveException">
+    /// The object is cut, changed, newer than this release, or not the one that its name says.
+    /// </exception>
     public static List<ArchiveFrame> Split(
         string name,
         ReadOnlyMemory<byte> content,
@@ -106,7 +112,8 @@ internal sealed record ArchiveFrame(string Source, FrameHeader Header, ReadOnlyM
         SHA256.HashData(bytes[..^FrameHash.Bytes], hash);
         if (!hash.SequenceEqual(bytes[^FrameHash.Bytes..]))
             throw ArchiveException.Damaged(name, "its SHA-256 hash does not match");
-        // After the hash, so that damage is not taken for a newer format. Every version keeps the length and the hash in their places.
+        // After the hash, so that damage is not taken for a newer format. Every version keeps the length and the hash
+        // in their places.
         if (BinaryPrimitives.ReadUInt16BigEndian(bytes[4..]) is not Version and var version)
             throw new ArchiveException(
                 $"{name} has format version {version}, and this release reads version {Version}; use a newer release"

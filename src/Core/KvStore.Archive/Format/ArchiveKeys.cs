@@ -4,7 +4,9 @@ using System.Security.Cryptography;
 
 namespace KvStore.Archive;
 
-/// <summary>The keys of a key file. The first encrypts new objects, and all decrypt. Immutable. No message contains a key.</summary>
+/// <summary>
+/// The keys of a key file. The first encrypts new objects, and all decrypt. Immutable. No message contains a key.
+/// </summary>
 public sealed class ArchiveKeys
 {
     private const int KeyBytes = 32;
@@ -21,7 +23,9 @@ public sealed class ArchiveKeys
     /// <summary>The ID of the key that encrypts; zero if there is none.</summary>
     public ulong CurrentId => IsEmpty ? 0 : _keys[0].Id;
 
-    /// <summary>One key on each line: 32 bytes, in hexadecimal or base64. Empty lines and lines that begin with # are skipped.</summary>
+    /// <summary>
+    /// One key on each line: 32 bytes, in hexadecimal or base64. Empty lines and lines that begin with # are skipped.
+    /// </summary>
     /// <exception cref="FormatException">A line is not a key, or there is no key.</exception>
     public static ArchiveKeys Parse(string text)
     {
@@ -53,7 +57,9 @@ public sealed class ArchiveKeys
 
     public bool Has(ulong id) => _keys.Exists(known => known.Id == id);
 
-    /// <exception cref="ArchiveException">No key has this ID. The name is that of the object which needs it.</exception>
+    /// <exception cref="ArchiveException">
+    /// No key has this ID. The name is that of the object which needs it.
+    /// </exception>
     internal byte[] Find(string name, ulong id) =>
         _keys.Find(known => known.Id == id).Key
         ?? throw new ArchiveException(

@@ -5,10 +5,13 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Where a history comes from. A member keeps it in its store, so that it reaches the archive even if the archive is down at first.
+/// Where a history comes from. A member keeps it in its store, so that it reaches the archive even if the archive is
+/// down at first.
 /// </summary>
 /// <param name="History">Zero in a restored store, until the new cluster has chosen its ID.</param>
-/// <param name="Parent">The archived history that was restored, or forced into a new cluster. Zero if there is none.</param>
+/// <param name="Parent">
+/// The archived history that was restored, or forced into a new cluster. Zero if there is none.
+/// </param>
 /// <param name="Branch">The last revision that both have.</param>
 public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch)
 {
@@ -46,7 +49,9 @@ public sealed record ArchiveLineage(ulong History, ulong Parent, Revision Branch
         return lineage;
     }
 
-    /// <summary>The lineage of a store that was opened with this one at a revision, and now belongs to a history.</summary>
+    /// <summary>
+    /// The lineage of a store that was opened with this one at a revision, and now belongs to a history.
+    /// </summary>
     internal ArchiveLineage ContinuedAs(ulong history, Revision opened) =>
         History == history || History == 0
             ? this with

@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The names of objects. Numbers have a fixed width, so that a listing is in their order. A name counts only if it is exactly what would
-/// be written for its numbers, so other files in the same place are never read or deleted.
+/// The names of objects. Numbers have a fixed width, so that a listing is in their order. A name counts only if it is
+/// exactly what would be written for its numbers, so other files in the same place are never read or deleted.
 /// </summary>
 public static class ArchiveNames
 {
@@ -50,7 +50,9 @@ public static class ArchiveNames
     internal static string OfPart(ulong history, ulong baseId, long number) =>
         $"{Folder(history, Parts)}/{baseId:x16}-{number:d8}";
 
-    /// <summary>The empty object that says that a merged object, or an upload up to a part, is being deleted (AR-8).</summary>
+    /// <summary>
+    /// The empty object that says that a merged object, or an upload up to a part, is being deleted (AR-8).
+    /// </summary>
     internal static string OfWithdrawal(ulong history, string name) => Moved(history, Withdrawn, name);
 
     /// <summary>The name that an object would have in another folder.</summary>
@@ -113,7 +115,10 @@ public static class ArchiveNames
             : default;
 }
 
-/// <summary>A segment, or a merged object with the segments from <paramref name="First"/> to <paramref name="Last"/>. Only that has a time.</summary>
+/// <summary>
+/// A segment, or a merged object with the segments from <paramref name="First"/> to <paramref name="Last"/>. Only that
+/// has a time.
+/// </summary>
 internal sealed record ListedChanges(string Name, long Bytes, long First, long Last, DateTime? End)
 {
     public bool IsMerged => End is not null;

@@ -3,7 +3,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>A state of a history. The index orders states, and names one exactly. Times and revisions never fall, but may repeat.</summary>
+/// <summary>
+/// A state of a history. The index orders states, and names one exactly. Times and revisions never fall, but may
+/// repeat.
+/// </summary>
 public readonly record struct ArchivePosition(LogIndex Index, Revision Revision, DateTime Time)
 {
     public override string ToString() => $"{ArchiveTimes.Text(Time)} (revision {Revision}, index {Index})";
@@ -12,7 +15,10 @@ public readonly record struct ArchivePosition(LogIndex Index, Revision Revision,
 /// <summary>An archive counts microseconds since 1970, in UTC.</summary>
 public static class ArchiveTimes
 {
-    /// <summary>An archive that ends further in the future has met a wrong clock. Times never fall, so later changes get that time, too.</summary>
+    /// <summary>
+    /// An archive that ends further in the future has met a wrong clock. Times never fall, so later changes get that
+    /// time, too.
+    /// </summary>
     public static readonly TimeSpan ClockErrorMax = TimeSpan.FromMinutes(1);
 
     private static readonly long MicrosMax = ToMicros(DateTime.MaxValue);

@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>
-/// What one entry of the log has changed. It is made from the rows that the entry wrote, never from its request, so it has no token and
-/// needs no decision to be restored. Its bytes are valid until the reader goes on to the next object.
+/// What one entry of the log has changed. It is made from the rows that the entry wrote, never from its request, so it
+/// has no token and needs no decision to be restored. Its bytes are valid until the reader goes on to the next object.
 /// </summary>
 public sealed class ArchivedChange
 {
@@ -30,10 +30,14 @@ public sealed class ArchivedChange
     /// <summary>The state after the change.</summary>
     public ArchivePosition At { get; private set; }
 
-    /// <summary>True if only the end of its time is known: it may have happened at any moment since the change before it.</summary>
+    /// <summary>
+    /// True if only the end of its time is known: it may have happened at any moment since the change before it.
+    /// </summary>
     public bool IsDatedLate { get; private set; }
 
-    /// <summary>Empty without authentication, and for what the cluster did by itself, such as the end of a lease.</summary>
+    /// <summary>
+    /// Empty without authentication, and for what the cluster did by itself, such as the end of a lease.
+    /// </summary>
     public string User { get; private set; } = "";
 
     public IReadOnlyList<ArchivedVersion> Versions => _versions;
@@ -43,7 +47,10 @@ public sealed class ArchivedChange
     /// <summary>Zero unless the change is a compaction.</summary>
     public Revision Compacted { get; private set; }
 
-    /// <summary>Appends the fields for an entry's rows, and nothing if it changed nothing. False if it has stopped because they exceed the limit.</summary>
+    /// <summary>
+    /// Appends the fields for an entry's rows, and nothing if it changed nothing. False if it has stopped because they
+    /// exceed the limit.
+    /// </summary>
     internal static bool WriteResults(ByteWriter results, ref StoreBatch.Reader rows, int bytesMax)
     {
         while (rows.MoveNext())

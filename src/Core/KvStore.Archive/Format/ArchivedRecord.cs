@@ -16,7 +16,9 @@ public readonly record struct ArchivedRecord(
     private const int ValueField = 3;
     private const int DeletedField = 4;
 
-    /// <summary>The start of the table's keys in a member's store. Only this ties the format to the store's layout.</summary>
+    /// <summary>
+    /// The start of the table's keys in a member's store. Only this ties the format to the store's layout.
+    /// </summary>
     internal static ReadOnlySpan<byte> PrefixOf(RecordTable table) =>
         table switch
         {
@@ -28,7 +30,9 @@ public readonly record struct ArchivedRecord(
             _ => StateTables.Orphans,
         };
 
-    /// <summary>Null for the rows that are not archived as records: keys, members, alarms and the store's own notes.</summary>
+    /// <summary>
+    /// Null for the rows that are not archived as records: keys, members, alarms and the store's own notes.
+    /// </summary>
     internal static RecordTable? TableOf(ReadOnlySpan<byte> storeKey)
     {
         for (var table = RecordTable.Lease; table <= RecordTable.MissingLease; table++)

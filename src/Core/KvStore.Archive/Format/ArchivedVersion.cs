@@ -4,7 +4,10 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Archive;
 
-/// <summary>A put or a deletion of a key. The pair is an <c>mvccpb.KeyValue</c> as it is stored; that of a deletion has only the key.</summary>
+/// <summary>
+/// A put or a deletion of a key. The pair is an <c>mvccpb.KeyValue</c> as it is stored; that of a deletion has only the
+/// key.
+/// </summary>
 public readonly record struct ArchivedVersion(ItemRevision Revision, ReadOnlyMemory<byte> Pair)
 {
     private const int MainField = 1;

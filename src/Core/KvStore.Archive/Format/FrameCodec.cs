@@ -6,14 +6,22 @@ using ZstdSharp;
 
 namespace KvStore.Archive;
 
-/// <summary>Compresses and encrypts the bodies of frames, and the reverse. A result is valid until the next call. One thread.</summary>
-/// <remarks>Each frame has a key of its own, derived from a random salt. So the nonce can be constant, however many frames a key seals.</remarks>
+/// <summary>
+/// Compresses and encrypts the bodies of frames, and the reverse. A result is valid until the next call. One thread.
+/// </summary>
+/// <remarks>
+/// Each frame has a key of its own, derived from a random salt. So the nonce can be constant, however many frames a key
+/// seals.
+/// </remarks>
 internal sealed class FrameCodec(int keptBytesMax) : IDisposable
 {
     /// <summary>The fastest of the usual levels: the leader compresses while it serves.</summary>
     private const int CompressionLevel = 1;
 
-    /// <summary>A frame only claims its length. If that is larger than any usual object, the body is first measured without keeping it.</summary>
+    /// <summary>
+    /// A frame only claims its length. If that is larger than any usual object, the body is first measured without
+    /// keeping it.
+    /// </summary>
     private const int BelievedBytes = 16 << 20;
 
     private const int TagBytes = 16;

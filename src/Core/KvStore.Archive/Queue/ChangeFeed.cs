@@ -11,13 +11,13 @@ using KvStore.StateMachine;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Turns applied entries into changes, and queues them for the <see cref="ArchiveWriter"/>. Every member does this, so that any can take
-/// over. It is the only part of the archive that runs on the Apply lane.
+/// Turns applied entries into changes, and queues them for the <see cref="ArchiveWriter"/>. Every member does this, so
+/// that any can take over. It is the only part of the archive that runs on the Apply lane.
 /// </summary>
 /// <remarks>
-/// Many entries change nothing, so a member cannot tell from its applied index whether the archive lacks something. Each batch therefore
-/// stores the last change: <c>marchived</c> → applied index, index and mark of that change. After a run without an archive the applied
-/// index differs, and the record does not count.
+/// Many entries change nothing, so a member cannot tell from its applied index whether the archive lacks something.
+/// Each batch therefore stores the last change: <c>marchived</c> → applied index, index and mark of that change. After
+/// a run without an archive the applied index differs, and the record does not count.
 /// </remarks>
 /// <param name="options">The size of the queue.</param>
 /// <param name="directory">The place of its files.</param>
@@ -27,7 +27,9 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 {
     private const int StoredBytes = 3 * sizeof(ulong);
 
-    /// <summary>2^64 divided by the golden ratio. The high half of a product with it depends on all bits of the other factor.</summary>
+    /// <summary>
+    /// 2^64 divided by the golden ratio. The high half of a product with it depends on all bits of the other factor.
+    /// </summary>
     private const ulong Scatter = 0x9E3779B97F4A7C15;
 
     private readonly ByteWriter _results = new();
@@ -53,7 +55,9 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
         set => Volatile.Write(ref _history, value);
     }
 
-    /// <summary>The ID that the cluster archives under: that of its history, unless it has left that one to a copy. Any thread.</summary>
+    /// <summary>
+    /// The ID that the cluster archives under: that of its history, unless it has left that one to a copy. Any thread.
+    /// </summary>
     public ulong History =>
         ClusterHistory is var cluster && _branch is { } branch && branch.History == cluster ? branch.Id : cluster;
 
@@ -181,7 +185,10 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     internal bool WasArchivedHere(ulong history) =>
         new HistoryNote(history, options.UrlHash) is var here && (_place == here || directory.HasPlace(here));
 
-    /// <summary>The next batch stores that, and snapshots pass it on. A file covers the time until the store is flushed. The writer's thread only.</summary>
+    /// <summary>
+    /// The next batch stores that, and snapshots pass it on. A file covers the time until the store is flushed. The
+    /// writer's thread only.
+    /// </summary>
     internal void NoteArchivedHere(ulong history)
     {
         var here = new HistoryNote(history, options.UrlHash);
@@ -194,7 +201,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
 
     private void Enqueue(in QueuedChange change, bool isWhole, StoreBatch.Reader laterRows)
     {
-        // A start, or a member that catches up, applies faster than any client writes. A write to a file is then better than a gap.
+        // A start, or a member that catches up, applies faster than any client writes. A write to a file is then better
+        // than a gap.
         if (!Queue.Ring.HasRoomFor(change.Bytes) && Queue.RoomBytes >= change.Bytes)
             StepQueueHere();
         if (isWhole)

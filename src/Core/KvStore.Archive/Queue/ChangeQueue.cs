@@ -5,12 +5,13 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Keeps a member's changes on its disk until the archive has them (ADR 0070). A thread of its own moves them from the ring to files, so neither
-/// the Apply lane nor the writer waits for the other, or for the disk.
+/// Keeps a member's changes on its disk until the archive has them (ADR 0070). A thread of its own moves them from the
+/// ring to files, so neither the Apply lane nor the writer waits for the other, or for the disk.
 /// </summary>
 /// <remarks>
-/// After a crash, the member applies the entries after its store's last flush again. So the files must have the earlier changes. They get each
-/// within a step, and are synced only while changes wait for more than a moment: otherwise they are removed before the system writes them.
+/// After a crash, the member applies the entries after its store's last flush again. So the files must have the earlier
+/// changes. They get each within a step, and are synced only while changes wait for more than a moment: otherwise they
+/// are removed before the system writes them.
 /// </remarks>
 internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directory, Func<DateTime> wallClock)
     : IDisposable
@@ -18,7 +19,9 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     /// <summary>How often the free space is asked for, as <see cref="DiskSpace.SpareBytes"/> demands.</summary>
     private static readonly TimeSpan MeasureInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>What a loss of power may take while the archive is behind. The log's syncs share the disk, so these are few.</summary>
+    /// <summary>
+    /// What a loss of power may take while the archive is behind. The log's syncs share the disk, so these are few.
+    /// </summary>
     private static readonly TimeSpan SyncInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly QueueFiles _files = new(directory);
@@ -42,7 +45,9 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     public long RoomBytes => Volatile.Read(ref _room);
 
     /// <summary>Moves the ring's changes to the files. Does nothing while another thread does that.</summary>
-    /// <param name="head">The feed's, read before this call. The first one must be that of the store at the start.</param>
+    /// <param name="head">
+    /// The feed's, read before this call. The first one must be that of the store at the start.
+    /// </param>
     /// <param name="needs">What the writer knows.</param>
     public void Step(FeedHead head, QueueNeeds needs)
     {
@@ -136,7 +141,9 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
         _measured = (now, offered);
     }
 
-    /// <summary>False if the files have no room for the rest. When the ring is full, too, the newest changes are lost.</summary>
+    /// <summary>
+    /// False if the files have no room for the rest. When the ring is full, too, the newest changes are lost.
+    /// </summary>
     private bool Drain(QueueNeeds needs)
     {
         for (var end = Ring.End; Ring.Start < end; )
@@ -226,7 +233,9 @@ internal sealed record QueueNeeds
     /// <summary>The archive has gone past this entry.</summary>
     public LogIndex Archived { get; init; }
 
-    /// <summary>The oldest changes extend the archive, so a full queue loses the newest. Otherwise the oldest make room.</summary>
+    /// <summary>
+    /// The oldest changes extend the archive, so a full queue loses the newest. Otherwise the oldest make room.
+    /// </summary>
     public bool KeepsOldest { get; init; }
 
     /// <summary>The changes may wait for long, so they must survive a loss of power.</summary>

@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Changes on their way from the Apply lane to the queue's files, in one array that is allocated once. One thread adds and never waits;
-/// another takes. Offsets count all bytes that were ever added. The bytes from <see cref="Start"/> to <see cref="End"/> belong to the taker.
+/// Changes on their way from the Apply lane to the queue's files, in one array that is allocated once. One thread adds
+/// and never waits; another takes. Offsets count all bytes that were ever added. The bytes from <see cref="Start"/> to
+/// <see cref="End"/> belong to the taker.
 /// </summary>
 internal sealed class ChangeRing(int capacity)
 {
@@ -21,7 +22,9 @@ internal sealed class ChangeRing(int capacity)
 
     public bool HasRoomFor(long bytes) => UsedBytes + bytes <= _bytes.Length;
 
-    /// <summary>False if there is no room. The reader of the next change notices that by <see cref="QueuedChange.Previous"/>.</summary>
+    /// <summary>
+    /// False if there is no room. The reader of the next change notices that by <see cref="QueuedChange.Previous"/>.
+    /// </summary>
     public bool TryAdd(in QueuedChange change, ReadOnlySpan<byte> results)
     {
         if (!HasRoomFor(QueuedChange.HeadBytes + results.Length))
@@ -41,7 +44,9 @@ internal sealed class ChangeRing(int capacity)
         return QueuedChange.Read(head);
     }
 
-    /// <summary>Gives the change at this offset its checksums, so that its bytes can go to a file as they are.</summary>
+    /// <summary>
+    /// Gives the change at this offset its checksums, so that its bytes can go to a file as they are.
+    /// </summary>
     public void AddSums(long offset, in QueuedChange change)
     {
         var (first, second) = Between(offset + QueuedChange.HeadBytes, offset + change.Bytes);

@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Compares the member's queue with the end of the archive, and takes the next segment from it. The writer's thread only.</summary>
+/// <summary>
+/// Compares the member's queue with the end of the archive, and takes the next segment from it. The writer's thread
+/// only.
+/// </summary>
 internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
 {
     private readonly QueueReader _reader = new(queue.Directory);
@@ -18,7 +21,9 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     /// <summary>The head that the last <see cref="Compare"/> saw.</summary>
     public FeedHead Head => _view.Head;
 
-    /// <summary>The time of the first change that is not archived. Set if the last result was <see cref="FeedState.Continues"/>.</summary>
+    /// <summary>
+    /// The time of the first change that is not archived. Set if the last result was <see cref="FeedState.Continues"/>.
+    /// </summary>
     public DateTime NextTime { get; private set; }
 
     public FeedState Compare(ChangePoint? archived)
@@ -63,7 +68,10 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
         return waiting >= bytes;
     }
 
-    /// <summary>Appends the changes that follow a segment without a gap, and returns the header of their segment. Null if they are gone.</summary>
+    /// <summary>
+    /// Appends the changes that follow a segment without a gap, and returns the header of their segment. Null if they
+    /// are gone.
+    /// </summary>
     public FrameHeader? Take(FrameHeader before, ByteWriter body, int bytesMax)
     {
         var (end, time, at) = (before.End, before.Time, _next);
@@ -114,7 +122,9 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
 
     public void Dispose() => _reader.Dispose();
 
-    /// <summary>Moves on to the first change after an entry. What cannot be read is passed over, and then shows as a gap.</summary>
+    /// <summary>
+    /// Moves on to the first change after an entry. What cannot be read is passed over, and then shows as a gap.
+    /// </summary>
     private QueuedChange? Seek(ref Place at, LogIndex after)
     {
         if (after >= Head.Last.Index)

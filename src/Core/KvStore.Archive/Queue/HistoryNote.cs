@@ -4,7 +4,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>A record in the member's store: an ID that holds for one history. A restored or forced cluster so ignores what it inherits.</summary>
+/// <summary>
+/// A record in the member's store: an ID that holds for one history. A restored or forced cluster so ignores what it
+/// inherits.
+/// </summary>
 internal sealed record HistoryNote(ulong History, ulong Id)
 {
     private const int StoredBytes = 2 * sizeof(ulong);

@@ -4,12 +4,14 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A change that is too large for the ring, such as the deletion of a large prefix. The Apply lane writes it to a file of its own, in pieces
-/// and without a sync. A copy in memory could take the heap that the batch needs.
+/// A change that is too large for the ring, such as the deletion of a large prefix. The Apply lane writes it to a file
+/// of its own, in pieces and without a sync. A copy in memory could take the heap that the batch needs.
 /// </summary>
 internal static class LargeChange
 {
-    /// <summary>Returns the change with its length. Null if it is larger than <paramref name="bytesMax"/>, or if the disk fails.</summary>
+    /// <summary>
+    /// Returns the change with its length. Null if it is larger than <paramref name="bytesMax"/>, or if the disk fails.
+    /// </summary>
     /// <param name="directory">The queue.</param>
     /// <param name="change">Its head.</param>
     /// <param name="results">Has the first piece, and takes the others.</param>

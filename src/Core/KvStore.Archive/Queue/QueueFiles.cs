@@ -4,7 +4,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>The directory of a member's queue. Each file has changes in a row, and is named by the index of its first.</summary>
+/// <summary>
+/// The directory of a member's queue. Each file has changes in a row, and is named by the index of its first.
+/// </summary>
 public sealed record QueueDirectory(IFileSystem Files, string Path)
 {
     public static QueueDirectory Of(IFileSystem files, Node.NodeOptions member) =>
@@ -69,7 +71,10 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
     /// <summary>The length of the file that the next change goes to.</summary>
     public long OpenBytes => _open is null ? 0 : _all[^1].Length;
 
-    /// <summary>Finds the files of the last run, without the changes after <paramref name="applied"/>: the member will apply those again.</summary>
+    /// <summary>
+    /// Finds the files of the last run, without the changes after <paramref name="applied"/>: the member will apply
+    /// those again.
+    /// </summary>
     public void Load(LogIndex applied)
     {
         _all.Clear();
@@ -102,7 +107,9 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         _unsyncedFrom = _all.Count > 0 ? _all[0].First : null;
     }
 
-    /// <summary>The bytes of the changes from <paramref name="first"/> to <paramref name="last"/> come in two parts.</summary>
+    /// <summary>
+    /// The bytes of the changes from <paramref name="first"/> to <paramref name="last"/> come in two parts.
+    /// </summary>
     public void Append(LogIndex first, LogIndex last, ReadOnlySpan<byte> start, ReadOnlySpan<byte> rest)
     {
         var isNew = _open is null;
@@ -116,7 +123,8 @@ internal sealed class QueueFiles(QueueDirectory directory) : IDisposable
         }
         catch (StorageException)
         {
-            // What was written of these changes stays behind the known length. They are written again, under a name of their own.
+            // What was written of these changes stays behind the known length. They are written again, under a name of
+            // their own.
             Close();
             throw;
         }

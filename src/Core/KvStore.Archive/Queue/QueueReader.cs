@@ -3,13 +3,18 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Reads changes from a queue's files while another thread appends to them and removes them. One thread.</summary>
+/// <summary>
+/// Reads changes from a queue's files while another thread appends to them and removes them. One thread.
+/// </summary>
 internal sealed class QueueReader(QueueDirectory directory) : IDisposable
 {
     /// <summary>Small changes are read by the hundred.</summary>
     private const int WindowBytes = 32 << 10;
 
-    /// <summary>Some seconds of attempts. A file that cannot be read for so long counts as damaged, or it would stop the archive for good.</summary>
+    /// <summary>
+    /// Some seconds of attempts. A file that cannot be read for so long counts as damaged, or it would stop the archive
+    /// for good.
+    /// </summary>
     private const int FailuresMax = 100;
 
     private readonly byte[] _window = new byte[WindowBytes];

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// What stands before the results of a change, in the ring and in the queue's files: 72 bytes, in the order of these fields and of this
-/// machine. A later release that changes them must use another directory.
+/// What stands before the results of a change, in the ring and in the queue's files: 72 bytes, in the order of these
+/// fields and of this machine. A later release that changes them must use another directory.
 /// </summary>
 /// <param name="Previous">The change before it, whether that is in the queue or not.</param>
 /// <param name="Point">The change itself.</param>
@@ -55,9 +55,13 @@ internal enum ChangeTraits
 {
     None = 0,
 
-    /// <summary>Its leader did not date it. It has the time at which this member applied it, which may be much later.</summary>
+    /// <summary>
+    /// Its leader did not date it. It has the time at which this member applied it, which may be much later.
+    /// </summary>
     IsDatedLate = 1,
 
-    /// <summary>Only in the ring: the change is in a <see cref="LargeChange"/>, and nothing follows this head.</summary>
+    /// <summary>
+    /// Only in the ring: the change is in a <see cref="LargeChange"/>, and nothing follows this head.
+    /// </summary>
     HasOwnFile = 2,
 }

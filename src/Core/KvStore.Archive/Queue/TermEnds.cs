@@ -5,8 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The last change of each earlier term. With them, a member can tell whether the archive ends at one of its own changes, also long after
-/// that has left the queue. A copy of the data directory elects a leader of its own, so the marks of its later terms differ. Immutable.
+/// The last change of each earlier term. With them, a member can tell whether the archive ends at one of its own
+/// changes, also long after that has left the queue. A copy of the data directory elects a leader of its own, so the
+/// marks of its later terms differ. Immutable.
 /// </summary>
 /// <param name="Current">The term of the newest change.</param>
 /// <param name="Points">Oldest first. The first has no mark, so nothing is known up to it.</param>

@@ -21,13 +21,18 @@ internal sealed class ArchiveCatalog
     /// <summary>The objects whose segments are all in another one.</summary>
     public List<(ListedChanges Covered, ListedChanges By)> Covered { get; } = [];
 
-    /// <summary>Bases that arrived after their parts were deleted as unfinished. No writer has reported them as written.</summary>
+    /// <summary>
+    /// Bases that arrived after their parts were deleted as unfinished. No writer has reported them as written.
+    /// </summary>
     public List<ListedBase> Abandoned { get; } = [];
 
     /// <summary>The uploads that were withdrawn (AR-8), by their IDs, with the number of their last part.</summary>
     public Dictionary<ulong, long> WithdrawnUploads { get; } = [];
 
-    /// <summary>The merged objects that were withdrawn (AR-8), by their names, with the number of their last segment. Most are gone.</summary>
+    /// <summary>
+    /// The merged objects that were withdrawn (AR-8), by their names, with the number of their last segment. Most are
+    /// gone.
+    /// </summary>
     public SortedDictionary<string, long> WithdrawnMerges { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The highest number of a segment in those.</summary>
@@ -42,7 +47,10 @@ internal sealed class ArchiveCatalog
 
     public long Bytes { get; private set; }
 
-    /// <summary>Each folder is listed before the ones that its objects depend on or move to, so a writer cannot make anything look missing.</summary>
+    /// <summary>
+    /// Each folder is listed before the ones that its objects depend on or move to, so a writer cannot make anything
+    /// look missing.
+    /// </summary>
     public static ArchiveCatalog Read(IArchiveStore store, ulong history, long mergedUpTo = 0)
     {
         var catalog = new ArchiveCatalog(history);
@@ -73,7 +81,8 @@ internal sealed class ArchiveCatalog
                 (left.First, -left.Last, !left.IsMerged).CompareTo((right.First, -right.Last, !right.IsMerged))
         );
         var others = changes.FindAll(listed => !catalog.WithdrawnMerges.ContainsKey(listed.Name));
-        // A withdrawn object counts only if an earlier release, or a member that saw the withdrawal too late, has deleted segments of it.
+        // A withdrawn object counts only if an earlier release, or a member that saw the withdrawal too late, has
+        // deleted segments of it.
         foreach (
             var listed in changes.FindAll(listed =>
                 !catalog.WithdrawnMerges.ContainsKey(listed.Name) || !HasAll(others, listed)
@@ -131,7 +140,9 @@ internal sealed class ArchiveCatalog
         return null;
     }
 
-    /// <summary>True if merging has passed over a segment from this number on. It does that only at damage (AR-5).</summary>
+    /// <summary>
+    /// True if merging has passed over a segment from this number on. It does that only at damage (AR-5).
+    /// </summary>
     public bool HasUnmergedFrom(long number) =>
         Changes.FindIndex(listed => !listed.IsMerged && listed.First >= number) is >= 0 and var place
         && place < Changes.FindLastIndex(static listed => listed.IsMerged);
@@ -144,7 +155,10 @@ internal sealed class ArchiveCatalog
         return next > wanted.Last;
     }
 
-    /// <summary>Earlier releases withdraw nothing, and a full store may refuse it. A base before this one in its span has all its moments.</summary>
+    /// <summary>
+    /// Earlier releases withdraw nothing, and a full store may refuse it. A base before this one in its span has all
+    /// its moments.
+    /// </summary>
     private bool IsAbandoned(int place)
     {
         var (listed, parts) = (Bases[place], Parts.GetValueOrDefault(Bases[place].Id, []).Count);

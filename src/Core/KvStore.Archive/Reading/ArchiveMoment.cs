@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>A moment that somebody asks for. It means the last state whose time, revision or index is not above the given one.</summary>
+/// <summary>
+/// A moment that somebody asks for. It means the last state whose time, revision or index is not above the given one.
+/// </summary>
 public abstract record ArchiveMoment
 {
     /// <summary>The last archived state.</summary>

@@ -5,12 +5,14 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Reads the objects of one history, and checks each against its hash, its name and its neighbours. A cluster may write meanwhile. Every
-/// fault is an <see cref="ArchiveException"/> that names the object. One thread.
+/// Reads the objects of one history, and checks each against its hash, its name and its neighbours. A cluster may write
+/// meanwhile. Every fault is an <see cref="ArchiveException"/> that names the object. One thread.
 /// </summary>
 public sealed class ArchiveReader : IDisposable
 {
-    /// <summary>How far ahead objects are announced to the store. Enough to hide the round trips to a store in another region.</summary>
+    /// <summary>
+    /// How far ahead objects are announced to the store. Enough to hide the round trips to a store in another region.
+    /// </summary>
     private const int ExpectedObjects = 8;
 
     private const int KeptBytesMax = 16 << 20;
@@ -42,7 +44,10 @@ public sealed class ArchiveReader : IDisposable
 
     internal ArchiveCatalog Catalog { get; private set; }
 
-    /// <summary>While true, frames in clear are opened in spite of the keys. Nothing proves who wrote them, so no restore sets it.</summary>
+    /// <summary>
+    /// While true, frames in clear are opened in spite of the keys. Nothing proves who wrote them, so no restore sets
+    /// it.
+    /// </summary>
     internal bool TakesClearFrames { get; set; }
 
     internal bool HasTakenClearFrames { get; private set; }
@@ -53,7 +58,9 @@ public sealed class ArchiveReader : IDisposable
         return ArchiveLineage.Read(History, new BodyReader(frame.Source, _codec.Open(frame, ArchiveKeys.None)));
     }
 
-    /// <summary>The changes with a time in [from, to], also those that no base comes before. Each gap between them is reported.</summary>
+    /// <summary>
+    /// The changes with a time in [from, to], also those that no base comes before. Each gap between them is reported.
+    /// </summary>
     public IEnumerable<ArchivedChange> ReadChanges(
         DateTime from,
         DateTime to,
@@ -142,7 +149,10 @@ public sealed class ArchiveReader : IDisposable
     internal IEnumerable<ArchivedChange> ReadChanges(ArchiveFrame segment) =>
         ArchivedChange.ReadAll(segment, Open(segment));
 
-    /// <summary>True if no base needs the segment, and its key is not given. It stays as long as others in its merged object are needed.</summary>
+    /// <summary>
+    /// True if no base needs the segment, and its key is not given. It stays as long as others in its merged object are
+    /// needed.
+    /// </summary>
     internal bool IsRetired(ArchiveFrame segment) =>
         Catalog.Bases is [var oldest, ..]
         && segment.Header.Number < oldest.Resume

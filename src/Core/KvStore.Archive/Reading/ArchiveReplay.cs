@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>The way to one moment: the newest base that is not after it, and the changes from there. One thread.</summary>
+/// <summary>
+/// The way to one moment: the newest base that is not after it, and the changes from there. One thread.
+/// </summary>
 public sealed class ArchiveReplay
 {
     private readonly ArchiveReader _reader;
@@ -45,7 +47,9 @@ public sealed class ArchiveReplay
 
     internal ulong History => _reader.History;
 
-    /// <exception cref="ArchiveException">The archive does not have the moment. The message says which ones it has.</exception>
+    /// <exception cref="ArchiveException">
+    /// The archive does not have the moment. The message says which ones it has.
+    /// </exception>
     public static ArchiveReplay To(ArchiveReader reader, ArchiveMoment moment)
     {
         var spans = ArchiveSpans.Of(reader);
@@ -85,7 +89,9 @@ public sealed class ArchiveReplay
         }
     }
 
-    /// <summary>Passes on every version and record up to the moment, oldest first. Their bytes are valid only during the call.</summary>
+    /// <summary>
+    /// Passes on every version and record up to the moment, oldest first. Their bytes are valid only during the call.
+    /// </summary>
     public void Run(Action<ArchivedVersion> onVersion, Action<ArchivedRecord> onRecord)
     {
         try

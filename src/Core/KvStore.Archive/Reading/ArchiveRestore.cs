@@ -4,20 +4,29 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Fills an empty store with the state of a moment. Members and alarms are not archived: the store is for a new cluster.</summary>
+/// <summary>
+/// Fills an empty store with the state of a moment. Members and alarms are not archived: the store is for a new
+/// cluster.
+/// </summary>
 public static class ArchiveRestore
 {
-    /// <summary>For the revisions that clients saw, but the archive did not: a week at 1,650 a second. etcd's manual uses the same.</summary>
+    /// <summary>
+    /// For the revisions that clients saw, but the archive did not: a week at 1,650 a second. etcd's manual uses the
+    /// same.
+    /// </summary>
     private const long UnarchivedRevisions = 1_000_000_000;
 
-    /// <summary>The size of one write. Large enough to make writes cheap, and small compared to a memory table.</summary>
+    /// <summary>
+    /// The size of one write. Large enough to make writes cheap, and small compared to a memory table.
+    /// </summary>
     private const int BatchBytes = 1 << 20;
 
     private const int SweepVersions = 4096;
 
     /// <summary>
-    /// The bump that takes a restored revision above all that clients can have seen: to the time in microseconds, because an earlier restore
-    /// may have left no trace in this archive. So members that are not given the same bump refuse each other (ADR 0039).
+    /// The bump that takes a restored revision above all that clients can have seen: to the time in microseconds,
+    /// because an earlier restore may have left no trace in this archive. So members that are not given the same bump
+    /// refuse each other (ADR 0039).
     /// </summary>
     public static long BumpAbove(Revision highest, Revision restored, DateTime now) =>
         Math.Max(Math.Max(highest.Value, restored.Value) + UnarchivedRevisions, ArchiveTimes.ToMicros(now))
@@ -25,7 +34,9 @@ public static class ArchiveRestore
 
     /// <param name="replay">The moment.</param>
     /// <param name="store">An empty store. The caller must flush it.</param>
-    /// <param name="bumpOf">What to add to the revision of the restored position. Unless it is zero, all lower revisions are compacted.</param>
+    /// <param name="bumpOf">
+    /// What to add to the revision of the restored position. Unless it is zero, all lower revisions are compacted.
+    /// </param>
     /// <param name="onStep">Called often while nothing is read from the archive. It may throw to end the work.</param>
     /// <returns>The revision of the store.</returns>
     public static Revision Run(
@@ -81,7 +92,10 @@ public static class ArchiveRestore
         }
     }
 
-    /// <summary>Notes in a store that was filled from a member's own that it continues that member's history after <paramref name="branch"/>.</summary>
+    /// <summary>
+    /// Notes in a store that was filled from a member's own that it continues that member's history after
+    /// <paramref name="branch"/>.
+    /// </summary>
     public static void MarkAsContinued(IOrderedStore store, IOrderedStore former, Revision branch)
     {
         var batch = new StoreBatch();
@@ -97,7 +111,10 @@ public static class ArchiveRestore
         store.Write(batch);
     }
 
-    /// <summary>The store has every version since the base. A member would count the compacted ones against its quota until it has swept them.</summary>
+    /// <summary>
+    /// The store has every version since the base. A member would count the compacted ones against its quota until it
+    /// has swept them.
+    /// </summary>
     private static void Sweep(IOrderedStore store, Action onStep)
     {
         var sweep = MvccStore.Open(store, new MvccOptions(), NoTrace.Instance).Sweep;

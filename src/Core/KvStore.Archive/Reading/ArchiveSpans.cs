@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Finds out which moments a history has. It needs no key, and a damaged object hides only the moments that depend on it.</summary>
+/// <summary>
+/// Finds out which moments a history has. It needs no key, and a damaged object hides only the moments that depend on
+/// it.
+/// </summary>
 public static class ArchiveSpans
 {
     /// <summary>The spans that have a base, oldest first.</summary>
@@ -19,7 +22,9 @@ public static class ArchiveSpans
         return spans;
     }
 
-    /// <summary>The first segment of each hole in the numbers. The moments from there to the next base cannot be restored.</summary>
+    /// <summary>
+    /// The first segment of each hole in the numbers. The moments from there to the next base cannot be restored.
+    /// </summary>
     public static List<string> Holes(ArchiveReader reader)
     {
         var (catalog, holes) = (reader.Catalog, new List<string>());
@@ -81,7 +86,9 @@ public static class ArchiveSpans
         return new ArchiveSpan(start, end, bases, lastNumber, isLast: lastNumber >= catalog.LastNumber);
     }
 
-    /// <summary>The segments of the last readable object from <paramref name="place"/> down to <paramref name="low"/>.</summary>
+    /// <summary>
+    /// The segments of the last readable object from <paramref name="place"/> down to <paramref name="low"/>.
+    /// </summary>
     private static List<ArchiveFrame> ReadBackwards(
         ArchiveReader reader,
         List<ListedChanges> changes,

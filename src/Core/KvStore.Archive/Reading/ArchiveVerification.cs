@@ -1,6 +1,8 @@
 namespace KvStore.Archive;
 
-/// <summary>Reads all of a history back: every hash, every link between segments, and the way from each base to the next.</summary>
+/// <summary>
+/// Reads all of a history back: every hash, every link between segments, and the way from each base to the next.
+/// </summary>
 public sealed class ArchiveVerification
 {
     private readonly ArchiveReader _reader;

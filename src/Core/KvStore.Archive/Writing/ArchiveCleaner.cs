@@ -4,8 +4,9 @@ namespace KvStore.Archive;
 
 /// <summary>Deletes the objects that no restore within the retention needs. The upkeep's thread only.</summary>
 /// <remarks>
-/// AR-6: an object is deleted only after what replaces it was read back. A segment is replaced by a merged object. Old bases and changes
-/// are replaced by the newest base from before the retention. AR-8: what was withdrawn replaces nothing, because its deletion may still arrive.
+/// AR-6: an object is deleted only after what replaces it was read back. A segment is replaced by a merged object. Old
+///   bases and changes are replaced by the newest base from before the retention. AR-8: what was withdrawn replaces
+///   nothing, because its deletion may still arrive.
 /// </remarks>
 internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, SegmentMerger merger)
 {
@@ -25,7 +26,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     private string? _verifiedBase;
     private long _dueUpTo;
 
-    /// <summary>The store keeps the segments up to this number, although they are merged. They are too many to list in each round.</summary>
+    /// <summary>
+    /// The store keeps the segments up to this number, although they are merged. They are too many to list in each
+    /// round.
+    /// </summary>
     public long KeptUpTo { get; private set; }
 
     /// <summary>Later segments are still tried. When one of them can be deleted, all are listed again.</summary>
@@ -35,7 +39,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
     /// <summary>The jobs of one run. Each may fail without harm to the others.</summary>
     /// <param name="reader">Has the listing.</param>
-    /// <param name="listed">When that listing began. It says nothing about later times, for which this member may have been frozen.</param>
+    /// <param name="listed">
+    /// When that listing began. It says nothing about later times, for which this member may have been frozen.
+    /// </param>
     public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader, Instant listed)
     {
         (_uselessBefore, _useless, _listed) = (_useless, [], listed);
@@ -175,7 +181,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         return false;
     }
 
-    /// <summary>The parts of bases that have expired or were never finished. Another member's upload is safe while it adds parts.</summary>
+    /// <summary>
+    /// The parts of bases that have expired or were never finished. Another member's upload is safe while it adds
+    /// parts.
+    /// </summary>
     private IEnumerable<TimeSpan> DeleteParts(ArchiveCatalog catalog)
     {
         foreach (var (id, parts) in catalog.Parts)
@@ -192,7 +201,10 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
         }
     }
 
-    /// <summary>False if the upload's base has arrived meanwhile. Whoever sees it later sees the withdrawal, too. Making room comes before that.</summary>
+    /// <summary>
+    /// False if the upload's base has arrived meanwhile. Whoever sees it later sees the withdrawal, too. Making room
+    /// comes before that.
+    /// </summary>
     private bool GiveUp(ArchiveCatalog catalog, ulong upload)
     {
         if (!catalog.WithdrawnUploads.ContainsKey(upload))

@@ -15,13 +15,18 @@ public sealed record ArchivePlatform
     /// <summary>The keys as the key file has them now.</summary>
     public required Func<ArchiveKeys> Keys { get; init; }
 
-    /// <summary>In production, from the operating system's random generator: the numbers are used for encryption.</summary>
+    /// <summary>
+    /// In production, from the operating system's random generator: the numbers are used for encryption.
+    /// </summary>
     public required Func<ulong> Random { get; init; }
 
     /// <summary>Receives what an operator should hear of, with a sentence or the name of an object.</summary>
     public required Action<ArchiveEvent, string> OnEvent { get; init; }
 
-    /// <summary>AR-8: tells all members that an object is about to be deleted. False if the store does not take even an empty object.</summary>
+    /// <summary>
+    /// AR-8: tells all members that an object is about to be deleted. False if the store does not take even an empty
+    ///   object.
+    /// </summary>
     internal bool TryWithdraw(ulong history, string name)
     {
         for (var attempt = 0; attempt < WithdrawalAttempts; attempt++)

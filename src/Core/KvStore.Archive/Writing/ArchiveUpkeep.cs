@@ -5,12 +5,12 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// The slow work on the member that writes: bases, merging and deleting. It has its own thread, so that no segment waits for it. Each round
-/// begins with a listing and may end at any step, and rounds of two members may overlap.
+/// The slow work on the member that writes: bases, merging and deleting. It has its own thread, so that no segment
+/// waits for it. Each round begins with a listing and may end at any step, and rounds of two members may overlap.
 /// </summary>
 /// <remarks>
-/// Changes come first. A base or a merge that finds the store full gives its space back at once, and then pauses. A job that fails does
-/// not keep the later ones from running, because deleting is what makes room.
+/// Changes come first. A base or a merge that finds the store full gives its space back at once, and then pauses. A job
+/// that fails does not keep the later ones from running, because deleting is what makes room.
 /// </remarks>
 internal sealed class ArchiveUpkeep : IDisposable
 {
@@ -284,7 +284,9 @@ internal sealed class ArchiveUpkeep : IDisposable
         Volatile.Write(ref _spanWithBase, 0);
     }
 
-    /// <summary>The ID of the base's key. Null if a restore from the base would fail, as far as a listing shows.</summary>
+    /// <summary>
+    /// The ID of the base's key. Null if a restore from the base would fail, as far as a listing shows.
+    /// </summary>
     private ulong? KeyIfUsable(ArchiveReader reader, ListedBase listed)
     {
         try

@@ -5,14 +5,19 @@ using KvStore.Primitives;
 namespace KvStore.Archive;
 
 /// <summary>
-/// Appends the member's changes to the archive, as numbered segments. One thread, which the store may hold up for any time. Each step does
-/// one thing, chosen by three states: the member's <see cref="Duty"/>, the <see cref="ChainState"/> of the archive, and the <see cref="FeedState"/>
-/// between the two.
+/// Appends the member's changes to the archive, as numbered segments. One thread, which the store may hold up for any
+/// time. Each step does one thing, chosen by three states: the member's <see cref="Duty"/>, the
+/// <see cref="ChainState"/> of the archive, and the <see cref="FeedState"/> between the two.
 /// </summary>
-/// <remarks>AR-3: within a span, no change is missing. If the next change is not in the queue, a new span begins, which needs a base of its own.</remarks>
+/// <remarks>
+/// AR-3: within a span, no change is missing. If the next change is not in the queue, a new span begins, which needs a
+///   base of its own.
+/// </remarks>
 internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
 {
-    /// <summary>Each takes seconds. A large change that still does not fit would keep all later ones from the archive.</summary>
+    /// <summary>
+    /// Each takes seconds. A large change that still does not fit would keep all later ones from the archive.
+    /// </summary>
     private const int MemoryFailuresMax = 5;
 
     private readonly ArchiveOptions _options = feed.Options;
@@ -116,7 +121,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
 
         var end = _chain.End?.Header.End;
         var feedState = _cursor.Compare(end);
-        // After a start without an archive, a member cannot tell where its last change was. With the same revision, no key can be missing.
+        // After a start without an archive, a member cannot tell where its last change was. With the same revision, no
+        // key can be missing.
         var isUnsure =
             feedState == FeedState.Gap && _cursor.Head.Last is { Mark: 0 } last && last.Revision == end?.Revision;
         var isBarred =
@@ -219,7 +225,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
             );
         }
 
-        // A leader that was replaced sees the same as a copy does. But only a copy can still commit an entry in the place of an archived one.
+        // A leader that was replaced sees the same as a copy does. But only a copy can still commit an entry in the
+        // place of an archived one.
         if (
             feedState == FeedState.Behind
             && status.IsLeader

@@ -3,8 +3,9 @@ using System.Threading;
 namespace KvStore.Archive;
 
 /// <summary>
-/// A member's part in its cluster's archive. It has three jobs, which each need a thread of their own because the store or the disk may hang. The
-/// composition root calls each job's step, and waits for the returned time before it calls it again.
+/// A member's part in its cluster's archive. It has three jobs, which each need a thread of their own because the store
+/// or the disk may hang. The composition root calls each job's step, and waits for the returned time before it calls it
+/// again.
 /// </summary>
 public sealed class Archiver : IDisposable
 {
@@ -88,7 +89,10 @@ public sealed class Archiver : IDisposable
         return _feed.Queue.View.Head.Last == before ? _feed.Options.PollInterval : _feed.Options.PollInterval / 2;
     }
 
-    /// <summary>On the thread of <see cref="StepQueue"/>, when the member applies no more: makes the changes durable that are not archived.</summary>
+    /// <summary>
+    /// On the thread of <see cref="StepQueue"/>, when the member applies no more: makes the changes durable that are
+    /// not archived.
+    /// </summary>
     public void FinishQueue() => _feed.StepQueue(QueueNeeds() with { Syncs = HasUnarchivedChanges, IsLastStep = true });
 
     public TimeSpan StepWriting()
@@ -108,7 +112,10 @@ public sealed class Archiver : IDisposable
         return _upkeep.Step();
     }
 
-    /// <summary>On the thread of <see cref="StepWriting"/>, after <see cref="FinishQueue"/>: writes what is left, until a failure.</summary>
+    /// <summary>
+    /// On the thread of <see cref="StepWriting"/>, after <see cref="FinishQueue"/>: writes what is left, until a
+    /// failure.
+    /// </summary>
     public void FinishWriting()
     {
         _jobs.Writer.BeginStop();
@@ -116,7 +123,9 @@ public sealed class Archiver : IDisposable
             continue;
     }
 
-    /// <summary>On the job's thread, after an exception that its step does not expect. The job goes on after a pause.</summary>
+    /// <summary>
+    /// On the job's thread, after an exception that its step does not expect. The job goes on after a pause.
+    /// </summary>
     public void OnWritingFailed(string problem) => _jobs.Writer.OnFailure(problem);
 
     /// <inheritdoc cref="OnWritingFailed"/>

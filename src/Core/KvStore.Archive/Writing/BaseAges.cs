@@ -4,9 +4,10 @@ namespace KvStore.Archive;
 
 /// <summary>Tells how old bases are, even if the date has jumped ahead. The upkeep's thread only.</summary>
 /// <remarks>
-/// A cluster with changes writes bases at known intervals. A longer time between two bases, or since the newest, is either a pause in the
-/// changes or a wrong clock. Such a time does not count. The time for which this member has seen a base always counts: it is measured
-/// without the date. So a wrong clock costs at most one interval of the retention, and a pause can only keep a base longer.
+/// A cluster with changes writes bases at known intervals. A longer time between two bases, or since the newest, is
+/// either a pause in the changes or a wrong clock. Such a time does not count. The time for which this member has seen
+/// a base always counts: it is measured without the date. So a wrong clock costs at most one interval of the retention,
+/// and a pause can only keep a base longer.
 /// </remarks>
 internal sealed class BaseAges(ArchiveOptions options)
 {

@@ -4,7 +4,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Encodes a store that no longer changes as the objects of a base. No cursor of the store stays open between two of them.</summary>
+/// <summary>
+/// Encodes a store that no longer changes as the objects of a base. No cursor of the store stays open between two of
+/// them.
+/// </summary>
 internal sealed class BaseFrames
 {
     private readonly IOrderedStore _store;
@@ -19,7 +22,9 @@ internal sealed class BaseFrames
     private BaseFrames(IOrderedStore store, ByteWriter body, int partBytes) =>
         (_store, _body, _partBytes) = (store, body, partBytes);
 
-    /// <summary>The parts, and then the base itself, whose header lacks only the revision. Each frame is valid until the next.</summary>
+    /// <summary>
+    /// The parts, and then the base itself, whose header lacks only the revision. Each frame is valid until the next.
+    /// </summary>
     public static IEnumerable<ArchiveFrame> Of(
         IOrderedStore store,
         FrameHeader header,

@@ -5,8 +5,13 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Writes a base: a copy of the member's store, in parts, and then the object that names the parts. The upkeep's thread only.</summary>
-/// <remarks>AR-4: a base is written only when its span has every change up to it. Its position is read from the copy itself.</remarks>
+/// <summary>
+/// Writes a base: a copy of the member's store, in parts, and then the object that names the parts. The upkeep's thread
+/// only.
+/// </summary>
+/// <remarks>
+/// AR-4: a base is written only when its span has every change up to it. Its position is read from the copy itself.
+/// </remarks>
 internal sealed class BaseWriter(
     ArchivePlatform platform,
     ChangeFeed feed,
@@ -18,10 +23,14 @@ internal sealed class BaseWriter(
     private readonly ArchiveOptions _options = feed.Options;
     private readonly List<StoreCopy> _unreturned = [];
 
-    /// <summary>The parts of the last attempt, unless a base may name them. They are for the caller to delete.</summary>
+    /// <summary>
+    /// The parts of the last attempt, unless a base may name them. They are for the caller to delete.
+    /// </summary>
     public List<string> Unfinished { get; } = [];
 
-    /// <summary>Yields the pauses between its steps. Reports the span of the base, unless that span ends first.</summary>
+    /// <summary>
+    /// Yields the pauses between its steps. Reports the span of the base, unless that span ends first.
+    /// </summary>
     public IEnumerable<TimeSpan> Run(SegmentEnd end, Action<long> onWritten)
     {
         var copy = new StoreCopy();

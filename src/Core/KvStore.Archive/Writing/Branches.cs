@@ -7,8 +7,9 @@ namespace KvStore.Archive;
 
 /// <summary>Leaves a history to a copy of the cluster that has written to it. The writer's thread only.</summary>
 /// <remarks>
-/// AR-7: if the archive ends with a change of a copy, nothing more is written to that history. The leader proposes a new ID, so that all
-/// members go on in the same new folder, each with a new writer. A follower that has missed it asks for it.
+/// AR-7: if the archive ends with a change of a copy, nothing more is written to that history. The leader proposes a
+///   new ID, so that all members go on in the same new folder, each with a new writer. A follower that has missed it
+///   asks for it.
 /// </remarks>
 internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong history)
 {
@@ -31,7 +32,9 @@ internal sealed class Branches(ArchivePlatform platform, ChangeFeed feed, ulong 
         Propose(_id, indexMax);
     }
 
-    /// <summary>A follower with an older release has ignored the branch. Repeating the ID changes nothing for the other members.</summary>
+    /// <summary>
+    /// A follower with an older release has ignored the branch. Repeating the ID changes nothing for the other members.
+    /// </summary>
     public void Share(NodeStatus status, bool differs)
     {
         if (feed.TakeBranchQuestion() && LeadsThisHistory(status) && history != feed.ClusterHistory && !differs)

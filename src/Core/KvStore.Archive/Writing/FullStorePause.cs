@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Keeps one job of the upkeep from a store that had no room for it. The pause doubles, because each attempt fills the store for a moment.</summary>
+/// <summary>
+/// Keeps one job of the upkeep from a store that had no room for it. The pause doubles, because each attempt fills the
+/// store for a moment.
+/// </summary>
 internal sealed class FullStorePause(ArchiveOptions options, string what)
 {
     private Instant _until = new(long.MinValue);

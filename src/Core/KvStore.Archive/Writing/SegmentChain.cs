@@ -3,7 +3,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Finds the end of a history's segments, and adds to it. The writer's thread only, which the store may hold up for any time.</summary>
+/// <summary>
+/// Finds the end of a history's segments, and adds to it. The writer's thread only, which the store may hold up for any
+/// time.
+/// </summary>
 /// <remarks>
 /// <code>
 ///            Look            Probe           Seal
@@ -11,11 +14,12 @@ namespace KvStore.Archive;
 ///      ▲                              │     Upload       │
 ///      └──── new leader, objects gone ┴── number lost ───┘
 /// </code>
-/// AR-1: a segment is created only if its number is free, and names the hash of the one before it. So there is one chain, however many
-/// members believe that they write. A member that loses a number goes on from the winner's segment, because all apply the same results.
-/// AR-2: a number is free again when its segment is deleted, but only after <see cref="ArchiveOptions.DeletionGrace"/>. So a writer trusts
-/// its idea of the end for half of that time, and then lists the segments again, even if its uploads succeed: the store may have been
-/// exchanged, as by a late mount. The newest segment is never deleted.
+/// AR-1: a segment is created only if its number is free, and names the hash of the one before it. So there is one
+///   chain, however many members believe that they write. A member that loses a number goes on from the winner's
+///   segment, because all apply the same results.
+/// AR-2: a number is free again when its segment is deleted, but only after <see cref="ArchiveOptions.DeletionGrace"/>.
+///   So a writer trusts its idea of the end for half of that time, and then lists the segments again, even if its
+///   uploads succeed: the store may have been exchanged, as by a late mount. The newest segment is never deleted.
 /// </remarks>
 internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ulong history) : IDisposable
 {
@@ -25,7 +29,10 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     private Instant _confirmed;
     private Instant? _missingSince;
 
-    /// <summary>The archive was begun in a directory that a mount may still cover. So each upload first reads the segment that it follows.</summary>
+    /// <summary>
+    /// The archive was begun in a directory that a mount may still cover. So each upload first reads the segment that
+    /// it follows.
+    /// </summary>
     private bool _mayBeCovered;
 
     /// <summary>The same bytes are sent until there is an answer.</summary>
@@ -37,7 +44,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         : _unanswered is null ? ChainState.Ready
         : ChainState.Unanswered;
 
-    /// <summary>The last segment that is known. Null before the first look, and if there is none that can be read.</summary>
+    /// <summary>
+    /// The last segment that is known. Null before the first look, and if there is none that can be read.
+    /// </summary>
     public SegmentEnd? End { get; private set; }
 
     public long LastNumber { get; private set; }
@@ -194,7 +203,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
 
     public void Dispose() => _codec.Dispose();
 
-    /// <summary>A full store may refuse before it looks at the name. That must not keep this member from deleting old objects.</summary>
+    /// <summary>
+    /// A full store may refuse before it looks at the name. That must not keep this member from deleting old objects.
+    /// </summary>
     private bool TryCreate(ArchiveFrame frame)
     {
         try
@@ -207,7 +218,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         }
     }
 
-    /// <summary>An empty mount point looks like a new archive. Changes written there would be hidden by the mount.</summary>
+    /// <summary>
+    /// An empty mount point looks like a new archive. Changes written there would be hidden by the mount.
+    /// </summary>
     private void AwaitMount()
     {
         _mayBeCovered |= LastNumber == 0 && _options.IsInDirectory;
@@ -254,7 +267,8 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
                 listed.First,
                 listed.Last
             )[0];
-            // A member with a wrong key file would add objects that the operator cannot read, and one without would add secrets in clear.
+            // A member with a wrong key file would add objects that the operator cannot read, and one without would add
+            // secrets in clear.
             if (segment.Header.KeyId != 0)
                 platform.Keys().Find(listed.Name, segment.Header.KeyId);
             return SegmentEnd.Of(segment);

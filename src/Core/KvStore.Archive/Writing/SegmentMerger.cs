@@ -2,10 +2,13 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Joins segments into merged objects, byte for byte. So their times and hashes stay, and no key is needed. The upkeep's thread only.</summary>
+/// <summary>
+/// Joins segments into merged objects, byte for byte. So their times and hashes stay, and no key is needed. The
+/// upkeep's thread only.
+/// </summary>
 /// <remarks>
-/// AR-5: a segment is merged only if the next one follows it. A writer that was held up may have created a deleted number again (AR-2),
-/// and such a segment has no successor.
+/// AR-5: a segment is merged only if the next one follows it. A writer that was held up may have created a deleted
+///   number again (AR-2), and such a segment has no successor.
 /// </remarks>
 internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions options, ByteWriter joined)
 {
@@ -57,8 +60,8 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     }
 
     /// <summary>
-    /// The last run has filled the store. Deletes what it has merged, unless another member may already count on it (AR-8). Later runs take
-    /// half as much, until they have merged all.
+    /// The last run has filled the store. Deletes what it has merged, unless another member may already count on it
+    /// (AR-8). Later runs take half as much, until they have merged all.
     /// </summary>
     public void GiveBack(ulong history)
     {
@@ -128,7 +131,10 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
         _last = segment.Header;
     }
 
-    /// <summary>A withdrawn name is not used again. The object then takes one more segment, or its segments wait for the next run.</summary>
+    /// <summary>
+    /// A withdrawn name is not used again. The object then takes one more segment, or its segments wait for the next
+    /// run.
+    /// </summary>
     private void Flush(ArchiveCatalog catalog, bool canGrow)
     {
         if (joined.WrittenCount == 0)

@@ -3,7 +3,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Archive;
 
-/// <summary>Decides whether this member writes the archive, or only watches another member do that. The writer's thread only.</summary>
+/// <summary>
+/// Decides whether this member writes the archive, or only watches another member do that. The writer's thread only.
+/// </summary>
 /// <remarks>
 /// <code>
 ///               elected                              the archive stands still
@@ -11,7 +13,8 @@ namespace KvStore.Archive;
 ///      └────────────────────► ▲ ◄─────────────────────────────────────┘
 ///   replaced, or lacks changes         loses a number, lacks changes, or the leader changes
 /// </code>
-/// A member that lacks the next change waits longer before it stands in, because another may have that change. A leader waits less than a follower.
+/// A member that lacks the next change waits longer before it stands in, because another may have that change. A leader
+/// waits less than a follower.
 /// </remarks>
 internal sealed class WriterDuty(ArchiveOptions options)
 {
@@ -66,7 +69,10 @@ internal sealed class WriterDuty(ArchiveOptions options)
         return now >= _checkDue;
     }
 
-    /// <param name="look">Returns false if the archive has not advanced since the last look. A failure proves nothing of the other members.</param>
+    /// <param name="look">
+    /// Returns false if the archive has not advanced since the last look. A failure proves nothing of the other
+    /// members.
+    /// </param>
     /// <param name="feed">What this member could add.</param>
     /// <param name="leads">It is the leader.</param>
     /// <param name="now">The time.</param>
@@ -93,7 +99,9 @@ internal enum Duty
     /// <summary>Looks now and then whether its changes have arrived.</summary>
     Watching,
 
-    /// <summary>Was removed, is suspected of corruption, or has other changes than the archive. It only watches.</summary>
+    /// <summary>
+    /// Was removed, is suspected of corruption, or has other changes than the archive. It only watches.
+    /// </summary>
     Barred,
     Leading,
 

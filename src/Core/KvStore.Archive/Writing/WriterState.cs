@@ -5,7 +5,9 @@ namespace KvStore.Archive;
 /// <summary>What other threads may know of the writer. Immutable.</summary>
 internal sealed record WriterState
 {
-    /// <summary>True if this member should write. With <see cref="IsWriter"/>, it has also reached the archive.</summary>
+    /// <summary>
+    /// True if this member should write. With <see cref="IsWriter"/>, it has also reached the archive.
+    /// </summary>
     public bool HasDuty { get; init; }
 
     public bool IsWriter { get; init; }

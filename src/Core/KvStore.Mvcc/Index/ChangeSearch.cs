@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Finds the changes of some keys between two revisions in the index, so that the values of other keys need not be read. It visits every wanted
-/// key, and gives up if they are many or busy: a scan of the history is then cheaper. Allowed on any thread that holds the version of the root.
+/// Finds the changes of some keys between two revisions in the index, so that the values of other keys need not be
+/// read. It visits every wanted key, and gives up if they are many or busy: a scan of the history is then cheaper.
+/// Allowed on any thread that holds the version of the root.
 /// </summary>
 internal sealed class ChangeSearch
 {

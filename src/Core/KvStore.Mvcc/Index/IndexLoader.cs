@@ -28,7 +28,8 @@ internal sealed class IndexLoader
     }
 
     /// <summary>
-    /// Adds the shortest key that is above <paramref name="below"/> and not above <paramref name="above"/>. Inner nodes have their own copies of keys.
+    /// Adds the shortest key that is above <paramref name="below"/> and not above <paramref name="above"/>. Inner nodes
+    /// have their own copies of keys.
     /// </summary>
     public static uint AddSeparator(KeyBytes keys, uint below, uint above)
     {
@@ -38,7 +39,9 @@ internal sealed class IndexLoader
         return keys.Add(upper[..(shared + 1)]);
     }
 
-    /// <summary>Adds a key that is above all previous ones, with its newest version. Returns the reference to its bytes.</summary>
+    /// <summary>
+    /// Adds a key that is above all previous ones, with its newest version. Returns the reference to its bytes.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     public uint Add(ReadOnlySpan<byte> key, uint newest)
     {

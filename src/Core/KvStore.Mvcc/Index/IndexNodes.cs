@@ -55,7 +55,10 @@ internal struct Inner
         live[(slot + 1)..].CopyTo(live[slot..]);
     }
 
-    /// <summary>Appends the statistics of the children from a slot on to another node. Call this before copying the slots themselves.</summary>
+    /// <summary>
+    /// Appends the statistics of the children from a slot on to another node. Call this before copying the slots
+    /// themselves.
+    /// </summary>
     public readonly void CopyTail(int from, ref Inner destination)
     {
         var copied = Slots.Count - from;
@@ -74,7 +77,10 @@ internal struct Inner
     }
 }
 
-/// <summary>A leaf of the tree: keys and their newest versions. It does not change after a version that contains it is published.</summary>
+/// <summary>
+/// A leaf of the tree: keys and their newest versions. It does not change after a version that contains it is
+/// published.
+/// </summary>
 internal struct Leaf
 {
     public Slots Slots;

@@ -2,13 +2,20 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
 
-/// <summary>Searches in a tree. Allowed on any thread that holds the version of the root, and on the Apply lane for its working tree.</summary>
+/// <summary>
+/// Searches in a tree. Allowed on any thread that holds the version of the root, and on the Apply lane for its working
+/// tree.
+/// </summary>
 internal static class IndexSearch
 {
-    /// <summary>Use this as main revision for the latest state: then only the newest version of each key counts.</summary>
+    /// <summary>
+    /// Use this as main revision for the latest state: then only the newest version of each key counts.
+    /// </summary>
     public const long Latest = long.MaxValue;
 
-    /// <summary>Finds the newest version of a key, which may be a tombstone. False if the tree does not contain the key.</summary>
+    /// <summary>
+    /// Finds the newest version of a key, which may be a tombstone. False if the tree does not contain the key.
+    /// </summary>
     public static bool TryFind(IndexSlabs slabs, IndexRoot root, ReadOnlySpan<byte> key, out uint record)
     {
         ref var leaf = ref slabs.Leaves[LeafOf(slabs, root, key)];
@@ -32,8 +39,9 @@ internal static class IndexSearch
     }
 
     /// <summary>
-    /// The version that was live before the main revision of a change. Null if there was none, or if the key was created in that
-    /// revision (etcd's watchers get the same prev_kv, see v3rpc/watch.go). Earlier changes in the same revision are skipped.
+    /// The version that was live before the main revision of a change. Null if there was none, or if the key was
+    /// created in that revision (etcd's watchers get the same prev_kv, see v3rpc/watch.go). Earlier changes in the same
+    /// revision are skipped.
     /// </summary>
     public static ItemRevision? VersionBefore(IndexSlabs slabs, in VersionRecord change)
     {
@@ -48,8 +56,8 @@ internal static class IndexSearch
     }
 
     /// <summary>
-    /// The number of keys in a range that are live at a revision. A child without later creations and deletions is counted by its
-    /// stored number. Only children at the bounds, or with later creations or deletions, are searched.
+    /// The number of keys in a range that are live at a revision. A child without later creations and deletions is
+    /// counted by its stored number. Only children at the bounds, or with later creations or deletions, are searched.
     /// </summary>
     public static long Count(IndexSlabs slabs, IndexRoot root, in KeyBounds range, long at) =>
         range.IsEmpty
@@ -120,7 +128,10 @@ internal static class IndexSearch
         return count;
     }
 
-    /// <summary>Like <see cref="TryResolve"/>, but usually one step is enough: a live version shows that the key has existed since its creation.</summary>
+    /// <summary>
+    /// Like <see cref="TryResolve"/>, but usually one step is enough: a live version shows that the key has existed
+    /// since its creation.
+    /// </summary>
     private static bool IsLiveAt(IndexSlabs slabs, uint newest, long at)
     {
         for (var record = newest; record != 0; )
@@ -135,7 +146,9 @@ internal static class IndexSearch
     }
 }
 
-/// <summary>The half-open range [key, end), not a single key. An end of one zero byte means "no upper bound", as in etcd.</summary>
+/// <summary>
+/// The half-open range [key, end), not a single key. An end of one zero byte means "no upper bound", as in etcd.
+/// </summary>
 internal readonly ref struct KeyBounds
 {
     public KeyBounds(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)

@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
 
-/// <summary>Finds a live key by its position among all live keys, along one path. Threads: as for <see cref="IndexSearch"/>.</summary>
+/// <summary>
+/// Finds a live key by its position among all live keys, along one path. Threads: as for <see cref="IndexSearch"/>.
+/// </summary>
 internal static class IndexSelect
 {
     public static ReadOnlySpan<byte> KeyAt(IndexSlabs slabs, IndexRoot root, long position, bool inBytes)

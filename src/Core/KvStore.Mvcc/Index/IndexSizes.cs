@@ -1,6 +1,9 @@
 namespace KvStore.Mvcc;
 
-/// <summary>Adds up the live keys of a range and their bytes, along the two paths to its bounds. Threads: as for <see cref="IndexSearch"/>.</summary>
+/// <summary>
+/// Adds up the live keys of a range and their bytes, along the two paths to its bounds. Threads: as for
+/// <see cref="IndexSearch"/>.
+/// </summary>
 internal static class IndexSizes
 {
     public static RangeSize Measure(IndexSlabs slabs, IndexRoot root, in KeyBounds range) =>

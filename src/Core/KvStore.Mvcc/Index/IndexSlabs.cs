@@ -6,8 +6,8 @@ namespace KvStore.Mvcc;
 /// <summary>The memory of the index: nodes, versions and the bytes of keys, shared by all published trees.</summary>
 internal sealed class IndexSlabs
 {
-    // Chunks of about half a megabyte: large enough that a million keys need only about two hundred arrays, small enough that
-    // allocating one causes no pause.
+    // Chunks of about half a megabyte: large enough that a million keys need only about two hundred arrays, small
+    // enough that allocating one causes no pause.
     public readonly Slab<Leaf> Leaves = new(chunkBits: 9);
     public readonly Slab<Inner> Inners = new(chunkBits: 8);
     public readonly Slab<VersionRecord> Records = new(chunkBits: 13);
@@ -23,12 +23,14 @@ internal sealed class IndexSlabs
 }
 
 /// <summary>
-/// Structs in large chunks, addressed by number. The garbage collector sees only a few arrays without references and does not scan
-/// them. Number 0 means "none". A struct never moves, so a reference to it stays valid while it is in use.
+/// Structs in large chunks, addressed by number. The garbage collector sees only a few arrays without references and
+/// does not scan them. Number 0 means "none". A struct never moves, so a reference to it stays valid while it is in
+/// use.
 /// </summary>
 /// <remarks>
-/// Only one thread (the Apply lane) allocates and frees. Any thread may read the structs that it reaches through a published
-/// version. The table of chunks only grows, and is replaced before the first number in a new chunk is published.
+/// Only one thread (the Apply lane) allocates and frees. Any thread may read the structs that it reaches through a
+/// published version. The table of chunks only grows, and is replaced before the first number in a new chunk is
+/// published.
 /// </remarks>
 internal sealed class Slab<T>
     where T : struct
@@ -94,8 +96,9 @@ internal sealed class Slab<T>
 }
 
 /// <summary>
-/// One version of a key, 48 bytes. Only two links ever change, and only on the Apply lane. <see cref="Next"/> changes when a newer
-/// version is added. <see cref="Previous"/> changes when compaction removes the older version, which no reader can reach by then.
+/// One version of a key, 48 bytes. Only two links ever change, and only on the Apply lane. <see cref="Next"/> changes
+/// when a newer version is added. <see cref="Previous"/> changes when compaction removes the older version, which no
+/// reader can reach by then.
 /// </summary>
 internal struct VersionRecord
 {

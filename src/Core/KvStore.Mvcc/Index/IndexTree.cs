@@ -2,11 +2,14 @@ using KvStore.Primitives;
 
 namespace KvStore.Mvcc;
 
-/// <summary>The writer's tree: the next version of the index. A change copies the nodes on the path to it. Apply lane only.</summary>
+/// <summary>
+/// The writer's tree: the next version of the index. A change copies the nodes on the path to it. Apply lane only.
+/// </summary>
 /// <remarks>
 /// I-1: only the batch that created a node changes it in place, because readers may see every other node.
 /// I-2: a node that is no longer needed is retired, and freed when no version that can see it is held.
-/// I-3: for each child, Live and Bytes are the exact number and size of the live keys below it, and LivenessChanged is never too low.
+/// I-3: for each child, Live and Bytes are the exact number and size of the live keys below it, and LivenessChanged is
+///   never too low.
 /// </remarks>
 internal sealed class IndexTree
 {
@@ -14,7 +17,10 @@ internal sealed class IndexTree
     private const int JoinBelow = Slots.Capacity / 4;
     private const int JoinedMax = Slots.Capacity * 3 / 4;
 
-    /// <summary>Where a full node is split if keys arrive in order. The left part stays nearly full, because no further keys will be added to it.</summary>
+    /// <summary>
+    /// Where a full node is split if keys arrive in order. The left part stays nearly full, because no further keys
+    /// will be added to it.
+    /// </summary>
     private const int CutAppending = Slots.Capacity * 7 / 8;
 
     private readonly IndexSlabs _slabs;
@@ -40,7 +46,9 @@ internal sealed class IndexTree
         Batch = batch;
     }
 
-    /// <summary>Adds a version as the newest of its key, which may be new to the tree. Returns the reference to the key's bytes.</summary>
+    /// <summary>
+    /// Adds a version as the newest of its key, which may be new to the tree. Returns the reference to the key's bytes.
+    /// </summary>
     public uint Put(ReadOnlySpan<byte> key, uint record)
     {
         ref var version = ref _slabs.Records[record];

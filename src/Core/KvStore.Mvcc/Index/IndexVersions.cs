@@ -4,12 +4,13 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Publishes versions of the index, and frees memory that only closed versions could see. Any thread may call <see cref="Hold"/>;
-/// everything else runs on the Apply lane.
+/// Publishes versions of the index, and frees memory that only closed versions could see. Any thread may call
+/// <see cref="Hold"/>; everything else runs on the Apply lane.
 /// </summary>
 internal sealed class IndexVersions
 {
-    // Without views, two lists are enough; more are needed only when many views close at once. Large lists come from large batches and are not kept.
+    // Without views, two lists are enough; more are needed only when many views close at once. Large lists come from
+    // large batches and are not kept.
     private const int SpareMax = 8;
     private const int SpareCapacityMax = 4096;
 
@@ -18,7 +19,9 @@ internal sealed class IndexVersions
     /// <summary>The versions in use, oldest first. The last one is the published version.</summary>
     private readonly List<IndexVersion> _held = [];
 
-    /// <summary>Empty lists of freed versions, for reuse: a commit should create as little garbage as possible.</summary>
+    /// <summary>
+    /// Empty lists of freed versions, for reuse: a commit should create as little garbage as possible.
+    /// </summary>
     private readonly Stack<RetiredList> _spare = new();
     private IndexVersion _published;
 
@@ -100,7 +103,10 @@ internal sealed class IndexVersions
     }
 }
 
-/// <summary>A published state of the store, with the number of its holders: every open view, and the publication itself until the next one.</summary>
+/// <summary>
+/// A published state of the store, with the number of its holders: every open view, and the publication itself until
+/// the next one.
+/// </summary>
 internal sealed class IndexVersion
 {
     private int _holders = 1;
@@ -133,7 +139,9 @@ internal sealed class IndexVersion
 
     public bool IsHeld => Volatile.Read(ref _holders) > 0;
 
-    /// <summary>Any thread. False if the version is no longer held: it may be freed at any moment, and a newer one is published.</summary>
+    /// <summary>
+    /// Any thread. False if the version is no longer held: it may be freed at any moment, and a newer one is published.
+    /// </summary>
     public bool TryHold()
     {
         var holders = Volatile.Read(ref _holders);

@@ -5,14 +5,14 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The bytes of keys in large arrays, addressed by a 32-bit reference, so that the garbage collector does not scan them. Reference
-/// 0 means "no key". The rules for threads are those of <see cref="Slab{T}"/>.
+/// The bytes of keys in large arrays, addressed by a 32-bit reference, so that the garbage collector does not scan
+/// them. Reference 0 means "no key". The rules for threads are those of <see cref="Slab{T}"/>.
 /// </summary>
 /// <remarks>
-/// A reference is chunk · 2^17 + offset / 8. A block contains the length (4 bytes little-endian) and the key. Its size is rounded
-/// up to 8 bytes, or to a size class above 512 bytes. Free blocks of the same size form a list through their first bytes. They are
-/// never merged, because key sizes rarely change in one installation, and a restart packs all keys again. A key that is too large
-/// to share a chunk gets its own array.
+/// A reference is chunk · 2^17 + offset / 8. A block contains the length (4 bytes little-endian) and the key. Its size
+/// is rounded up to 8 bytes, or to a size class above 512 bytes. Free blocks of the same size form a list through their
+/// first bytes. They are never merged, because key sizes rarely change in one installation, and a restart packs all
+/// keys again. A key that is too large to share a chunk gets its own array.
 /// </remarks>
 internal sealed class KeyBytes
 {
@@ -24,7 +24,10 @@ internal sealed class KeyBytes
     private const int HeaderBytes = sizeof(int);
     private const int ExactUnitsMax = 64;
 
-    /// <summary>A quarter of a chunk. A larger limit would waste space at the ends of chunks; a smaller one would need too many arrays for large keys.</summary>
+    /// <summary>
+    /// A quarter of a chunk. A larger limit would waste space at the ends of chunks; a smaller one would need too many
+    /// arrays for large keys.
+    /// </summary>
     private const int SharedUnitsMax = ChunkUnits / 4;
 
     private static readonly int[] ClassUnits = MakeClasses();

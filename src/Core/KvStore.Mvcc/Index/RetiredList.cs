@@ -1,6 +1,9 @@
 namespace KvStore.Mvcc;
 
-/// <summary>Items that a tree no longer uses, each with the first batch in which a reader may have seen it (0: unknown, so any batch).</summary>
+/// <summary>
+/// Items that a tree no longer uses, each with the first batch in which a reader may have seen it (0: unknown, so any
+/// batch).
+/// </summary>
 internal sealed class RetiredList
 {
     private Retired[] _items = new Retired[16];
@@ -40,7 +43,10 @@ internal sealed class RetiredList
         Count = 0;
     }
 
-    /// <summary>Frees the items that no older version can see. The other items move to the next older version that is still held.</summary>
+    /// <summary>
+    /// Frees the items that no older version can see. The other items move to the next older version that is still
+    /// held.
+    /// </summary>
     public void Release(IndexSlabs slabs, RetiredList? older, long olderNumber)
     {
         for (var i = 0; i < Count; i++)

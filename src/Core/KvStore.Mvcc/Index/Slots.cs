@@ -5,16 +5,20 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The common part of leaves and inner nodes: up to <see cref="Capacity"/> sorted keys, each with a target (the newest version of
-/// the key, or a child). In an inner node, slot 0 has no key: its child contains all keys below the key of slot 1.
+/// The common part of leaves and inner nodes: up to <see cref="Capacity"/> sorted keys, each with a target (the newest
+/// version of the key, or a child). In an inner node, slot 0 has no key: its child contains all keys below the key of
+/// slot 1.
 /// </summary>
 /// <remarks>
-/// All keys of a node start with the same <see cref="Skip"/> bytes. The next eight bytes of each key are stored here as a number.
-/// So a search compares numbers, and reads the keys themselves only to confirm the result. Each slot needs 16 bytes.
+/// All keys of a node start with the same <see cref="Skip"/> bytes. The next eight bytes of each key are stored here as
+/// a number. So a search compares numbers, and reads the keys themselves only to confirm the result. Each slot needs 16
+/// bytes.
 /// </remarks>
 internal struct Slots
 {
-    /// <summary>Found by measuring: 16 makes the tree deeper, and 64 doubles the size of every copied node without faster reads.</summary>
+    /// <summary>
+    /// Found by measuring: 16 makes the tree deeper, and 64 doubles the size of every copied node without faster reads.
+    /// </summary>
     public const int Capacity = 32;
 
     public UInt64Slots Prefixes;
@@ -109,7 +113,9 @@ internal struct Slots
         Prefixes[slot] = PrefixOf(key, Skip);
     }
 
-    /// <summary>Removes a slot. In an inner node this may be slot 0; the next slot then becomes the first and loses its key.</summary>
+    /// <summary>
+    /// Removes a slot. In an inner node this may be slot 0; the next slot then becomes the first and loses its key.
+    /// </summary>
     public void Remove(int slot)
     {
         CloseGap<ulong>(Prefixes, slot);
@@ -120,7 +126,10 @@ internal struct Slots
             Keys[0] = 0;
     }
 
-    /// <summary>Appends the slots from <paramref name="from"/> on to another node. The caller must call <see cref="Refresh"/> on that node.</summary>
+    /// <summary>
+    /// Appends the slots from <paramref name="from"/> on to another node. The caller must call <see cref="Refresh"/> on
+    /// that node.
+    /// </summary>
     public readonly void CopyTail(int from, ref Slots destination)
     {
         var copied = Count - from;

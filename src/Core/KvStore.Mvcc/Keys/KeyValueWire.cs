@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The wire form of <c>mvccpb.KeyValue</c> (key = 1, create_revision = 2, mod_revision = 3, version = 4, value = 5, lease = 6). It
-/// is also the stored form: fields in order, without default values, byte for byte as etcd's encoder writes it.
+/// The wire form of <c>mvccpb.KeyValue</c> (key = 1, create_revision = 2, mod_revision = 3, version = 4, value = 5,
+/// lease = 6). It is also the stored form: fields in order, without default values, byte for byte as etcd's encoder
+/// writes it.
 /// </summary>
 public static class KeyValueWire
 {
@@ -32,7 +33,9 @@ public static class KeyValueWire
         + SizeOfNumber(version.Version)
         + (withLease ? SizeOfNumber(version.Lease.Value) : 0);
 
-    /// <summary>The size of the encoded pair in bytes. All field numbers are below 16, so every tag is one byte.</summary>
+    /// <summary>
+    /// The size of the encoded pair in bytes. All field numbers are below 16, so every tag is one byte.
+    /// </summary>
     internal static int SizeOf(ReadOnlySpan<byte> key, in VersionRecord record, ReadOnlySpan<byte> value) =>
         SizeOfBytes(key)
         + SizeOfNumber(record.Created)
@@ -42,8 +45,8 @@ public static class KeyValueWire
         + SizeOfNumber(record.Lease);
 
     /// <summary>
-    /// The length of a version's key plus that of its value; zero for a tombstone. It is the reverse of <see cref="SizeOf"/>, so no
-    /// value is read. Unlike the stored size, it does not grow with the revision.
+    /// The length of a version's key plus that of its value; zero for a tombstone. It is the reverse of
+    /// <see cref="SizeOf"/>, so no value is read. Unlike the stored size, it does not grow with the revision.
     /// </summary>
     internal static int LiveBytes(int keyBytes, in VersionRecord record)
     {
@@ -80,14 +83,19 @@ public static class KeyValueWire
         Check.That(destination.IsEmpty, "an encoded pair has the computed size");
     }
 
-    /// <summary>The size of a delete event's pair in bytes. The first <paramref name="storedBytes"/> are the stored tombstone.</summary>
+    /// <summary>
+    /// The size of a delete event's pair in bytes. The first <paramref name="storedBytes"/> are the stored tombstone.
+    /// </summary>
     internal static int SizeOfDeleted(ReadOnlySpan<byte> key, long main, out int storedBytes)
     {
         storedBytes = SizeOfBytes(key);
         return storedBytes + SizeOfNumber(main);
     }
 
-    /// <summary>Writes the pair of a delete: the key, which is also the stored tombstone, and then mod_revision, which only the event has.</summary>
+    /// <summary>
+    /// Writes the pair of a delete: the key, which is also the stored tombstone, and then mod_revision, which only the
+    /// event has.
+    /// </summary>
     internal static void WriteDeleted(Span<byte> destination, ReadOnlySpan<byte> key, long main)
     {
         WriteBytes(ref destination, KeyField, key);

@@ -5,9 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// The records of the <c>m</c> table that this project reads at the start. Numbers are 8 bytes big-endian. <c>m</c>consistent:
-/// index and term of the last applied entry · <c>m</c>scheduled, <c>m</c>finished: revisions of compactions · <c>m</c>bump: the revision that a
-/// restore raised the store to.
+/// The records of the <c>m</c> table that this project reads at the start. Numbers are 8 bytes big-endian.
+/// <c>m</c>consistent: index and term of the last applied entry · <c>m</c>scheduled, <c>m</c>finished: revisions of
+/// compactions · <c>m</c>bump: the revision that a restore raised the store to.
 /// </summary>
 public static class MetaRecords
 {
@@ -19,7 +19,9 @@ public static class MetaRecords
 
     internal static ReadOnlySpan<byte> BumpKey => "mbump"u8;
 
-    /// <summary>Stores the index and term of the last applied entry, in the same batch as the entry's data (M1).</summary>
+    /// <summary>
+    /// Stores the index and term of the last applied entry, in the same batch as the entry's data (M1).
+    /// </summary>
     public static void PutConsistent(StoreBatch batch, LogIndex index, Term term)
     {
         Span<byte> value = stackalloc byte[16];

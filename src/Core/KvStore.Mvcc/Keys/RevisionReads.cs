@@ -4,17 +4,20 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Reads stored pairs by revision. If pairs are read in the order in which they were written, a scan steps from one to the next, at
-/// a tenth of the cost of a search. An example is a list of keys loaded in bulk. One caller at a time; an open scan is held until
-/// the end. This is a struct, so that reading one key allocates nothing; do not copy it.
+/// Reads stored pairs by revision. If pairs are read in the order in which they were written, a scan steps from one to
+/// the next, at a tenth of the cost of a search. An example is a list of keys loaded in bulk. One caller at a time; an
+/// open scan is held until the end. This is a struct, so that reading one key allocates nothing; do not copy it.
 /// </summary>
 /// <remarks>
-/// A scan sees the store at the time of its opening, which is never older than the reader's state. Stored pairs never change, so
-/// the scan finds every pair that the reader can reach.
+/// A scan sees the store at the time of its opening, which is never older than the reader's state. Stored pairs never
+/// change, so the scan finds every pair that the reader can reach.
 /// </remarks>
 internal struct RevisionReads(IOrderedStore store) : IDisposable
 {
-    /// <summary>Number of reads in a row, each close to the previous one, before a scan is opened. Opening one costs as much as about ten searches.</summary>
+    /// <summary>
+    /// Number of reads in a row, each close to the previous one, before a scan is opened. Opening one costs as much as
+    /// about ten searches.
+    /// </summary>
     private const int NearBeforeScan = 8;
 
     /// <summary>Maximum number of steps, each a tenth of a search, before a new search is cheaper.</summary>
@@ -29,8 +32,8 @@ internal struct RevisionReads(IOrderedStore store) : IDisposable
     private IStoreScan? _scan;
 
     /// <summary>
-    /// Call this before reading a long list. The next read opens a scan at once, and the scan's blocks do not replace those of
-    /// single reads in the store's cache.
+    /// Call this before reading a long list. The next read opens a scan at once, and the scan's blocks do not replace
+    /// those of single reads in the store's cache.
     /// </summary>
     public void ExpectList() => _isListNext = true;
 

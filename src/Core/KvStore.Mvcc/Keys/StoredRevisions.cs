@@ -4,18 +4,23 @@ using KvStore.Primitives;
 namespace KvStore.Mvcc;
 
 /// <summary>
-/// Reads and writes revisions and compaction marks in a store that no member is using: a copy from which a snapshot is read, or a
-/// store into which a snapshot is restored. One thread.
+/// Reads and writes revisions and compaction marks in a store that no member is using: a copy from which a snapshot is
+/// read, or a store into which a snapshot is restored. One thread.
 /// </summary>
 public static class StoredRevisions
 {
-    /// <summary>The highest valid revision. It leaves space for more writes than a cluster can ever make; a higher one means damage.</summary>
+    /// <summary>
+    /// The highest valid revision. It leaves space for more writes than a cluster can ever make; a higher one means
+    /// damage.
+    /// </summary>
     public static readonly Revision RevisionMax = new(long.MaxValue / 2);
 
     /// <summary>The start of the keys of all revisions.</summary>
     public static ReadOnlySpan<byte> Prefix => [StoreKeys.RevisionTable];
 
-    /// <exception cref="StorageException">The store was written by version 0.1.0, which used another layout.</exception>
+    /// <exception cref="StorageException">
+    /// The store was written by version 0.1.0, which used another layout.
+    /// </exception>
     public static void RefuseFormerLayout(IOrderedStore store)
     {
         using var former = store.Scan([StoreKeys.FormerRevisionTable], [StoreKeys.FormerRevisionTable + 1]);
@@ -70,15 +75,15 @@ public static class StoredRevisions
     public static Revision ReadBump(IOrderedStore store) => MetaRecords.ReadRevision(store, MetaRecords.BumpKey);
 
     /// <summary>
-    /// Notes the revision that a restore has raised the store to. etcd's file has an empty record there, which only the next bump removes.
-    /// It means nothing, but it is part of etcd's hash.
+    /// Notes the revision that a restore has raised the store to. etcd's file has an empty record there, which only the
+    /// next bump removes. It means nothing, but it is part of etcd's hash.
     /// </summary>
     public static void PutBump(StoreBatch batch, Revision raisedTo) =>
         MetaRecords.PutRevision(batch, MetaRecords.BumpKey, raisedTo);
 
     /// <summary>
-    /// Adds a revision from another source. The pair is stored unchanged, so that hashes stay equal. Returns the reason if the
-    /// revision is invalid; otherwise null and the lease of the pair.
+    /// Adds a revision from another source. The pair is stored unchanged, so that hashes stay equal. Returns the reason
+    /// if the revision is invalid; otherwise null and the lease of the pair.
     /// </summary>
     public static string? TryPut(
         StoreBatch batch,
@@ -103,9 +108,9 @@ public static class StoredRevisions
     }
 
     /// <summary>
-    /// Compares the pairs of a store with the rows of its keys, in any order. Each pair gives a number, and its matching row gives
-    /// the same number with the opposite sign. So the sum over the whole store is zero. Other records give zero and no revision.
-    /// False if a pair or a row cannot be read.
+    /// Compares the pairs of a store with the rows of its keys, in any order. Each pair gives a number, and its
+    /// matching row gives the same number with the opposite sign. So the sum over the whole store is zero. Other
+    /// records give zero and no revision. False if a pair or a row cannot be read.
     /// </summary>
     public static bool TryBalance(
         ReadOnlySpan<byte> storeKey,

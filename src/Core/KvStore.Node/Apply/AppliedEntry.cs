@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>A committed entry and its effect, for <see cref="NodePlatform.OnApplied"/>. Valid until that call returns.</summary>
+/// <summary>
+/// A committed entry and its effect, for <see cref="NodePlatform.OnApplied"/>. Valid until that call returns.
+/// </summary>
 public readonly ref struct AppliedEntry
 {
     public LogEntry Entry { get; init; }
@@ -14,10 +16,15 @@ public readonly ref struct AppliedEntry
     /// <summary>The keys that the entry has put or deleted.</summary>
     public ReadOnlySpan<KeyEvent> Changes { get; init; }
 
-    /// <summary>For a transaction that ran: whether it and each nested one succeeded, depth first. Otherwise empty.</summary>
+    /// <summary>
+    /// For a transaction that ran: whether it and each nested one succeeded, depth first. Otherwise empty.
+    /// </summary>
     public ReadOnlySpan<bool> Branches { get; init; }
 
-    /// <summary>True if this process led the entry's term. So it is true on one member at most, and never in a replay after a restart.</summary>
+    /// <summary>
+    /// True if this process led the entry's term. So it is true on one member at most, and never in a replay after a
+    /// restart.
+    /// </summary>
     public bool WasLedHere { get; init; }
 }
 

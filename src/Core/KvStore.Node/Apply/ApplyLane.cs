@@ -6,16 +6,20 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The Apply lane: only it changes the state machine and writes to the store. All waiting entries form one batch. For each batch it
-/// writes to the store once, including the consistent index (M1), then publishes the new state, then the events, then the answers.
+/// The Apply lane: only it changes the state machine and writes to the store. All waiting entries form one batch. For
+/// each batch it writes to the store once, including the consistent index (M1), then publishes the new state, then the
+/// events, then the answers.
 /// </summary>
 /// <remarks>
-/// N-5: a command is answered after its batch is published, so a client that has its answer can read the result. N-6: the Consensus lane
-/// learns a new membership before it learns that its entry is applied, so raft never counts votes by an old one.
+/// N-5: a command is answered after its batch is published, so a client that has its answer can read the result. N-6:
+///   the Consensus lane learns a new membership before it learns that its entry is applied, so raft never counts votes
+///   by an old one.
 /// </remarks>
 internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
 {
-    /// <summary>To estimate the keys of a store that is not loaded yet: about the least that one takes in its files.</summary>
+    /// <summary>
+    /// To estimate the keys of a store that is not loaded yet: about the least that one takes in its files.
+    /// </summary>
     private const int StoredKeyBytes = 64;
 
     private readonly NodeOptions _options;
@@ -289,10 +293,10 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     // Compaction
 
     /// <summary>
-    /// Continues the sweep, usually after a pause. Without pauses, the sweep would use one processor and the store's threads
-    /// another, which slows down calls on a small machine. There is no pause if another compaction is waiting, because the sweep
-    /// must keep up with the writes. There is none either if writes are refused for lack of space, or if a defragmentation is
-    /// waiting. A pause that has already started is then cut short.
+    /// Continues the sweep, usually after a pause. Without pauses, the sweep would use one processor and the store's
+    /// threads another, which slows down calls on a small machine. There is no pause if another compaction is waiting,
+    /// because the sweep must keep up with the writes. There is none either if writes are refused for lack of space, or
+    /// if a defragmentation is waiting. A pause that has already started is then cut short.
     /// </summary>
     private void ContinueSweep()
     {
@@ -360,7 +364,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         AnswerSwept(_defragmentations, sweep.Finished);
     }
 
-    /// <summary>Answers the finished requests. Also removes requests without a waiting caller, so that the sweep pauses again.</summary>
+    /// <summary>
+    /// Answers the finished requests. Also removes requests without a waiting caller, so that the sweep pauses again.
+    /// </summary>
     private void AnswerSwept(List<Reply> waiting, Revision finished)
     {
         foreach (var reply in waiting)

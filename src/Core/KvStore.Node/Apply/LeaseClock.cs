@@ -3,11 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The time of leases on a leader. N-11: it stands still while renewals cannot be answered, so no lease ends because the leader's disk
-/// hung, its process was stopped, or its quorum was silent. It never runs faster than the process's clock (LS-1). Owned by the Apply lane.
+/// The time of leases on a leader. N-11: it stands still while renewals cannot be answered, so no lease ends because
+/// the leader's disk hung, its process was stopped, or its quorum was silent. It never runs faster than the process's
+/// clock (LS-1). Owned by the Apply lane.
 /// </summary>
 /// <remarks>
-/// Running uses up credit, and <see cref="RenewalProbes"/> give it back. The credit has a limit, so lost time is not made up for.
+/// Running uses up credit, and <see cref="RenewalProbes"/> give it back. The credit has a limit, so lost time is not
+/// made up for.
 /// </remarks>
 internal sealed class LeaseClock(NodeOptions options, Func<Instant> processClock)
 {

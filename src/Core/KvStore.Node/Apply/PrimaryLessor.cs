@@ -8,11 +8,13 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The leader's work for leases: it measures their time, proposes the revocation of expired leases, and answers keep-alives. Owned by the Apply lane.
+/// The leader's work for leases: it measures their time, proposes the revocation of expired leases, and answers
+/// keep-alives. Owned by the Apply lane.
 /// </summary>
 /// <remarks>
-/// The clock is read after a batch is taken from the inbox. So the time of a granted or renewed lease starts after its owner's
-/// request, even if the process was stopped in between. A timer revokes expired leases on time; if it fails to run, the next tick does it.
+/// The clock is read after a batch is taken from the inbox. So the time of a granted or renewed lease starts after its
+/// owner's request, even if the process was stopped in between. A timer revokes expired leases on time; if it fails to
+/// run, the next tick does it.
 /// </remarks>
 internal sealed class PrimaryLessor(
     NodeOptions options,
@@ -45,7 +47,9 @@ internal sealed class PrimaryLessor(
 
     private Lessor Leases => _applier!.Leases;
 
-    /// <summary>Call this for a new state machine, at the start or after a snapshot. This member is not the primary in it yet.</summary>
+    /// <summary>
+    /// Call this for a new state machine, at the start or after a snapshot. This member is not the primary in it yet.
+    /// </summary>
     public void Reset(Applier applier)
     {
         _applier = applier;
@@ -65,7 +69,9 @@ internal sealed class PrimaryLessor(
         OnApplied(applied, now);
     }
 
-    /// <summary>L1: when an entry of the leader's own term is applied, all entries of earlier terms are applied too.</summary>
+    /// <summary>
+    /// L1: when an entry of the leader's own term is applied, all entries of earlier terms are applied too.
+    /// </summary>
     public void OnApplied(Term applied, Instant now)
     {
         if (_leads is { } term && applied >= term && !Leases.IsPrimary)
@@ -74,7 +80,8 @@ internal sealed class PrimaryLessor(
             Leases.Promote(now, _options.ElectionTimeout);
         }
 
-        // Revocations are applied in the order of their proposal. After the last one of a group, the next group can follow.
+        // Revocations are applied in the order of their proposal. After the last one of a group, the next group can
+        // follow.
         if (_lastOfSlice != default && Leases.IsPrimary && !Leases.Contains(_lastOfSlice))
             RevokeExpired(now);
     }
@@ -99,9 +106,9 @@ internal sealed class PrimaryLessor(
     }
 
     /// <summary>
-    /// Proposes the revocation of a group of expired leases. If there are more, the next group follows when this one is applied, or
-    /// after an election timeout if it was lost. So groups do not pile up before a slow disk or store, and client calls are
-    /// handled in between (L10).
+    /// Proposes the revocation of a group of expired leases. If there are more, the next group follows when this one is
+    /// applied, or after an election timeout if it was lost. So groups do not pile up before a slow disk or store, and
+    /// client calls are handled in between (L10).
     /// </summary>
     private void RevokeExpired(Instant now)
     {
@@ -127,7 +134,10 @@ internal sealed class PrimaryLessor(
         wakeAfter(wait);
     }
 
-    /// <summary>Answers a request after a quorum has confirmed this leader and everything committed before the request is applied (L3, L4).</summary>
+    /// <summary>
+    /// Answers a request after a quorum has confirmed this leader and everything committed before the request is
+    /// applied (L3, L4).
+    /// </summary>
     public void Answer(RequestId id, NodeRequest.OfLease request, Term term, Instant now)
     {
         if (_leads != term || !Leases.IsPrimary)
@@ -143,8 +153,8 @@ internal sealed class PrimaryLessor(
     }
 
     /// <summary>
-    /// Tries waiting keep-alives again after entries were applied or the leadership ended. They wait for an expired lease to be
-    /// revoked, or for a checkpoint.
+    /// Tries waiting keep-alives again after entries were applied or the leadership ended. They wait for an expired
+    /// lease to be revoked, or for a checkpoint.
     /// </summary>
     public void RetryWaiting(Instant now)
     {
@@ -159,7 +169,9 @@ internal sealed class PrimaryLessor(
             _resets.Clear();
     }
 
-    /// <summary>The list contains every lease, so the caller needs read permission for the keys of all leases.</summary>
+    /// <summary>
+    /// The list contains every lease, so the caller needs read permission for the keys of all leases.
+    /// </summary>
     public void List(RequestId request, Caller caller)
     {
         if (!_options.Applier.IsAwaitedHere(request))
@@ -185,7 +197,10 @@ internal sealed class PrimaryLessor(
         Complete(request, body);
     }
 
-    /// <summary>Checks the caller's permissions for the lease's current keys (CVE-2023-32082). Every caller with an identity may see the remaining time.</summary>
+    /// <summary>
+    /// Checks the caller's permissions for the lease's current keys (CVE-2023-32082). Every caller with an identity may
+    /// see the remaining time.
+    /// </summary>
     private EtcdError? Refusal(NodeRequest.OfLease request)
     {
         var auth = _applier!.Auth;
@@ -256,7 +271,9 @@ internal sealed class PrimaryLessor(
         _replies.Complete(id, new Reply { Request = id, Body = answer.ToByteArray() });
     }
 
-    /// <summary>Proposes the checkpoint only once for each lease with waiting callers, and again if the proposal was lost.</summary>
+    /// <summary>
+    /// Proposes the checkpoint only once for each lease with waiting callers, and again if the proposal was lost.
+    /// </summary>
     private void ProposeReset(LeaseId lease, Instant now)
     {
         if (_resets.TryGetValue(lease, out var last) && now < last + _options.Applier.Leases.RevokeRetry)

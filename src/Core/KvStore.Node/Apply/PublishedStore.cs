@@ -4,12 +4,15 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>The store from which readers open their views. The Apply lane replaces it when a snapshot is installed; any thread may read it.</summary>
+/// <summary>
+/// The store from which readers open their views. The Apply lane replaces it when a snapshot is installed; any thread
+/// may read it.
+/// </summary>
 /// <remarks>
-/// N-7: the auth state changes together with the keys that it protects, but readers get the two one after the other. So a new auth
-/// state is announced before its view can be opened, and published afterwards. A reader takes the published auth state, opens its
-/// view, and then checks that no newer auth state was announced. If so, the auth state that it used matches its view.
-/// The same holds for the limits.
+/// N-7: the auth state changes together with the keys that it protects, but readers get the two one after the other. So
+///   a new auth state is announced before its view can be opened, and published afterwards. A reader takes the
+///   published auth state, opens its view, and then checks that no newer auth state was announced. If so, the auth
+///   state that it used matches its view. The same holds for the limits.
 /// </remarks>
 internal sealed class PublishedStore(OpenStore store)
 {
@@ -50,7 +53,10 @@ internal sealed class PublishedStore(OpenStore store)
         _announcedLimits = applier.Limits;
     }
 
-    /// <summary>Apply lane: publishes the store of a snapshot. The counters go on, because a counter that falls looks like a restart.</summary>
+    /// <summary>
+    /// Apply lane: publishes the store of a snapshot. The counters go on, because a counter that falls looks like a
+    /// restart.
+    /// </summary>
     public void Replace(OpenStore next, Applier applier)
     {
         _countsOfReplacedStores = _applied.Counts;

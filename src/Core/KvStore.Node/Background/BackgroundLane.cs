@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The Background lane does slow work that may wait, in small steps. It flushes the store and reports the durable index (N-1),
-/// sends and receives snapshots, computes hashes of the key space, and closes replaced stores.
+/// The Background lane does slow work that may wait, in small steps. It flushes the store and reports the durable index
+/// (N-1), sends and receives snapshots, computes hashes of the key space, and closes replaced stores.
 /// </summary>
 internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
 {
@@ -81,7 +81,10 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         Meter.EndBatch();
     }
 
-    /// <summary>Call this after the lanes have ended. Closes unfinished stores; they are in the catalog, and the next start removes them.</summary>
+    /// <summary>
+    /// Call this after the lanes have ended. Closes unfinished stores; they are in the catalog, and the next start
+    /// removes them.
+    /// </summary>
     public void Close()
     {
         _sender.Close();
@@ -188,7 +191,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
             _flushDue = _now + _options.FlushInterval;
         _applied = applied.Index;
         _unflushedBytes += applied.Bytes;
-        // The first flush comes early, because a store may wait for it before it merges the files that it was opened with.
+        // The first flush comes early, because a store may wait for it before it merges the files that it was opened
+        // with.
         var bytesMax =
             _flushed == LogIndex.Zero
                 ? Math.Min(_options.FlushAfterBytes, _options.FirstFlushAfterBytes)
@@ -212,8 +216,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     }
 
     /// <summary>
-    /// Replaces the catalog, which makes the new store the member's store (C10): a restart before this step uses the old store, and
-    /// a restart after it uses the new one.
+    /// Replaces the catalog, which makes the new store the member's store (C10): a restart before this step uses the
+    /// old store, and a restart after it uses the new one.
     /// </summary>
     private void Adopt(BackgroundMessage.AdoptSnapshot adopt)
     {
@@ -234,7 +238,8 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
         {
             var (store, ticksLeft) = _replaced[i];
             _replaced[i] = (store, ticksLeft - 1);
-            // Count ticks, not time: if the process was stopped, a call that was about to open a view still has its grace period afterwards.
+            // Count ticks, not time: if the process was stopped, a call that was about to open a view still has its
+            // grace period afterwards.
             if (ticksLeft > 0 || store.Mvcc.HasOpenViews)
                 continue;
             store.Store.Dispose();

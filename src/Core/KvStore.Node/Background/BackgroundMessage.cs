@@ -11,7 +11,10 @@ internal abstract record BackgroundMessage
         public static readonly Tick Next = new();
     }
 
-    /// <summary>The store contains everything up to the index, but not yet durably. Bytes is the size of the entries since the last such message.</summary>
+    /// <summary>
+    /// The store contains everything up to the index, but not yet durably. Bytes is the size of the entries since the
+    /// last such message.
+    /// </summary>
     public sealed record Applied(LogIndex Index, long Bytes) : BackgroundMessage;
 
     /// <summary>A peer needs a snapshot. Answer once with SnapshotSendFinished. The term is the leader's.</summary>

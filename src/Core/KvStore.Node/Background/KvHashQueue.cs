@@ -6,9 +6,13 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Hashes of the key space that clients or members requested (HashKV). They are computed one after the other, in small steps.</summary>
+/// <summary>
+/// Hashes of the key space that clients or members requested (HashKV). They are computed one after the other, in small
+/// steps.
+/// </summary>
 /// <remarks>
-/// No compaction ends while an older view is open. So a hash opens its view only when its turn comes, and ends when its caller leaves.
+/// No compaction ends while an older view is open. So a hash opens its view only when its turn comes, and ends when its
+/// caller leaves.
 /// </remarks>
 internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
 {

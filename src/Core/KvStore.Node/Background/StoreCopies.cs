@@ -49,8 +49,8 @@ internal sealed class StoreCopies(NodeOptions options, StoreCatalog catalog, IRe
 }
 
 /// <summary>
-/// A copy of the member's store for one caller outside of the lanes (the Snapshot rpc). The Background lane sets the store before
-/// it answers. Then only the caller reads it, until it returns the copy.
+/// A copy of the member's store for one caller outside of the lanes (the Snapshot rpc). The Background lane sets the
+/// store before it answers. Then only the caller reads it, until it returns the copy.
 /// </summary>
 public sealed class StoreCopy
 {

@@ -5,12 +5,15 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// How to start a member that has no log yet. A member with a log takes its identity from the log and ignores the plan, just as
-/// etcd then ignores its --initial-* flags.
+/// How to start a member that has no log yet. A member with a log takes its identity from the log and ignores the plan,
+/// just as etcd then ignores its --initial-* flags.
 /// </summary>
 public sealed record BootstrapPlan
 {
-    /// <summary>Starts a new cluster together with the other listed members. Their records are the first entries of every member's log.</summary>
+    /// <summary>
+    /// Starts a new cluster together with the other listed members. Their records are the first entries of every
+    /// member's log.
+    /// </summary>
     public static BootstrapPlan Found(ClusterId cluster, MemberId self, IReadOnlyCollection<Member> founders) =>
         new()
         {
@@ -20,7 +23,10 @@ public sealed record BootstrapPlan
             IsFounder = true,
         };
 
-    /// <summary>Starts a new cluster. The ids depend only on the addresses and the token, so all founding members compute the same ones.</summary>
+    /// <summary>
+    /// Starts a new cluster. The ids depend only on the addresses and the token, so all founding members compute the
+    /// same ones.
+    /// </summary>
     /// <param name="initialCluster">The name and peer URLs of each founding member.</param>
     /// <param name="token">Distinguishes clusters with the same addresses.</param>
     /// <param name="selfName">The name of this member in the list.</param>
@@ -46,7 +52,9 @@ public sealed record BootstrapPlan
         return Found(MemberIdentity.OfCluster(founders.ConvertAll(founder => founder.Id)), self.Id, founders);
     }
 
-    /// <summary>Joins a running cluster that has already added this member. The members come from that cluster.</summary>
+    /// <summary>
+    /// Joins a running cluster that has already added this member. The members come from that cluster.
+    /// </summary>
     public static BootstrapPlan Join(ClusterId cluster, MemberId self, IReadOnlyCollection<Member> members) =>
         new()
         {
@@ -76,15 +84,17 @@ public sealed record BootstrapPlan
 
     public required bool IsFounder { get; init; }
 
-    /// <summary>For a restore that keeps the cluster's ID: its former members, which stop when they hear that they were removed.</summary>
+    /// <summary>
+    /// For a restore that keeps the cluster's ID: its former members, which stop when they hear that they were removed.
+    /// </summary>
     public IReadOnlyCollection<MemberId> Removed { get; init; } = [];
 
     public bool IsRestart => Self.IsNone;
 }
 
 /// <summary>
-/// The start of a new cluster's log: one committed entry for each founding member, the same on all of them. So a member that joins
-/// later learns of the founding members from the log, like of all other members.
+/// The start of a new cluster's log: one committed entry for each founding member, the same on all of them. So a member
+/// that joins later learns of the founding members from the log, like of all other members.
 /// </summary>
 internal static class FoundingLog
 {

@@ -3,12 +3,13 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// Lets --force-new-cluster act only once on a data directory. If a forgotten flag acted again, it would remove the members that were
-/// added since, and with them the writes that only they had.
+/// Lets --force-new-cluster act only once on a data directory. If a forgotten flag acted again, it would remove the
+/// members that were added since, and with them the writes that only they had.
 /// </summary>
 /// <remarks>
-/// The empty file <c>member/forced</c> says that the flag is spent. Earlier releases do not write it. But the last of them counts in the identity
-/// file the members that it has removed by force. Such a number N means spent, too, unless there is a file <c>member/armed-N</c>.
+/// The empty file <c>member/forced</c> says that the flag is spent. Earlier releases do not write it. But the last of
+/// them counts in the identity file the members that it has removed by force. Such a number N means spent, too, unless
+/// there is a file <c>member/armed-N</c>.
 /// </remarks>
 public sealed class ForceMark(IFileSystem files, NodeOptions options)
 {
@@ -41,7 +42,10 @@ public sealed class ForceMark(IFileSystem files, NodeOptions options)
         }
     }
 
-    /// <summary>Call this when the forced cluster is durable, and before the member serves. Until then, forcing again does no harm.</summary>
+    /// <summary>
+    /// Call this when the forced cluster is durable, and before the member serves. Until then, forcing again does no
+    /// harm.
+    /// </summary>
     public void Spend()
     {
         if (files.Exists(_forced))

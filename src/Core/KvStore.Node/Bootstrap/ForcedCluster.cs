@@ -8,18 +8,20 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// Starts a cluster of one remaining member after a quorum is lost for ever (--force-new-cluster). The member applies all entries
-/// of its log and removes all other members from its cluster (C4).
+/// Starts a cluster of one remaining member after a quorum is lost for ever (--force-new-cluster). The member applies
+/// all entries of its log and removes all other members from its cluster (C4).
 /// </summary>
 /// <remarks>
-/// It also applies entries that it does not know to be committed. Some may have been acknowledged, and the clients of the other
-/// entries never got a result (R16). etcd drops all of them, including writes acknowledged just before. Uncommitted membership
-/// changes are skipped, because this member alone now decides about the members, and one of the changes might remove it. If this
-/// member was the only voter, all its entries are committed.
+/// It also applies entries that it does not know to be committed. Some may have been acknowledged, and the clients of
+/// the other entries never got a result (R16). etcd drops all of them, including writes acknowledged just before.
+/// Uncommitted membership changes are skipped, because this member alone now decides about the members, and one of the
+/// changes might remove it. If this member was the only voter, all its entries are committed.
 /// </remarks>
 internal static class ForcedCluster
 {
-    /// <summary>Applies the rest of the log to the store and removes all other members. The result is durable when this returns.</summary>
+    /// <summary>
+    /// Applies the rest of the log to the store and removes all other members. The result is durable when this returns.
+    /// </summary>
     public static Former Begin(
         WalRecovery recovered,
         StartingApplier starting,
@@ -35,8 +37,8 @@ internal static class ForcedCluster
         var former = new Former(applier.State, applier.Cluster.Members, isChanged);
         if (!isChanged && !passedOver)
             return former;
-        // Use a new term: the old log ends before it, and the new log starts after it. A member that joins later gets the store,
-        // and never one of the skipped entries.
+        // Use a new term: the old log ends before it, and the new log starts after it. A member that joins later gets
+        // the store, and never one of the skipped entries.
         var entry = new LogEntry(
             new Term(Math.Max(recovered.HardState.Term.Value, applier.State.Term.Value) + 1),
             applier.State.Index.Next,

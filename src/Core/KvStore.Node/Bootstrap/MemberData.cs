@@ -6,17 +6,21 @@ namespace KvStore.Node;
 
 /// <summary>Checks a member's directories before any of them is opened for writing.</summary>
 /// <remarks>
-/// The log is always durable before the store's catalog is created: when a cluster starts, when a member joins, and when a snapshot
-/// is restored. So a catalog without a log means that the log was lost, since no crash can cause this. If the member started anew,
-/// it would forget its votes and the writes that it acknowledged.
+/// The log is always durable before the store's catalog is created: when a cluster starts, when a member joins, and
+/// when a snapshot is restored. So a catalog without a log means that the log was lost, since no crash can cause this.
+/// If the member started anew, it would forget its votes and the writes that it acknowledged.
 /// </remarks>
 public static class MemberData
 {
-    /// <summary>True if the member has run here before. It then continues with its log and needs no bootstrap information.</summary>
+    /// <summary>
+    /// True if the member has run here before. It then continues with its log and needs no bootstrap information.
+    /// </summary>
     /// <param name="files">The disk.</param>
     /// <param name="stores">Opens the store to read its last entry. Nothing is written.</param>
     /// <param name="options">The paths of the member's directories, which need not exist.</param>
-    /// <exception cref="StorageException">The log is missing but the store exists, or restoring a snapshot was interrupted.</exception>
+    /// <exception cref="StorageException">
+    /// The log is missing but the store exists, or restoring a snapshot was interrupted.
+    /// </exception>
     public static bool HasLog(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options) =>
         HasLog(files, options, () =>
         {

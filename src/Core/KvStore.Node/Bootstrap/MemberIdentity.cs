@@ -7,8 +7,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Computes the ids of members and clusters like etcd (membership/member.go): the first eight bytes, big-endian, of a SHA-1 hash.
-/// Security does not depend on it, but every member must get the same id.
+/// Computes the ids of members and clusters like etcd (membership/member.go): the first eight bytes, big-endian, of a
+/// SHA-1 hash. Security does not depend on it, but every member must get the same id.
 /// </summary>
 public static class MemberIdentity
 {
@@ -16,8 +16,8 @@ public static class MemberIdentity
     public static MemberId OfFounder(IReadOnlyList<string> peerUrls, string token) => Of(peerUrls, token);
 
     /// <summary>
-    /// The id of a member that is added to a running cluster: a hash of its sorted peer URLs and a random number. So a member that is
-    /// added again gets a new id (C2). etcd takes the time in seconds instead, which can repeat (R18).
+    /// The id of a member that is added to a running cluster: a hash of its sorted peer URLs and a random number. So a
+    /// member that is added again gets a new id (C2). etcd takes the time in seconds instead, which can repeat (R18).
     /// </summary>
     public static MemberId OfAdded(IReadOnlyList<string> peerUrls, ulong drawn) =>
         Of(peerUrls, drawn.ToString(CultureInfo.InvariantCulture));

@@ -3,8 +3,8 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// All locks that a running member may have, also one of etcd: no member starts while a tool holds them. It takes only those whose files
-/// exist, so it changes nothing, and works on damaged data.
+/// All locks that a running member may have, also one of etcd: no member starts while a tool holds them. It takes only
+/// those whose files exist, so it changes nothing, and works on damaged data.
 /// </summary>
 public sealed class MemberLocks : IDisposable
 {

@@ -9,12 +9,13 @@ namespace KvStore.Node;
 
 /// <summary>The restored state with which a member starts.</summary>
 /// <remarks>
-/// <para>The store knows the last entry that it contains; the log has the later entries. The store may be behind the log (the
-/// entries are applied again) or ahead of the recorded commit index (it was flushed first, R11). After a crash between adopting a
-/// snapshot and marking it in the log, the store is ahead of the whole log: the log then starts after the store's last entry. The
-/// catalog records this case. In any other case, a store ahead of the log means that entries of the log are lost, because an entry
-/// is applied only when it is on disk (RAFT-6).</para>
-/// <para>If the store ends before the <i>start</i> of the log, the entries between them are lost and cannot be repaired (N-1).</para>
+/// <para>The store knows the last entry that it contains; the log has the later entries. The store may be behind the
+/// log (the entries are applied again) or ahead of the recorded commit index (it was flushed first, R11). After a crash
+/// between adopting a snapshot and marking it in the log, the store is ahead of the whole log: the log then starts
+/// after the store's last entry. The catalog records this case. In any other case, a store ahead of the log means that
+/// entries of the log are lost, because an entry is applied only when it is on disk (RAFT-6).</para>
+/// <para>If the store ends before the <i>start</i> of the log, the entries between them are lost and cannot be repaired
+/// (N-1).</para>
 /// </remarks>
 internal sealed record MemberRestore
 {
@@ -50,18 +51,20 @@ internal sealed record MemberRestore
     )
     {
         MakeDirectories(platform.Files, options);
-        // Open the log in parallel to the store, which takes longer. They depend on each other only after both are read.
+        // Open the log in parallel to the store, which takes longer. They depend on each other only after both are
+        // read.
         var isNew = !MemberData.HasLog(platform.Files, platform.Stores, options);
         var openedLog = BeginLog(platform, options, plan, isNew);
         IOrderedStore? ordered = null;
         try
         {
-            // A new member creates its log first (MemberData). And if an existing log has entries, there must be a store.
+            // A new member creates its log first (MemberData). And if an existing log has entries, there must be a
+            // store.
             if (!platform.Files.Exists(StoreCatalog.FileOf(options.StoreDirectory)))
                 openedLog();
             var catalog = StoreCatalog.Open(platform.Files, platform.Stores, options.StoreDirectory);
-            // Old stores may fill the disk, and the log needs space, so remove them now. But if an adopted store was never checked
-            // against the log, keep the old ones: one of them may be the last valid store.
+            // Old stores may fill the disk, and the log needs space, so remove them now. But if an adopted store was
+            // never checked against the log, keep the old ones: one of them may be the last valid store.
             if (catalog.LogBegins is null)
                 catalog.RemoveLeftBehind();
             if (catalog.WasEmpty && !IsBlank(openedLog().Recovered))
@@ -75,7 +78,8 @@ internal sealed record MemberRestore
             }
 
             ordered = platform.Stores.Open(catalog.Current);
-            // The store may be new. The log will be truncated because the store has its entries, so the store's name must be durable too (D5).
+            // The store may be new. The log will be truncated because the store has its entries, so the store's name
+            // must be durable too (D5).
             platform.Files.SyncDirectory(options.StoreDirectory);
             var store = new OpenStore(catalog.Current, ordered, MvccStore.Open(ordered, options.Mvcc, platform.Trace));
             var applier = makeApplier(store);
@@ -129,7 +133,8 @@ internal sealed record MemberRestore
     }
 
     /// <summary>
-    /// Makes the names of all parent directories durable, like the data in them (D5). This start may have created them, or an earlier one that failed.
+    /// Makes the names of all parent directories durable, like the data in them (D5). This start may have created them,
+    /// or an earlier one that failed.
     /// </summary>
     private static void SyncNamesAbove(IFileSystem files, params ReadOnlySpan<string> directories)
     {
@@ -145,7 +150,8 @@ internal sealed record MemberRestore
                 catch (StorageException refused)
                     when (refused.Failure is StorageFailure.PermissionDenied or StorageFailure.NotSupported)
                 {
-                    // The directory belongs to another user or to the system, so this member did not create the names in it.
+                    // The directory belongs to another user or to the system, so this member did not create the names
+                    // in it.
                 }
             }
         }
@@ -160,7 +166,8 @@ internal sealed record MemberRestore
         };
 
     /// <summary>
-    /// Starts to open the log and locks it at once, which keeps other processes away from all data here (D12). Call the result to wait for the log.
+    /// Starts to open the log and locks it at once, which keeps other processes away from all data here (D12). Call the
+    /// result to wait for the log.
     /// </summary>
     private static Func<(WriteAheadLog Log, WalRecovery Recovered)> BeginLog(
         StartPlatform platform,
@@ -196,9 +203,10 @@ internal sealed record MemberRestore
     }
 
     /// <summary>
-    /// Removes entries of the founding term if nothing is committed. They come from a torn first write: of the founding entries,
-    /// which are committed in the same write, or of a first append. No other member knows of them. If they stayed, this member
-    /// could become the only voter of a membership that never existed. Every elected leader has a higher term.
+    /// Removes entries of the founding term if nothing is committed. They come from a torn first write: of the founding
+    /// entries, which are committed in the same write, or of a first append. No other member knows of them. If they
+    /// stayed, this member could become the only voter of a membership that never existed. Every elected leader has a
+    /// higher term.
     /// </summary>
     private static WalRecovery WithoutUnspokenEntries(WalRecovery recovered)
     {
@@ -212,7 +220,10 @@ internal sealed record MemberRestore
     private static bool IsBlank(WalRecovery recovered) =>
         recovered.Entries.Count == 0 && recovered.Start.Index == LogIndex.Zero && recovered.HardState == default;
 
-    /// <summary>Applies the entries that the store lacks and that did not fit into memory. They are committed, and stay in the log on disk.</summary>
+    /// <summary>
+    /// Applies the entries that the store lacks and that did not fit into memory. They are committed, and stay in the
+    /// log on disk.
+    /// </summary>
     private static void ApplyUnloaded(
         WriteAheadLog log,
         WalRecovery recovered,

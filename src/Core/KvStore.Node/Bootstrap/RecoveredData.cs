@@ -6,12 +6,14 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// All that a stopped member has, as the source of a new cluster: its store, with every entry of its log applied as by <see cref="ForcedCluster"/>.
-/// Opening changes the files, so give it a copy.
+/// All that a stopped member has, as the source of a new cluster: its store, with every entry of its log applied as by
+/// <see cref="ForcedCluster"/>. Opening changes the files, so give it a copy.
 /// </summary>
 public sealed class RecoveredData : IDisposable
 {
-    /// <summary>The size of one write. Large enough to make writes cheap, and small compared to a memory table.</summary>
+    /// <summary>
+    /// The size of one write. Large enough to make writes cheap, and small compared to a memory table.
+    /// </summary>
     private const int BatchBytes = 1 << 20;
 
     private readonly MemberRestore _restored;
@@ -28,14 +30,18 @@ public sealed class RecoveredData : IDisposable
     /// <summary>The members of the old cluster, with this one.</summary>
     public IReadOnlyCollection<Member> Members => _former.Members.Members;
 
-    /// <summary>The last entry. Of two members, the one with the higher term, and then the higher index, has the newer data.</summary>
+    /// <summary>
+    /// The last entry. Of two members, the one with the higher term, and then the higher index, has the newer data.
+    /// </summary>
     public AppliedState Last => _former.Last;
 
     public Revision Revision => _restored.Store.Mvcc.Writer.Current;
 
     public IReadOnlyList<Alarm> Alarms => _restored.Applier.Alarms.Alarms;
 
-    /// <summary>The cluster of this member alone. It keeps the IDs, so that a former member that returns is told of its removal.</summary>
+    /// <summary>
+    /// The cluster of this member alone. It keeps the IDs, so that a former member that returns is told of its removal.
+    /// </summary>
     public BootstrapPlan Plan =>
         BootstrapPlan.Found(Cluster, Self.Id, [Self]) with
         {
@@ -44,7 +50,9 @@ public sealed class RecoveredData : IDisposable
 
     public IOrderedStore Store => _restored.Store.Store;
 
-    /// <summary>True if a restore or a recovery has made this a cluster of one, and the member has not run since.</summary>
+    /// <summary>
+    /// True if a restore or a recovery has made this a cluster of one, and the member has not run since.
+    /// </summary>
     public bool IsUnusedRestore =>
         Members.Count == 1 && Last.Term == FoundingLog.Term && _restored.Applier.Cluster.Id != default;
 
@@ -69,9 +77,14 @@ public sealed class RecoveredData : IDisposable
         return new RecoveredData(restored, restored.Former!);
     }
 
-    /// <summary>Writes keys, leases, users and limits to an empty store, as a restore does. Members and alarms belong to the old cluster.</summary>
+    /// <summary>
+    /// Writes keys, leases, users and limits to an empty store, as a restore does. Members and alarms belong to the old
+    /// cluster.
+    /// </summary>
     /// <param name="store">The caller must flush it.</param>
-    /// <param name="revision">At least <see cref="Revision"/>. If it is higher, all lower revisions are compacted.</param>
+    /// <param name="revision">
+    /// At least <see cref="Revision"/>. If it is higher, all lower revisions are compacted.
+    /// </param>
     /// <param name="onStep">Called often. It may throw to end the work.</param>
     public void Fill(IOrderedStore store, Revision revision, Action onStep)
     {

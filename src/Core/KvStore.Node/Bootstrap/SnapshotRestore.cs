@@ -7,18 +7,18 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// Creates the data directory of a founding member from a snapshot. All founding members are restored from the same file. So all of
-/// them start at the same entry with the same data, and the first election needs nothing else.
+/// Creates the data directory of a founding member from a snapshot. All founding members are restored from the same
+/// file. So all of them start at the same entry with the same data, and the first election needs nothing else.
 /// </summary>
 /// <remarks>
-/// The log is created first, and starts after entries that no store contains yet. So a member refuses to start on the directory
-/// until the store is complete and in the catalog, which is a single step (C10).
+/// The log is created first, and starts after entries that no store contains yet. So a member refuses to start on the
+/// directory until the store is complete and in the catalog, which is a single step (C10).
 /// </remarks>
 public static class SnapshotRestore
 {
     /// <summary>
-    /// The suffix of the log's directory until the log is complete. Without its snapshot mark, the log would look like the log of a
-    /// new member without data.
+    /// The suffix of the log's directory until the log is complete. Without its snapshot mark, the log would look like
+    /// the log of a new member without data.
     /// </summary>
     internal const string Unfinished = ".part";
 
@@ -44,11 +44,16 @@ public static class SnapshotRestore
     public static Revision Fill(IOrderedStore store, SnapshotSource source, long bump) =>
         SnapshotImport.Run(source, store, bump);
 
-    /// <summary>Reads a snapshot as a restore does, but writes nothing. Returns the revision that a restore would have.</summary>
+    /// <summary>
+    /// Reads a snapshot as a restore does, but writes nothing. Returns the revision that a restore would have.
+    /// </summary>
     public static Revision Verify(SnapshotSource source, long bump) =>
         SnapshotImport.Run(source, static _ => { }, bump);
 
-    /// <summary>The same for data from another source. <paramref name="fill"/> writes it to an empty store, and returns its revision.</summary>
+    /// <summary>
+    /// The same for data from another source. <paramref name="fill"/> writes it to an empty store, and returns its
+    /// revision.
+    /// </summary>
     public static Revision Run(
         IFileSystem files,
         IOrderedStoreProvider stores,
@@ -79,7 +84,9 @@ public static class SnapshotRestore
         return revision;
     }
 
-    /// <summary>Removes everything that a failed run created. Call this only if the directories were empty before.</summary>
+    /// <summary>
+    /// Removes everything that a failed run created. Call this only if the directories were empty before.
+    /// </summary>
     public static void RemoveUnfinished(IFileSystem files, NodeOptions options)
     {
         files.DeleteDirectory(options.MemberDirectory);
@@ -123,7 +130,8 @@ public static class SnapshotRestore
             log.Sync();
         }
 
-        // Between these two steps there is no log. The unfinished directory keeps a member from starting a new cluster (MemberData).
+        // Between these two steps there is no log. The unfinished directory keeps a member from starting a new cluster
+        // (MemberData).
         files.DeleteDirectory(options.WalDirectory);
         files.Rename(unfinished, options.WalDirectory);
         files.SyncDirectory(options.WalDirectory[..options.WalDirectory.LastIndexOf('/')]);

@@ -3,7 +3,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Applies entries before the lanes run. The observer of changes sees them as it sees those of the Apply lane.</summary>
+/// <summary>
+/// Applies entries before the lanes run. The observer of changes sees them as it sees those of the Apply lane.
+/// </summary>
 internal sealed class StartingApplier
 {
     private readonly OpenStore _store;

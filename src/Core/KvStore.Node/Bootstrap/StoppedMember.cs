@@ -5,16 +5,18 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// Opens the store of a stopped member, for tools. It contains the data that the member had flushed. The log may have later
-/// entries, which the member applies at its next start.
+/// Opens the store of a stopped member, for tools. It contains the data that the member had flushed. The log may have
+/// later entries, which the member applies at its next start.
 /// </summary>
 /// <remarks>
-/// First the log is locked, as a member does, and then the store. So tools never change the data of a running member, and no member
-/// starts in the meantime, wherever its log is (D12).
+/// First the log is locked, as a member does, and then the store. So tools never change the data of a running member,
+/// and no member starts in the meantime, wherever its log is (D12).
 /// </remarks>
 public static class StoppedMember
 {
-    /// <summary>The size of one write while copying. Large enough to make writes cheap, and small compared to a memory table.</summary>
+    /// <summary>
+    /// The size of one write while copying. Large enough to make writes cheap, and small compared to a memory table.
+    /// </summary>
     private const int BatchBytes = 1 << 20;
 
     /// <exception cref="StorageException">There is no store, it has another layout, or another process has it open
@@ -33,8 +35,9 @@ public static class StoppedMember
     }
 
     /// <summary>
-    /// Copies the current data to a new store, without overwritten and deleted data. The new store replaces the member's store in
-    /// one step (C10), and the old one is removed. Needs disk space for both. After a crash, one of the two is complete.
+    /// Copies the current data to a new store, without overwritten and deleted data. The new store replaces the
+    /// member's store in one step (C10), and the old one is removed. Needs disk space for both. After a crash, one of
+    /// the two is complete.
     /// </summary>
     /// <returns>The sizes before and after.</returns>
     /// <exception cref="StorageException">The same reasons as for <c>Read</c>. The store is then unchanged.</exception>

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// How far a member that is behind has come. The leader measures it, and tells the member. The log, the metrics, the status and all of kvctl
-/// show only these facts. Bytes are counted before compression.
+/// How far a member that is behind has come. The leader measures it, and tells the member. The log, the metrics, the
+/// status and all of kvctl show only these facts. Bytes are counted before compression.
 /// </summary>
 public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
 {
@@ -22,7 +22,9 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
 
     public long BytesPerSecond { get; init; }
 
-    /// <summary>An estimate that includes the writes in the meantime. Null unless the member is getting nearer.</summary>
+    /// <summary>
+    /// An estimate that includes the writes in the meantime. Null unless the member is getting nearer.
+    /// </summary>
     public TimeSpan? TimeLeft { get; init; }
 
     /// <summary>Since the leader has found the member behind.</summary>
@@ -38,7 +40,10 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
             _ => "done",
         };
 
-    /// <summary>Stage (1) · problem (1) · the numbers as varints. Times are seconds; the time left is one more, and 0 if it is unknown.</summary>
+    /// <summary>
+    /// Stage (1) · problem (1) · the numbers as varints. Times are seconds; the time left is one more, and 0 if it is
+    /// unknown.
+    /// </summary>
     internal void Write(ByteWriter writer)
     {
         writer.WriteByte((byte)Stage);

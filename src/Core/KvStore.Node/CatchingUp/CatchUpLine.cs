@@ -5,8 +5,8 @@ using static System.FormattableString;
 namespace KvStore.Node;
 
 /// <summary>
-/// A <see cref="CatchUp"/> in words, as the API sends it: "member ID" and the text. kvctl of any later release reads the ID and the words
-/// "cannot catch up", so they must stay.
+/// A <see cref="CatchUp"/> in words, as the API sends it: "member ID" and the text. kvctl of any later release reads
+/// the ID and the words "cannot catch up", so they must stay.
 /// </summary>
 /// <param name="Member">The member that is behind.</param>
 /// <param name="Text">Follows the member's name in a sentence.</param>

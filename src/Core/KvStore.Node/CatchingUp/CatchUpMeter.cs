@@ -4,15 +4,21 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// The leader's measurement of one member that is behind. It decides the stage, the rate, the time left and the problem from samples of the
-/// last <see cref="NodeOptions.SnapshotStallTimeout"/>. Owned by the Consensus lane.
+/// The leader's measurement of one member that is behind. It decides the stage, the rate, the time left and the problem
+/// from samples of the last <see cref="NodeOptions.SnapshotStallTimeout"/>. Owned by the Consensus lane.
 /// </summary>
 internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes sizes, Instant began)
 {
-    /// <summary>The distance must shrink by this part of the received bytes. Less is noise, and would take twenty times as long as without writes.</summary>
+    /// <summary>
+    /// The distance must shrink by this part of the received bytes. Less is noise, and would take twenty times as long
+    /// as without writes.
+    /// </summary>
     private const double GainMin = 0.05;
 
-    /// <summary>A failure is over when the next snapshot has come further by this factor. A full disk does not stop each at the same byte.</summary>
+    /// <summary>
+    /// A failure is over when the next snapshot has come further by this factor. A full disk does not stop each at the
+    /// same byte.
+    /// </summary>
     private const double BeyondFailure = 1.1;
 
     private readonly Queue<Sample> _samples = new();
@@ -25,7 +31,9 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
     private long _logBytesDone;
     private Instant _answeredAt = began;
 
-    /// <summary>The last entry that the member has. A new leader only guesses it, until the member accepts an append.</summary>
+    /// <summary>
+    /// The last entry that the member has. A new leader only guesses it, until the member accepts an append.
+    /// </summary>
     public static LogIndex PositionOf(in PeerStatus peer) =>
         peer.Match > LogIndex.Zero ? peer.Match : peer.Next.Previous;
 

@@ -4,16 +4,19 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// The one source of every <see cref="CatchUp"/>. A leader measures the members that are behind once a second, and sends each its result. Any
-/// other member repeats what its leader has sent. Owned by the Consensus lane.
+/// The one source of every <see cref="CatchUp"/>. A leader measures the members that are behind once a second, and
+/// sends each its result. Any other member repeats what its leader has sent. Owned by the Consensus lane.
 /// </summary>
 /// <remarks>
-/// A member is behind if it answers, and needs a snapshot or lacks entries that were committed two samples ago. It has caught up when it has
-/// those of the last sample.
+/// A member is behind if it answers, and needs a snapshot or lacks entries that were committed two samples ago. It has
+/// caught up when it has those of the last sample.
 /// </remarks>
 internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSender sender, PublishedStore store)
 {
-    /// <summary>What a version needs in a snapshot beside its pair and a second copy of its key: two revisions, a row of the index and lengths.</summary>
+    /// <summary>
+    /// What a version needs in a snapshot beside its pair and a second copy of its key: two revisions, a row of the
+    /// index and lengths.
+    /// </summary>
     private const int VersionBytes = 48;
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Estimates the bytes of the committed entries after an index, without reading the log. It keeps the running total at a limited number of
-/// marks, and takes the entries between two marks to be of equal size. Owned by the Consensus lane.
+/// Estimates the bytes of the committed entries after an index, without reading the log. It keeps the running total at
+/// a limited number of marks, and takes the entries between two marks to be of equal size. Owned by the Consensus lane.
 /// </summary>
 internal sealed class LogSizes
 {

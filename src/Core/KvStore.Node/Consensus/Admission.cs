@@ -6,7 +6,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Decides which proposals are passed to raft, wait for a leader, or are refused with etcd's errors. Owned by the Consensus lane.</summary>
+/// <summary>
+/// Decides which proposals are passed to raft, wait for a leader, or are refused with etcd's errors. Owned by the
+/// Consensus lane.
+/// </summary>
 internal sealed class Admission(
     NodeOptions options,
     RaftCore raft,
@@ -38,8 +41,8 @@ internal sealed class Admission(
     public EtcdError? Closed { get; private set; }
 
     /// <summary>
-    /// True if the leader was removed and only waits until the other members know this (RAFT-16). It accepts no proposals, so they
-    /// wait here for the next leader.
+    /// True if the leader was removed and only waits until the other members know this (RAFT-16). It accepts no
+    /// proposals, so they wait here for the next leader.
     /// </summary>
     public bool IsLeaderRemoved { get; set; }
 
@@ -66,15 +69,16 @@ internal sealed class Admission(
     }
 
     /// <summary>
-    /// True if, as far as this member knows, all members can apply a command from another member. A newer member may use commands
-    /// that this one does not know.
+    /// True if, as far as this member knows, all members can apply a command from another member. A newer member may
+    /// use commands that this one does not know.
     /// </summary>
     public bool MayBeLogged(ReadOnlySpan<byte> command) =>
         CommandFields.TryRead(command, out var fields) && fields.IsKnown && peers.CanTake(command.Length);
 
     /// <summary>
-    /// Passes on a follower's command, or keeps it while no leader takes it. Its caller waits at the follower, and would not hear of a
-    /// refusal. A command for one term is dropped unless this member leads in that term; the follower then proposes it again.
+    /// Passes on a follower's command, or keeps it while no leader takes it. Its caller waits at the follower, and
+    /// would not hear of a refusal. A command for one term is dropped unless this member leads in that term; the
+    /// follower then proposes it again.
     /// </summary>
     public void ProposeForPeer(MemberId from, ReadOnlyMemory<byte> command, Term onlyIn, Instant now)
     {
@@ -88,7 +92,10 @@ internal sealed class Admission(
             Hold(proposal);
     }
 
-    /// <summary>Call this for all committed entries, in order. Proposes the commands again that an earlier leader has lost (N-12).</summary>
+    /// <summary>
+    /// Call this for all committed entries, in order. Proposes the commands again that an earlier leader has lost
+    /// (N-12).
+    /// </summary>
     public void OnCommitted(IReadOnlyList<LogEntry> entries)
     {
         var hadToWait = MustWait;
@@ -117,7 +124,10 @@ internal sealed class Admission(
         }
     }
 
-    /// <summary>Refuses proposals that have waited too long for a leader. As in etcd, the error is the same as after the caller's own deadline.</summary>
+    /// <summary>
+    /// Refuses proposals that have waited too long for a leader. As in etcd, the error is the same as after the
+    /// caller's own deadline.
+    /// </summary>
     public void Expire(Instant now)
     {
         var before = now - _options.RequestTimeout;
@@ -126,7 +136,9 @@ internal sealed class Admission(
             Fail(_held.Take().Request, EtcdErrors.CallerDeadlineExceeded);
     }
 
-    /// <summary>Refuses all new calls. Proposals that wait for a leader keep waiting, because the next leader may appear soon.</summary>
+    /// <summary>
+    /// Refuses all new calls. Proposals that wait for a leader keep waiting, because the next leader may appear soon.
+    /// </summary>
     public void Close(EtcdError reason) => Closed ??= reason;
 
     public void FailHeld(EtcdError error)
@@ -166,7 +178,10 @@ internal sealed class Admission(
     private bool IsOutdated(in HeldProposal proposal) =>
         proposal.OnlyIn != Term.Zero && (proposal.OnlyIn != _raft.Term || _raft.Role != RaftRole.Leader);
 
-    /// <summary>Null if the proposal was refused for good. A caller at another member does not hear of that, and waits until its time is over.</summary>
+    /// <summary>
+    /// Null if the proposal was refused for good. A caller at another member does not hear of that, and waits until its
+    /// time is over.
+    /// </summary>
     private ProposeResult? ToRaft(in HeldProposal proposal)
     {
         _txnWaitsAt = null;

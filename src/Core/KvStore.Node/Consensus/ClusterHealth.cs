@@ -4,7 +4,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>The members that answer the leader, and the progress of each. Based on raft's current state, or on a report from the leader.</summary>
+/// <summary>
+/// The members that answer the leader, and the progress of each. Based on raft's current state, or on a report from the
+/// leader.
+/// </summary>
 internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOnlyList<PeerStatus> peers)
 {
     /// <summary>Returns null if this member is not the leader, because only the leader knows this.</summary>
@@ -25,7 +28,10 @@ internal sealed class ClusterHealth(MemberId self, LogIndex leaderMatch, IReadOn
         return new ClusterHealth(self, raft.LastIndex, peers);
     }
 
-    /// <summary>The state on a follower that asked the leader: which members answer, but not their progress. Null if the leader was not asked.</summary>
+    /// <summary>
+    /// The state on a follower that asked the leader: which members answer, but not their progress. Null if the leader
+    /// was not asked.
+    /// </summary>
     public static ClusterHealth? OfAnswers(IReadOnlySet<MemberId>? active, MemberTable members)
     {
         if (active is null)

@@ -4,8 +4,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Adds the time to the commands that a leader puts into its log, for the archive. A member may apply an entry much later, after a crash or
-/// an absence. No release decides anything by this field, and earlier ones skip it.
+/// Adds the time to the commands that a leader puts into its log, for the archive. A member may apply an entry much
+/// later, after a crash or an absence. No release decides anything by this field, and earlier ones skip it.
 /// </summary>
 /// <param name="archive">Without one, commands stay as they are.</param>
 internal sealed class CommandDates(IChangeObserver? archive)

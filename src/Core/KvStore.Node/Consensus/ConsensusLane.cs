@@ -7,16 +7,17 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The Consensus lane: only it uses raft. It handles calls, messages from peers and events in batches, and then passes on raft's
-/// output. New entries go to the Log lane, committed entries to the Apply lane, messages to peers, and read indexes to waiting
-/// reads.
+/// The Consensus lane: only it uses raft. It handles calls, messages from peers and events in batches, and then passes
+/// on raft's output. New entries go to the Log lane, committed entries to the Apply lane, messages to peers, and read
+/// indexes to waiting reads.
 /// </summary>
 /// <remarks>
 /// Invariants.
-/// N-2: a message that promises durable data is sent only after the sync (D4): by the Log lane, or by this lane if all is synced
-/// already. Messages in MessagesNow do not promise this.
+/// N-2: a message that promises durable data is sent only after the sync (D4): by the Log lane, or by this lane if all
+///   is synced already. Messages in MessagesNow do not promise this.
 /// N-3: entries go to the Log lane and to the Apply lane in the order of the Readies.
-/// N-4: a call gets one answer: a refusal from this lane, or the reply of the applied entry. It gets none if no member can know the result (R16).
+/// N-4: a call gets one answer: a refusal from this lane, or the reply of the applied entry. It gets none if no member
+///   can know the result (R16).
 /// </remarks>
 internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 {
@@ -84,7 +85,9 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _publisher = new MemberPublisher(options, _self);
     }
 
-    /// <summary>Call this once, before the lanes start. A single member need not wait for an election timeout.</summary>
+    /// <summary>
+    /// Call this once, before the lanes start. A single member need not wait for an election timeout.
+    /// </summary>
     public void Begin()
     {
         // The restored state may already show that this member was removed; then no entry will report it again.
@@ -319,7 +322,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void OnPeer(in RaftMessage message)
     {
-        // A removed leader continues to lead until it learns that the other members know of its removal (RAFT-16). So its messages must be answered.
+        // A removed leader continues to lead until it learns that the other members know of its removal (RAFT-16). So
+        // its messages must be answered.
         if (_peers.Members.IsRemoved(message.From) && message.From != _raft.Leader)
         {
             // C1: the sender does not know yet that it was removed. Its messages are ignored from now on.
@@ -335,8 +339,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     }
 
     /// <summary>
-    /// Raft would drop proposals that it cannot accept now: commands without a leader, and a second membership change. It would
-    /// also log commands that no member can apply. This method keeps the first kind and refuses the second.
+    /// Raft would drop proposals that it cannot accept now: commands without a leader, and a second membership change.
+    /// It would also log commands that no member can apply. This method keeps the first kind and refuses the second.
     /// </summary>
     private void ProposeForPeer(in RaftMessage message)
     {
@@ -414,7 +418,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         if (applied.Change is not null)
             _raft.ApplyMembership(applied.Change);
-        // N-8, C3: a restart reads the membership from the table, so raft must use the same one, even in the middle of a joint change.
+        // N-8, C3: a restart reads the membership from the table, so raft must use the same one, even in the middle of
+        // a joint change.
         Check.That(
             _raft.Membership == MembershipCodec.MembershipOf(applied.Cluster.Members),
             "raft and the member table have the same voters"
@@ -424,7 +429,10 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _changes.Propose(_peers.Members, _now);
     }
 
-    /// <summary>Publishes the new members at once, not after the batch: a read in this batch may ask for them, and N-9 depends on them.</summary>
+    /// <summary>
+    /// Publishes the new members at once, not after the batch: a read in this batch may ask for them, and N-9 depends
+    /// on them.
+    /// </summary>
     private void Learn(ClusterState cluster)
     {
         _peers.Update(cluster);
@@ -437,7 +445,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void PublishStatus()
     {
-        // Raft may have given up its leader since the last Ready. Without the time of that loss, calls would be refused at once.
+        // Raft may have given up its leader since the last Ready. Without the time of that loss, calls would be refused
+        // at once.
         _status.OnLeaderChanged(_raft.Leader, _now);
         _status.Publish(_raft, _peers.Cluster, _admission, _publisher.IsDone);
     }
@@ -534,7 +543,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     {
         if (!ready.NeedsPersist)
         {
-            // A new commit index alone is not worth a write. It is written with the next change, and a restart finds it again (R11).
+            // A new commit index alone is not worth a write. It is written with the next change, and a restart finds it
+            // again (R11).
             _unwrittenState = ready.HardState ?? _unwrittenState;
             foreach (var message in ready.MessagesAfterPersist)
                 Send(message);
@@ -550,7 +560,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
 
     private void ToApply(Ready ready)
     {
-        // N-9: reads must wait from now on. The Apply lane may tell a client about a lease before it has published these entries.
+        // N-9: reads must wait from now on. The Apply lane may tell a client about a lease before it has published
+        //   these entries.
         if (_status.Status.AnswersAlone)
             PublishStatus();
         _to.Apply.Post(new ApplyMessage.Entries([.. ready.EntriesToApply]));

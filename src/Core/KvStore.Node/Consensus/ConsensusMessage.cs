@@ -4,7 +4,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>A message to the Consensus lane. It is a struct, because each call needs one. Its kind defines which fields are used.</summary>
+/// <summary>
+/// A message to the Consensus lane. It is a struct, because each call needs one. Its kind defines which fields are
+/// used.
+/// </summary>
 internal readonly record struct ConsensusMessage
 {
     public ConsensusMessageKind Kind { get; private init; }
@@ -80,7 +83,10 @@ internal enum ConsensusMessageKind
     /// <summary>Number = the last applied index.</summary>
     Applied,
 
-    /// <summary>A command that the member proposes as leader of a term. It is dropped if the member no longer leads in that term: Bytes, Number = term.</summary>
+    /// <summary>
+    /// A command that the member proposes as leader of a term. It is dropped if the member no longer leads in that
+    /// term: Bytes, Number = term.
+    /// </summary>
     ProposeAsLeader,
 
     /// <summary>The last connection to a peer was lost: Number = member.</summary>
@@ -90,7 +96,9 @@ internal enum ConsensusMessageKind
     Event,
 }
 
-/// <summary>Messages to the Consensus lane that need no struct, because they are rare or stand for many calls.</summary>
+/// <summary>
+/// Messages to the Consensus lane that need no struct, because they are rare or stand for many calls.
+/// </summary>
 internal abstract record ConsensusEvent
 {
     /// <summary>Commands of several clients.</summary>
@@ -99,7 +107,9 @@ internal abstract record ConsensusEvent
     /// <summary>An entry of kind Membership was applied. Change is null if the state machine refused it.</summary>
     public sealed record MembershipApplied(MembershipChange? Change, ClusterState Cluster) : ConsensusEvent;
 
-    /// <summary>The cluster changed in another way: a member published its attributes, or the cluster version changed.</summary>
+    /// <summary>
+    /// The cluster changed in another way: a member published its attributes, or the cluster version changed.
+    /// </summary>
     public sealed record ClusterChanged(ClusterState Cluster) : ConsensusEvent;
 
     /// <summary>A complete snapshot was received and stored.</summary>
@@ -118,17 +128,23 @@ internal abstract record ConsensusEvent
     /// <summary>A member has acknowledged so many bytes of the records of a snapshot.</summary>
     public sealed record SnapshotAdvanced(MemberId To, LogIndex Index, long Bytes) : ConsensusEvent;
 
-    /// <summary>The snapshot has given way to that of another member, and will begin anew. For raft, it is still being sent.</summary>
+    /// <summary>
+    /// The snapshot has given way to that of another member, and will begin anew. For raft, it is still being sent.
+    /// </summary>
     public sealed record SnapshotPostponed(MemberId To) : ConsensusEvent;
 
     /// <summary>A peer reports how far this member has caught up.</summary>
     public sealed record CatchUpReported(MemberId By, CatchUp Report) : ConsensusEvent;
 
-    /// <summary>The Log lane has passed appends from disk to the network, which may have refused the last one.</summary>
+    /// <summary>
+    /// The Log lane has passed appends from disk to the network, which may have refused the last one.
+    /// </summary>
     public sealed record AppendsSent(RaftMessage First, (LogIndex Last, long Bytes)[] Sent, bool IsLost)
         : ConsensusEvent;
 
-    /// <summary>The log on disk starts after an index. IsLong: it has more than the usual amount, for members that are behind.</summary>
+    /// <summary>
+    /// The log on disk starts after an index. IsLong: it has more than the usual amount, for members that are behind.
+    /// </summary>
     public sealed record LogTrimmed(LogIndex Start, bool IsLong) : ConsensusEvent;
 
     /// <summary>The store contains everything up to the index, and it is on disk in files of this size.</summary>
@@ -138,7 +154,10 @@ internal abstract record ConsensusEvent
     public sealed record RemovalReported(MemberId By) : ConsensusEvent;
 }
 
-/// <summary>A message from a peer, decoded and checked on the transport's thread. It is a class, so that the lane's queue does not copy it.</summary>
+/// <summary>
+/// A message from a peer, decoded and checked on the transport's thread. It is a class, so that the lane's queue does
+/// not copy it.
+/// </summary>
 internal sealed class PeerArrival(in RaftMessage message)
 {
     public readonly RaftMessage Message = message;

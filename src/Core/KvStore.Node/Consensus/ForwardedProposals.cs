@@ -4,13 +4,14 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The commands of this member's callers that went to the leader of one term, and are not known to be committed. If that leader freezes
-/// or dies, they would be lost, and their callers would wait in vain. Owned by the Consensus lane.
+/// The commands of this member's callers that went to the leader of one term, and are not known to be committed. If
+/// that leader freezes or dies, they would be lost, and their callers would wait in vain. Owned by the Consensus lane.
 /// </summary>
 /// <remarks>
-/// N-12: a command is proposed again only if it can never be committed. It was forwarded for its term alone (RAFT-21), and all committed
-/// entries up to the first of a later term were seen without it. Commands are forgotten only from the oldest on, so none is repeated
-/// after a later one was applied. The outcome of a forgotten command stays unknown.
+/// N-12: a command is proposed again only if it can never be committed. It was forwarded for its term alone (RAFT-21),
+///   and all committed entries up to the first of a later term were seen without it. Commands are forgotten only from
+///   the oldest on, so none is repeated after a later one was applied. The outcome of a forgotten command stays
+///   unknown.
 /// </remarks>
 internal sealed class ForwardedProposals(long bytesMax)
 {
@@ -20,12 +21,15 @@ internal sealed class ForwardedProposals(long bytesMax)
     private long _bytes;
     private int _ticksSinceAdded;
 
-    /// <summary>True if commands of an earlier term may have to be proposed again. Later commands must not overtake them.</summary>
+    /// <summary>
+    /// True if commands of an earlier term may have to be proposed again. Later commands must not overtake them.
+    /// </summary>
     public bool AreInDoubt(Term now) => _open.Count > 0 && _term < now;
 
     /// <summary>
-    /// True if further commands must wait. The leader cannot refuse them, and has room for only so many of each member. Commands that were
-    /// lost on their way are forgotten when a later one is committed, so one may go after <paramref name="ticksMax"/>.
+    /// True if further commands must wait. The leader cannot refuse them, and has room for only so many of each member.
+    /// Commands that were lost on their way are forgotten when a later one is committed, so one may go after
+    /// <paramref name="ticksMax"/>.
     /// </summary>
     public bool FillShare(int members, int ticksMax) => _bytes * members > bytesMax && _ticksSinceAdded < ticksMax;
 
@@ -41,7 +45,10 @@ internal sealed class ForwardedProposals(long bytesMax)
         _bytes += proposal.Command.Length;
     }
 
-    /// <summary>Call this for all committed entries, in order. Returns the commands that these entries prove to be lost, in their order.</summary>
+    /// <summary>
+    /// Call this for all committed entries, in order. Returns the commands that these entries prove to be lost, in
+    /// their order.
+    /// </summary>
     public HeldProposal[] OnCommitted(IReadOnlyList<LogEntry> entries)
     {
         for (var i = 0; i < entries.Count && _open.Count > 0; i++)

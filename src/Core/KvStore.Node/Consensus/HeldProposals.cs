@@ -2,7 +2,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>A command that could not be proposed yet. Without a request id, it came from a peer, where its caller waits.</summary>
+/// <summary>
+/// A command that could not be proposed yet. Without a request id, it came from a peer, where its caller waits.
+/// </summary>
 internal readonly record struct HeldProposal(RequestId Request, ReadOnlyMemory<byte> Command, Instant Since)
 {
     /// <summary>The peer that has forwarded the command, or none.</summary>
@@ -12,7 +14,10 @@ internal readonly record struct HeldProposal(RequestId Request, ReadOnlyMemory<b
     public Term OnlyIn { get; init; }
 }
 
-/// <summary>Proposals that wait for a leader, in the order of their arrival. In etcd, too, callers wait until the request timeout.</summary>
+/// <summary>
+/// Proposals that wait for a leader, in the order of their arrival. In etcd, too, callers wait until the request
+/// timeout.
+/// </summary>
 internal sealed class HeldProposals(int countMax, long bytesMax)
 {
     private readonly Queue<HeldProposal> _held = new();
@@ -22,7 +27,8 @@ internal sealed class HeldProposals(int countMax, long bytesMax)
 
     public bool TryHold(in HeldProposal proposal)
     {
-        // One proposal is always accepted, whatever its size. Otherwise a large one would fail whenever there is no leader.
+        // One proposal is always accepted, whatever its size. Otherwise a large one would fail whenever there is no
+        // leader.
         if (_held.Count >= countMax || (_held.Count > 0 && _bytes + proposal.Command.Length > bytesMax))
             return false;
         _held.Enqueue(proposal);
@@ -30,7 +36,9 @@ internal sealed class HeldProposals(int countMax, long bytesMax)
         return true;
     }
 
-    /// <summary>Adds commands that are older than all others. They were admitted before, so the limits do not apply.</summary>
+    /// <summary>
+    /// Adds commands that are older than all others. They were admitted before, so the limits do not apply.
+    /// </summary>
     public void HoldFirst(HeldProposal[] proposals)
     {
         HeldProposal[] later = [.. _held];

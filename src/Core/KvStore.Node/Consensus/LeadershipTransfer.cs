@@ -4,8 +4,8 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Transfers leadership on purpose: because a client requested it (one at a time), or because this member is stopping (C17). Owned
-/// by the Consensus lane, which reports ticks and changes of the leader.
+/// Transfers leadership on purpose: because a client requested it (one at a time), or because this member is stopping
+/// (C17). Owned by the Consensus lane, which reports ticks and changes of the leader.
 /// </summary>
 internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, MemberId self)
 {
@@ -19,7 +19,9 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
 
     public bool IsUnderWay => !_request.IsNone;
 
-    /// <summary>True if the last transfer was started because the member is stopping. It accepts any new leader.</summary>
+    /// <summary>
+    /// True if the last transfer was started because the member is stopping. It accepts any new leader.
+    /// </summary>
     public bool IsForStop => _target.IsNone;
 
     /// <summary>Starts a transfer for a client. False if raft refuses the target.</summary>
@@ -32,8 +34,8 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
     }
 
     /// <summary>
-    /// Starts a transfer because this member is stopping, to the best successor. False if this member is not the leader,
-    /// or no other voter works.
+    /// Starts a transfer because this member is stopping, to the best successor. False if this member is not the
+    /// leader, or no other voter works.
     /// </summary>
     public bool TryBeginStop(RequestId request, Instant now)
     {
@@ -44,14 +46,19 @@ internal sealed class LeadershipTransfer(NodeOptions options, RaftCore raft, Mem
         return true;
     }
 
-    /// <summary>The connection to a member was lost. If all members stop at the same time, the chosen successor stops too, so do not wait for it.</summary>
+    /// <summary>
+    /// The connection to a member was lost. If all members stop at the same time, the chosen successor stops too, so do
+    /// not wait for it.
+    /// </summary>
     public void OnUnreachable(MemberId member, Instant now)
     {
         if (IsUnderWay && IsForStop && member == _successor)
             _until = now;
     }
 
-    /// <summary>Returns the request to complete, and whether the transfer succeeded. Null while it is in progress.</summary>
+    /// <summary>
+    /// Returns the request to complete, and whether the transfer succeeded. Null while it is in progress.
+    /// </summary>
     public (RequestId Request, bool Done)? Outcome(Instant now)
     {
         if (!IsUnderWay)

@@ -5,8 +5,9 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Promotes learners automatically if their records say so. The records are replicated, so this works with every leader, even if
-/// the command that added the learner was interrupted. Owned by the Consensus lane, which calls this once per tick.
+/// Promotes learners automatically if their records say so. The records are replicated, so this works with every
+/// leader, even if the command that added the learner was interrupted. Owned by the Consensus lane, which calls this
+/// once per tick.
 /// </summary>
 internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, MemberId self)
 {
@@ -16,7 +17,10 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     private readonly Dictionary<MemberId, int> _soundTicks = [];
     private int _handOvers;
 
-    /// <summary>The promotion to propose now, or null. If raft refuses it because an earlier change is not applied, the next call returns it again.</summary>
+    /// <summary>
+    /// The promotion to propose now, or null. If raft refuses it because an earlier change is not applied, the next
+    /// call returns it again.
+    /// </summary>
     public MembershipRequest? Next(MemberTable members)
     {
         if (raft.Role != RaftRole.Leader)
@@ -31,7 +35,8 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
         {
             if (!member.IsLearner || !member.AutoPromote || !member.IsStarted)
                 continue;
-            // A learner that has just started, or applied more than it can hold, needs a few ticks to say that it is sick.
+            // A learner that has just started, or applied more than it can hold, needs a few ticks to say that it is
+            // sick.
             var health = ClusterHealth.Of(raft, self)!;
             _soundTicks[member.Id] = health.IsActive(member.Id)
                 ? Math.Min(_soundTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)
@@ -54,8 +59,9 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     }
 
     /// <summary>
-    /// Before a change removes the leader, it transfers its leadership. Proposals then wait for the new leader, as in every
-    /// transfer, and no follower forwards them to a leader that refuses them. The new leader finds the same learner and continues.
+    /// Before a change removes the leader, it transfers its leadership. Proposals then wait for the new leader, as in
+    /// every transfer, and no follower forwards them to a leader that refuses them. The new leader finds the same
+    /// learner and continues.
     /// </summary>
     private bool IsHandedOver()
     {

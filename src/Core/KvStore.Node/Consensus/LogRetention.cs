@@ -4,8 +4,9 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides for whom the log is kept (ADR 0060). The leader knows where each member goes on, and tells the followers the earliest such entry.
-/// <see cref="LogTrimmer"/> weighs that against the disk. Applied entries stay in memory only while they are being sent. Owned by the Consensus lane.
+/// Decides for whom the log is kept (ADR 0060). The leader knows where each member goes on, and tells the followers the
+/// earliest such entry. <see cref="LogTrimmer"/> weighs that against the disk. Applied entries stay in memory only
+/// while they are being sent. Owned by the Consensus lane.
 /// </summary>
 internal sealed class LogRetention
 {
@@ -19,8 +20,8 @@ internal sealed class LogRetention
     private readonly Outbox<LogMessage> _log;
     private readonly List<PeerStatus> _peers = [];
 
-    // Members that have not caught up since their snapshot or since this leader's election, with the entry at which they go on.
-    // Raft's progress does not show that entry before they have answered.
+    // Members that have not caught up since their snapshot or since this leader's election, with the entry at which
+    // they go on. Raft's progress does not show that entry before they have answered.
     private readonly Dictionary<MemberId, LogIndex> _catchingUp = [];
 
     // On a leader: the first entries that members lack, if they answer and if they are away.
@@ -46,7 +47,9 @@ internal sealed class LogRetention
     /// <summary>False until <see cref="OnElected"/>, which comes only after the batch with the last vote.</summary>
     private bool Leads => _raft.Role == RaftRole.Leader && _raft.Term == _electedIn;
 
-    /// <summary>A new leader does not know which member its predecessor kept the log for, so it assumes that for each.</summary>
+    /// <summary>
+    /// A new leader does not know which member its predecessor kept the log for, so it assumes that for each.
+    /// </summary>
     public void OnElected()
     {
         _electedIn = _raft.Term;
@@ -77,7 +80,9 @@ internal sealed class LogRetention
             Trim();
     }
 
-    /// <summary>Frees the memory of entries. If only a number of them is to be kept, removes the others from time to time.</summary>
+    /// <summary>
+    /// Frees the memory of entries. If only a number of them is to be kept, removes the others from time to time.
+    /// </summary>
     public void OnApplied()
     {
         _raft.UnloadLog(_options.LoadedLogBytesMax);
@@ -158,7 +163,10 @@ internal sealed class LogRetention
         return _peers;
     }
 
-    /// <summary>Null if there are other members. A new member needs the whole log, or a snapshot; so a log without its start helps nobody.</summary>
+    /// <summary>
+    /// Null if there are other members. A new member needs the whole log, or a snapshot; so a log without its start
+    /// helps nobody.
+    /// </summary>
     private ulong? LoneEntriesMax()
     {
         if (_raft.Membership is not { IsJoint: false, Voters: [_], Learners: [] })

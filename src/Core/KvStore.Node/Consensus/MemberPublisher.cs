@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Publishes this member's name and client URLs through the log, and repeats this until the log contains them. The leader also sets
-/// the cluster version if it has changed. Owned by the Consensus lane.
+/// Publishes this member's name and client URLs through the log, and repeats this until the log contains them. The
+/// leader also sets the cluster version if it has changed. Owned by the Consensus lane.
 /// </summary>
 internal sealed class MemberPublisher(NodeOptions options, MemberId self)
 {
@@ -17,10 +17,15 @@ internal sealed class MemberPublisher(NodeOptions options, MemberId self)
     private Instant _attributesAgain;
     private Instant _versionAgain;
 
-    /// <summary>True if the log contains this member's attributes and a cluster version. Clients can then read both.</summary>
+    /// <summary>
+    /// True if the log contains this member's attributes and a cluster version. Clients can then read both.
+    /// </summary>
     public bool IsDone { get; private set; }
 
-    /// <summary>The next command to propose, or null. Each of the two commands is repeated separately, so that neither waits for the other.</summary>
+    /// <summary>
+    /// The next command to propose, or null. Each of the two commands is repeated separately, so that neither waits for
+    /// the other.
+    /// </summary>
     public byte[]? Next(ClusterState cluster, RaftCore raft, Instant now)
     {
         if (cluster.Members.Find(_self) is not { } member)

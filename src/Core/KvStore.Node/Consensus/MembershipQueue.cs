@@ -7,8 +7,9 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Checks the membership changes that clients request, here or at another member, and proposes them one at a time. A change waits
-/// while raft cannot accept it, because an earlier change is not applied or there is no leader. Owned by the Consensus lane.
+/// Checks the membership changes that clients request, here or at another member, and proposes them one at a time. A
+/// change waits while raft cannot accept it, because an earlier change is not applied or there is no leader. Owned by
+/// the Consensus lane.
 /// </summary>
 internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, MemberId self, ConsensusLane lane)
 {
@@ -26,7 +27,10 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
         Propose(members, now);
     }
 
-    /// <summary>Adds a change that another member has received and checked. Its caller waits there, and gets an answer only if the change is applied.</summary>
+    /// <summary>
+    /// Adds a change that another member has received and checked. Its caller waits there, and gets an answer only if
+    /// the change is applied.
+    /// </summary>
     public void AddForPeer(ReadOnlyMemory<byte> entry, MemberTable members, Instant now)
     {
         if (_waiting.Count < options.MembershipChangesMax)
@@ -34,7 +38,9 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
         Propose(members, now);
     }
 
-    /// <summary>Proposes waiting changes until raft refuses one, and refuses changes that have waited too long.</summary>
+    /// <summary>
+    /// Proposes waiting changes until raft refuses one, and refuses changes that have waited too long.
+    /// </summary>
     public void Propose(MemberTable members, Instant now)
     {
         while (_waiting.TryPeek(out var next))
@@ -61,7 +67,8 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
                 continue;
             }
 
-            // Check the change against the current members: earlier changes may have been applied since it was requested.
+            // Check the change against the current members: earlier changes may have been applied since it was
+            // requested.
             var change = WithReplaced(next.Change, members);
             if (Refusal(change, members) is { } refusal)
             {
@@ -89,7 +96,8 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
 
     private ProposeResult Propose(RequestId request, MembershipRequest change, MemberTable members)
     {
-        // The table counts all learners, as older releases do. So the limit in the command makes room for the replicas; zero is no limit.
+        // The table counts all learners, as older releases do. So the limit in the command makes room for the replicas;
+        // zero is no limit.
         var learnersMax = change.IsReadReplica ? 0 : options.LearnersMax;
         foreach (var member in members.Members)
             learnersMax += member.IsReadReplica && learnersMax is > 0 and < int.MaxValue ? 1 : 0;
@@ -103,7 +111,10 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
             Refuse(error);
     }
 
-    /// <summary>If a learner that replaces a voter is promoted, the same change removes that voter, whichever rpc requested the promotion.</summary>
+    /// <summary>
+    /// If a learner that replaces a voter is promoted, the same change removes that voter, whichever rpc requested the
+    /// promotion.
+    /// </summary>
     public static MembershipRequest WithReplaced(MembershipRequest change, MemberTable members)
     {
         if (change.Kind != MembershipRequestKind.Promote || members.Find(change.Member) is not { } learner)
@@ -113,8 +124,8 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
     }
 
     /// <summary>
-    /// True if a change from a peer is still valid. The peer checked it, but another change may have been made since then. An
-    /// invalid change is dropped, as in etcd, and its caller gets no answer.
+    /// True if a change from a peer is still valid. The peer checked it, but another change may have been made since
+    /// then. An invalid change is dropped, as in etcd, and its caller gets no answer.
     /// </summary>
     private bool MayBeMade(ReadOnlyMemory<byte> entry, MemberTable members) =>
         MembershipCodec.TryDecode(entry.Span) is { } change && Refusal(WithReplaced(change, members), members) is null;
@@ -127,7 +138,10 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
             options
         );
 
-    /// <summary>Removes the first change and refuses its request. A change from a peer has no request here; its caller has a timeout of its own.</summary>
+    /// <summary>
+    /// Removes the first change and refuses its request. A change from a peer has no request here; its caller has a
+    /// timeout of its own.
+    /// </summary>
     private void Refuse(EtcdError error)
     {
         if (_waiting.Dequeue() is { Change: not null } ended)

@@ -5,15 +5,18 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Checks whether a membership change may be proposed now. Pure: the result depends on the request, the members and their
-/// reachability. Other conditions (an id or address that is in use, a removed member) are checked when the change is applied, with
-/// the same result on all members.
+/// Checks whether a membership change may be proposed now. Pure: the result depends on the request, the members and
+/// their reachability. Other conditions (an id or address that is in use, a removed member) are checked when the change
+/// is applied, with the same result on all members.
 /// </summary>
 internal static class MembershipRules
 {
     /// <param name="request">The requested change.</param>
     /// <param name="members">The members that this member knows.</param>
-    /// <param name="health">The reachable members. Null on a follower that did not ask the leader: it answers "not leader" if a check needs this.</param>
+    /// <param name="health">
+    /// The reachable members. Null on a follower that did not ask the leader: it answers "not leader" if a check needs
+    /// this.
+    /// </param>
     /// <param name="options">The limits, and whether checks are strict.</param>
     public static EtcdError? Check(
         MembershipRequest request,
@@ -73,7 +76,9 @@ internal static class MembershipRules
         return request.Replaces.IsNone ? null : CheckReplace(request.Replaces, rest + 1, health);
     }
 
-    /// <summary>A joint change needs a majority in both sets of voters, which have the same size. The learner has just answered.</summary>
+    /// <summary>
+    /// A joint change needs a majority in both sets of voters, which have the same size. The learner has just answered.
+    /// </summary>
     private static EtcdError? CheckReplace(MemberId replaced, int voters, ClusterHealth health)
     {
         var without = health.ActiveVoters - (health.IsActive(replaced) ? 1 : 0);
@@ -94,7 +99,8 @@ internal static class MembershipRules
             return EtcdErrors.MemberNotEnoughStarted;
         if (health is null)
             return EtcdErrors.NotLeader;
-        // A member that is down may be removed while the other members have a quorum. Without a quorum, this member may be needed to restore it.
+        // A member that is down may be removed while the other members have a quorum. Without a quorum, this member may
+        // be needed to restore it.
         var others = health.ActiveVoters - (health.IsActive(member) ? 1 : 0);
         return others < Quorum(rest) ? EtcdErrors.Unhealthy : null;
     }

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The current members, and the addresses that the network uses for them. A member that joins uses the addresses from its start
-/// until the log contains them. Owned by the Consensus lane.
+/// The current members, and the addresses that the network uses for them. A member that joins uses the addresses from
+/// its start until the log contains them. Owned by the Consensus lane.
 /// </summary>
 internal sealed class PeerTable
 {
@@ -54,7 +54,8 @@ internal sealed class PeerTable
             if (_known.TryGetValue(removed, out var urls) && !IsOfAMember(urls))
                 _leaving.TryAdd(removed, _now + _farewell);
             else
-                // Also needed after a restart of this member: the network then refuses the removed member's connections and reports the reason (C1).
+                // Also needed after a restart of this member: the network then refuses the removed member's connections
+                // and reports the reason (C1).
                 Dismiss(removed);
         }
     }
@@ -74,8 +75,8 @@ internal sealed class PeerTable
     }
 
     /// <summary>
-    /// True if every other member accepts a frame with this command. Members of older releases accept only smaller frames, so they
-    /// would never get the entry. Two such members out of three would stop all writes.
+    /// True if every other member accepts a frame with this command. Members of older releases accept only smaller
+    /// frames, so they would never get the entry. Two such members out of three would stop all writes.
     /// </summary>
     public bool CanTake(int commandBytes)
     {

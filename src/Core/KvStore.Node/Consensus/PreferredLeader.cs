@@ -5,8 +5,9 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Hands the leadership to the sound voter with the highest priority, if that is above this member's (ADR 0071). Each change of the leader holds
-/// writes for a moment and extends all leases, so it is slow to act. Owned by the Consensus lane, which calls it in each tick, in every role.
+/// Hands the leadership to the sound voter with the highest priority, if that is above this member's (ADR 0071). Each
+/// change of the leader holds writes for a moment and extends all leases, so it is slow to act. Owned by the Consensus
+/// lane, which calls it in each tick, in every role.
 /// </summary>
 internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerNetwork network, PublishedStore store)
 {
@@ -26,7 +27,10 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     private Instant? _transferBefore;
     private int _attempts;
 
-    /// <summary>Call this after raft has handled the message. The successor sees a transfer as the order to stand, and the other voters as a forced election.</summary>
+    /// <summary>
+    /// Call this after raft has handled the message. The successor sees a transfer as the order to stand, and the other
+    /// voters as a forced election.
+    /// </summary>
     public void OnStepped(in RaftMessage message, Instant now)
     {
         var term =
@@ -55,7 +59,8 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     }
 
     /// <summary>
-    /// The first cause lets `move-leader` hold. The second one stops a link that flaps: its leaders come by election, and each would hand over again.
+    /// The first cause lets `move-leader` hold. The second one stops a link that flaps: its leaders come by election,
+    /// and each would hand over again.
     /// </summary>
     private bool IsHeld(Instant now) =>
         (_transfer.Term == raft.Term && now - _transfer.At < options.TransferHold)

@@ -5,12 +5,13 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Linearizable reads in progress. Some wait to be sent to raft, some wait for the answer with their read index, and some wait
-/// until this member has applied that index. All reads that arrive while a question to raft is open share the next question.
+/// Linearizable reads in progress. Some wait to be sent to raft, some wait for the answer with their read index, and
+/// some wait until this member has applied that index. All reads that arrive while a question to raft is open share the
+/// next question.
 /// </summary>
 /// <remarks>
-/// Each context is used only once per process, and the first one is random. So a late answer to an earlier question, even from
-/// before a restart, never confirms a later read (R2). Owned by the Consensus lane.
+/// Each context is used only once per process, and the first one is random. So a late answer to an earlier question,
+/// even from before a restart, never confirms a later read (R2). Owned by the Consensus lane.
 /// </remarks>
 internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane lane)
 {
@@ -36,8 +37,8 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
     }
 
     /// <summary>
-    /// Sends one question for all waiting reads. False if there is nothing to send now. Without a leader, the reads keep waiting;
-    /// the question is repeated when a leader is known, and at regular intervals.
+    /// Sends one question for all waiting reads. False if there is nothing to send now. Without a leader, the reads
+    /// keep waiting; the question is repeated when a leader is known, and at regular intervals.
     /// </summary>
     public bool TryAsk(RaftCore raft, Instant now)
     {
@@ -70,7 +71,9 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
             _confirmed.Enqueue((state.Index, round));
     }
 
-    /// <summary>The leader changed, so raft will not answer this question. Its reads go to the next leader (R3).</summary>
+    /// <summary>
+    /// The leader changed, so raft will not answer this question. Its reads go to the next leader (R3).
+    /// </summary>
     public void OnRefused(ulong context)
     {
         if (!_rounds.Remove(context, out var round))
@@ -82,7 +85,9 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
         _spare.Push(round);
     }
 
-    /// <summary>This member does not lead, so it answers no request about a lease. The caller need not wait to learn that.</summary>
+    /// <summary>
+    /// This member does not lead, so it answers no request about a lease. The caller need not wait to learn that.
+    /// </summary>
     public void FailLeaseRequests()
     {
         FailLeaseRequests(_unasked);
@@ -178,5 +183,7 @@ internal sealed class ReadWaiters(NodeOptions options, Prng prng, ConsensusLane 
     private List<ReadWaiter> Spare() => _spare.TryPop(out var list) ? list : [];
 }
 
-/// <summary>A call that waits for a read index: a read, or a lease request that only a confirmed leader may answer.</summary>
+/// <summary>
+/// A call that waits for a read index: a read, or a lease request that only a confirmed leader may answer.
+/// </summary>
 internal readonly record struct ReadWaiter(RequestId Request, NodeRequest.OfLease? Lease, Instant Since);

@@ -7,12 +7,15 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Asks all members for an immediate answer before a membership change. An older message does not show that a member is still
-/// alive. Each call ends when every voter has answered, or after an election timeout (3 s at most). Owned by the Consensus lane.
+/// Asks all members for an immediate answer before a membership change. An older message does not show that a member is
+/// still alive. Each call ends when every voter has answered, or after an election timeout (3 s at most). Owned by the
+/// Consensus lane.
 /// </summary>
 internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId self, IReplies<Reply> replies)
 {
-    /// <summary>The limit for long election timeouts: another member that sent this request waits only five seconds.</summary>
+    /// <summary>
+    /// The limit for long election timeouts: another member that sent this request waits only five seconds.
+    /// </summary>
     private static readonly TimeSpan _patienceMax = TimeSpan.FromSeconds(3);
 
     private readonly Queue<Open> _open = new();
@@ -33,7 +36,9 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
             _open.Enqueue(new Open(request, call, raft.Term, round, now + _patience));
     }
 
-    /// <summary>Ends finished calls. A later call needs later answers, so it never ends before an earlier one.</summary>
+    /// <summary>
+    /// Ends finished calls. A later call needs later answers, so it never ends before an earlier one.
+    /// </summary>
     public void Complete(Instant now)
     {
         while (_open.TryPeek(out var first) && TryComplete(first, now))
@@ -68,7 +73,9 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
     private readonly record struct Open(RequestId Request, RollCall Call, Term Term, ulong Round, Instant Until);
 }
 
-/// <summary>The members that answer the leader at this moment. The Consensus lane sets them before it answers the request.</summary>
+/// <summary>
+/// The members that answer the leader at this moment. The Consensus lane sets them before it answers the request.
+/// </summary>
 public sealed class RollCall
 {
     /// <summary>Includes the leader. Valid after the request was answered without an error.</summary>

@@ -4,7 +4,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Publishes the status of the Consensus lane for other threads. Only the lane writes it, after each batch.</summary>
+/// <summary>
+/// Publishes the status of the Consensus lane for other threads. Only the lane writes it, after each batch.
+/// </summary>
 internal sealed class StatusPublisher
 {
     private readonly List<PeerStatus> _peerBuffer = [];
@@ -50,7 +52,9 @@ internal sealed class StatusPublisher
             _leaderChanges++;
     }
 
-    /// <summary>Updates the progress of the peers. Once per tick is enough, because only people need it, not calls.</summary>
+    /// <summary>
+    /// Updates the progress of the peers. Once per tick is enough, because only people need it, not calls.
+    /// </summary>
     public void OnTick(RaftCore raft)
     {
         _peerBuffer.Clear();
@@ -107,8 +111,9 @@ internal sealed class StatusPublisher
     }
 
     /// <summary>
-    /// N-9: raft would confirm a read at once, and its index is applied. An entry of this term proves that the commit index covers earlier
-    /// terms. A learner counts as another member, because it may learn of its promotion before the leader does.
+    /// N-9: raft would confirm a read at once, and its index is applied. An entry of this term proves that the commit
+    ///   index covers earlier terms. A learner counts as another member, because it may learn of its promotion before
+    ///   the leader does.
     /// </summary>
     private static bool AnswersAlone(RaftCore raft, ClusterState cluster) =>
         raft.Role == RaftRole.Leader

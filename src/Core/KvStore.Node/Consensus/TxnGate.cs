@@ -3,13 +3,16 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Keeps a transaction out of the leader's log if applying it would need too much memory. The member that received it has measured it,
-/// but the values that it rewrites may have grown since. Only the leader knows all entries that come before it. Owned by the Consensus lane.
+/// Keeps a transaction out of the leader's log if applying it would need too much memory. The member that received it
+/// has measured it, but the values that it rewrites may have grown since. Only the leader knows all entries that come
+/// before it. Owned by the Consensus lane.
 /// </summary>
 internal sealed class TxnGate(NodeOptions options, PublishedStore store)
 {
     /// <param name="command">Any command.</param>
-    /// <param name="unappliedBytes">The entries that the store may lack. They cannot make values larger by more than their own size.</param>
+    /// <param name="unappliedBytes">
+    /// The entries that the store may lack. They cannot make values larger by more than their own size.
+    /// </param>
     public TxnFit FitOf(ReadOnlySpan<byte> command, long unappliedBytes)
     {
         if (

@@ -4,13 +4,13 @@ using KvStore.Protocol.Identities;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides whether another process is the member that it claims to be, in this member's history (C8, C11; ADR 0039). The IDs of
-/// clusters and members cannot tell, because they are computed from flags. One caller at a time.
+/// Decides whether another process is the member that it claims to be, in this member's history (C8, C11; ADR 0039).
+/// The IDs of clusters and members cannot tell, because they are computed from flags. One caller at a time.
 /// </summary>
 /// <remarks>
-/// Members introduce themselves with all that they know, so knowledge also reaches members that were down or joined later. It only
-/// grows: the first directory that a history knows for a member stays, and its applied index never falls. A member of an older release
-/// sends no introduction, so it can hardly be checked.
+/// Members introduce themselves with all that they know, so knowledge also reaches members that were down or joined
+/// later. It only grows: the first directory that a history knows for a member stays, and its applied index never
+/// falls. A member of an older release sends no introduction, so it can hardly be checked.
 /// </remarks>
 public sealed class Acquaintances
 {
@@ -21,7 +21,9 @@ public sealed class Acquaintances
     private readonly OpenedData _opened;
     private readonly ulong _run;
 
-    /// <summary>The peers that were admitted in this run, with their applied index; null for an older release.</summary>
+    /// <summary>
+    /// The peers that were admitted in this run, with their applied index; null for an older release.
+    /// </summary>
     private readonly Dictionary<MemberId, LogIndex?> _heard = [];
 
     /// <summary>The peers whose last introduction showed another history.</summary>
@@ -76,12 +78,16 @@ public sealed class Acquaintances
     /// <summary>A random ID, which is never 0.</summary>
     public static ulong NewId(Prng prng) => prng.Below(ulong.MaxValue) + 1;
 
-    /// <summary>The change that must be stored before the peer is listened to: it has the peer's directory and the history.</summary>
+    /// <summary>
+    /// The change that must be stored before the peer is listened to: it has the peer's directory and the history.
+    /// </summary>
     public long NeededFor(MemberId peer) => Math.Max(_historyChange, _directoryChanges.GetValueOrDefault(peer.Value));
 
     public Introduction ToStore() => _own.Clone();
 
-    /// <summary>Only the IDs of this member, for calls, which are frequent. It changes only with <see cref="History"/>.</summary>
+    /// <summary>
+    /// Only the IDs of this member, for calls, which are frequent. It changes only with <see cref="History"/>.
+    /// </summary>
     public Introduction IntroduceBriefly() =>
         new()
         {
@@ -162,7 +168,8 @@ public sealed class Acquaintances
         var historiesDiffer = History != 0 && peer.History != 0 && History != peer.History;
         if (IsRemoved(status, from.Value))
         {
-            // A restored member must not hear of a removal in another history: it would stop, and tell the operator to delete its data.
+            // A restored member must not hear of a removal in another history: it would stop, and tell the operator to
+            // delete its data.
             return IsOfAnotherRestore(peer, known, ofUs) ? PeerVerdict.OtherHistory
                 : historiesDiffer ? PeerVerdict.Removed
                 : PeerVerdict.Admitted;
@@ -181,14 +188,17 @@ public sealed class Acquaintances
         // Introductions of one run may overtake each other, so only an earlier run's index counts.
         if (known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd)
             return PeerVerdict.DirectoryIsOld;
-        // A joining member has nothing to compare yet. A leftover of another history may answer it, but does not list it.
+        // A joining member has nothing to compare yet. A leftover of another history may answer it, but does not list
+        // it.
         var isJoining = _opened.IsNew && History == 0 && status.AppliedIndex == LogIndex.Zero;
         return isJoining && peer.History != 0 && ofUs is not { IsListed: true }
             ? PeerVerdict.NotYet
             : PeerVerdict.Admitted;
     }
 
-    /// <summary>Notes how the peer's address has answered. A restore with a new token gives the cluster another ID.</summary>
+    /// <summary>
+    /// Notes how the peer's address has answered. A restore with a new token gives the cluster another ID.
+    /// </summary>
     public void OnAnswer(MemberId peer, bool refusesData)
     {
         if (refusesData)
@@ -197,7 +207,9 @@ public sealed class Acquaintances
             _refusing.Remove(peer);
     }
 
-    /// <summary>True if this member has no leader, and so many voters are of another history or cluster that it cannot get one.</summary>
+    /// <summary>
+    /// True if this member has no leader, and so many voters are of another history or cluster that it cannot get one.
+    /// </summary>
     public bool IsOutvoted(NodeStatus status)
     {
         var (voters, foreign) = (0, 0);
@@ -212,8 +224,9 @@ public sealed class Acquaintances
 
     /// <summary>True if this member leads a history without an ID, and may propose one.</summary>
     /// <remarks>
-    /// An older release applies the entry with the ID and forgets it. After an upgrade, such a member must not propose a second ID. So
-    /// unless it has seen the whole history, it waits until every member has applied as much and still knows none.
+    /// An older release applies the entry with the ID and forgets it. After an upgrade, such a member must not propose
+    /// a second ID. So unless it has seen the whole history, it waits until every member has applied as much and still
+    /// knows none.
     /// </remarks>
     public bool MayProposeHistory(NodeStatus status)
     {
@@ -253,8 +266,8 @@ public sealed class Acquaintances
     }
 
     /// <summary>
-    /// The peer knows this member with another directory. True if this one is the mistake. A restore is made on purpose, and a cluster
-    /// that has begun again with other members must not be stopped by a leftover of the old one.
+    /// The peer knows this member with another directory. True if this one is the mistake. A restore is made on
+    /// purpose, and a cluster that has begun again with other members must not be stopped by a leftover of the old one.
     /// </summary>
     private bool MustGiveWay(Introduction peer) =>
         (History != 0 && History == peer.History) || (_own.RestoredAt == 0 && (History == 0 || _own.Others.Count == 0));
@@ -266,7 +279,10 @@ public sealed class Acquaintances
             || (peer.RestoredAt != 0 && IsAnother(known, peer.Directory));
     }
 
-    /// <summary>Raft follows a leader that it does not know yet. But that may be a member which the cluster before the restore had added.</summary>
+    /// <summary>
+    /// Raft follows a leader that it does not know yet. But that may be a member which the cluster before the restore
+    /// had added.
+    /// </summary>
     private bool IsStrangerToRestore(Introduction peer, NodeStatus status) =>
         _own.RestoredAt != 0 && !IsListed(status, peer.Member) && (History == 0 || peer.History != History);
 
@@ -293,7 +309,10 @@ public sealed class Acquaintances
             Learn(other, status);
     }
 
-    /// <summary>A member that has not taken part yet may have met an emptied member. The history knows which directory is the right one.</summary>
+    /// <summary>
+    /// A member that has not taken part yet may have met an emptied member. The history knows which directory is the
+    /// right one.
+    /// </summary>
     private void ForgetConflictsWith(Introduction peer)
     {
         foreach (var known in _own.Others)
@@ -350,7 +369,9 @@ public sealed class Acquaintances
     private static bool IsAnother(Acquaintance? known, ulong directory) =>
         known is { Directory: not 0 } && known.Directory != directory;
 
-    /// <summary>etcd has no IDs of directories. But a member that had one of etcd's cannot be in one that began empty.</summary>
+    /// <summary>
+    /// etcd has no IDs of directories. But a member that had one of etcd's cannot be in one that began empty.
+    /// </summary>
     private static bool LacksEtcdData(Acquaintance? known, Introduction member) =>
         known is { HasEtcdDirectory: true } && member.IsFounded;
 
@@ -404,7 +425,10 @@ public enum PeerVerdict
     /// <summary>The peer does not list this joining member yet. It may try again.</summary>
     NotYet,
 
-    /// <summary>One of the two was restored, founded again, or forced into a new cluster. Neither can tell which the operator wants.</summary>
+    /// <summary>
+    /// One of the two was restored, founded again, or forced into a new cluster. Neither can tell which the operator
+    /// wants.
+    /// </summary>
     OtherHistory,
 
     /// <summary>--force-new-cluster has removed the peer from this history.</summary>
@@ -419,6 +443,8 @@ public enum PeerVerdict
     /// <summary>The peer knows this member with another data directory. This member must stop.</summary>
     OwnDirectoryIsNew,
 
-    /// <summary>The peer knows that this member had applied entries that its log lacks. This member must stop.</summary>
+    /// <summary>
+    /// The peer knows that this member had applied entries that its log lacks. This member must stop.
+    /// </summary>
     OwnDirectoryIsOld,
 }

@@ -13,16 +13,22 @@ public sealed record OpenedData
     /// <summary>True if this start created the log.</summary>
     public bool IsNew { get; init; }
 
-    /// <summary>True if the log has an entry of an elected leader, and not only what founding or restoring wrote.</summary>
+    /// <summary>
+    /// True if the log has an entry of an elected leader, and not only what founding or restoring wrote.
+    /// </summary>
     public bool HasHadLeader { get; init; }
 
-    /// <summary>True if this start begins a history with this member alone, by founding, restoring or --force-new-cluster.</summary>
+    /// <summary>
+    /// True if this start begins a history with this member alone, by founding, restoring or --force-new-cluster.
+    /// </summary>
     public bool BeginsAlone { get; init; }
 
     /// <summary>True if --force-new-cluster has just removed other members.</summary>
     public bool WasForced { get; init; }
 
-    /// <summary>How many members were ever removed, if --force-new-cluster is set and the store has no history ID. Otherwise 0.</summary>
+    /// <summary>
+    /// How many members were ever removed, if --force-new-cluster is set and the store has no history ID. Otherwise 0.
+    /// </summary>
     public uint RemovedIfForced { get; init; }
 
     /// <summary>The revision of a restored snapshot that no leader has added anything to. Otherwise zero.</summary>

@@ -6,12 +6,13 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// The Log lane: only it uses the write-ahead log. It writes all waiting entries and syncs once. Only then does it send the
-/// messages that depend on the sync: votes and acknowledgements to peers, and the mark that counts this member's own disk (D4).
+/// The Log lane: only it uses the write-ahead log. It writes all waiting entries and syncs once. Only then does it send
+/// the messages that depend on the sync: votes and acknowledgements to peers, and the mark that counts this member's
+/// own disk (D4).
 /// </summary>
 /// <remarks>
-/// A failed write or sync is final (D3): the exception leaves the lane, no message is sent, and the process ends. The state of the
-/// log on disk is then unknown.
+/// A failed write or sync is final (D3): the exception leaves the lane, no message is sent, and the process ends. The
+/// state of the log on disk is then unknown.
 /// </remarks>
 internal sealed class LogLane(
     WriteAheadLog log,
@@ -33,7 +34,10 @@ internal sealed class LogLane(
     private bool _isTrimmed;
     private volatile bool _rests = true;
 
-    /// <summary>True if no message waits for another lane and no segment for its removal, so ticks can skip this lane. Any thread.</summary>
+    /// <summary>
+    /// True if no message waits for another lane and no segment for its removal, so ticks can skip this lane. Any
+    /// thread.
+    /// </summary>
     public bool Rests => _rests;
 
     public bool PostsLast => true;
@@ -104,7 +108,9 @@ internal sealed class LogLane(
         _consensus.Post(ConsensusMessage.Of(new ConsensusEvent.AppendsSent(request.First, [.. sent], isLost)));
     }
 
-    /// <summary>Empty if the entries are not found yet, or were removed after raft asked for them. Raft then decides again.</summary>
+    /// <summary>
+    /// Empty if the entries are not found yet, or were removed after raft asked for them. Raft then decides again.
+    /// </summary>
     private LogEntry[] Read(LogIndex from, LogIndex last, long bytesMax)
     {
         if (from < _log.FirstIndex || from > last)

@@ -6,7 +6,9 @@ namespace KvStore.Node;
 /// <summary>A message to the Log lane.</summary>
 internal abstract record LogMessage
 {
-    /// <summary>One Ready: write and sync it, then send the messages that depend on the sync and report the mark.</summary>
+    /// <summary>
+    /// One Ready: write and sync it, then send the messages that depend on the sync and report the mark.
+    /// </summary>
     public sealed record Append(HardState? HardState, LogEntry[] Entries, RaftMessage[] AfterSync, PersistMark Mark)
         : LogMessage;
 
@@ -16,7 +18,9 @@ internal abstract record LogMessage
     /// <summary>A snapshot has replaced the log up to an index.</summary>
     public sealed record MarkSnapshot(LogIndex Index, Term Term) : LogMessage;
 
-    /// <summary>Remove the entries that no member needs, or for which there is no room. Answer with LogTrimmed.</summary>
+    /// <summary>
+    /// Remove the entries that no member needs, or for which there is no room. Answer with LogTrimmed.
+    /// </summary>
     public sealed record Trim : LogMessage
     {
         /// <summary>The store durably contains everything up to this entry. Later ones always stay (N-1).</summary>
@@ -28,7 +32,9 @@ internal abstract record LogMessage
         /// <summary>Entries from this one on stay if the disk has room.</summary>
         public required LogIndex? NeededFrom { get; init; }
 
-        /// <summary>Entries from this one on stay if the disk has room, and they are not more than <see cref="SnapshotBytes"/>.</summary>
+        /// <summary>
+        /// Entries from this one on stay if the disk has room, and they are not more than <see cref="SnapshotBytes"/>.
+        /// </summary>
         public required LogIndex? WantedFrom { get; init; }
 
         public required long StoreFileBytes { get; init; }

@@ -5,12 +5,15 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// Decides which segments of the log stay on disk (ADR 0060). The latest <see cref="NodeOptions.CatchUpBytes"/> always do. Older ones stay
-/// for members that lack them, within <see cref="DiskSpace.SpareBytes"/>. Owned by the Log lane.
+/// Decides which segments of the log stay on disk (ADR 0060). The latest <see cref="NodeOptions.CatchUpBytes"/> always
+/// do. Older ones stay for members that lack them, within <see cref="DiskSpace.SpareBytes"/>. Owned by the Log lane.
 /// </summary>
 internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSystem files, ITraceSink trace)
 {
-    /// <summary>Moves the mark and the start of the log. True if more than the usual amount stays, so that the question must be asked again.</summary>
+    /// <summary>
+    /// Moves the mark and the start of the log. True if more than the usual amount stays, so that the question must be
+    /// asked again.
+    /// </summary>
     public bool Trim(LogMessage.Trim trim)
     {
         var (flushed, start) = (
@@ -46,7 +49,9 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
         return isLong;
     }
 
-    /// <summary>Removes all entries before the mark, because some cannot be read. This member does not need them.</summary>
+    /// <summary>
+    /// Removes all entries before the mark, because some cannot be read. This member does not need them.
+    /// </summary>
     public void OnDamage(StorageException damage)
     {
         GiveUp(log.Mark, damage.Message);

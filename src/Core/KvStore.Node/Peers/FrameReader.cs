@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Reads the fields of a frame. After a missing field, all further fields read as zero and <see cref="IsBroken"/> stays true. So a
-/// decoder checks only once, at the end, and invalid bytes never throw.
+/// Reads the fields of a frame. After a missing field, all further fields read as zero and <see cref="IsBroken"/> stays
+/// true. So a decoder checks only once, at the end, and invalid bytes never throw.
 /// </summary>
 internal ref struct FrameReader(ReadOnlyMemory<byte> frame)
 {
@@ -52,7 +52,10 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> frame)
         return value;
     }
 
-    /// <summary>Reads the number of items, each with a minimum size. The number is checked against the remaining bytes before anything is allocated.</summary>
+    /// <summary>
+    /// Reads the number of items, each with a minimum size. The number is checked against the remaining bytes before
+    /// anything is allocated.
+    /// </summary>
     public int ReadCount(int bytesEachMin)
     {
         var count = ReadNumber();

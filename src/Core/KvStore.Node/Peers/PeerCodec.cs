@@ -5,27 +5,30 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// Encodes and decodes the frames between members. All data from a peer is checked here, without exceptions: the result is a valid
-/// message, or the reason why the frame is invalid.
+/// Encodes and decodes the frames between members. All data from a peer is checked here, without exceptions: the result
+/// is a valid message, or the reason why the frame is invalid.
 /// </summary>
 /// <remarks>
-/// A frame: kind (1) · cluster (8) · from (8) · to (8) · body · CRC-32C of all before it (4). Numbers little-endian; in the body
-/// varints as in protobuf. The checksum finds errors that TCP's checksum misses. Protection against forged frames is the task of
-/// the transport (mutual TLS). The entries of a decoded message are parts of the frame and keep it in memory.
+/// A frame: kind (1) · cluster (8) · from (8) · to (8) · body · CRC-32C of all before it (4). Numbers little-endian; in
+/// the body varints as in protobuf. The checksum finds errors that TCP's checksum misses. Protection against forged
+/// frames is the task of the transport (mutual TLS). The entries of a decoded message are parts of the frame and keep
+/// it in memory.
 /// </remarks>
 internal sealed class PeerCodec(ClusterId cluster, MemberId self)
 {
     private const int HeadBytes = 1 + 8 + 8 + 8;
     private const int SumBytes = 4;
 
-    /// <summary>The maximum size of a frame with one entry, without the entry's data. Real frames need much less.</summary>
+    /// <summary>
+    /// The maximum size of a frame with one entry, without the entry's data. Real frames need much less.
+    /// </summary>
     public const int AroundOneEntryBytesMax = 256;
 
     /// <summary>Term, index, kind and length of the smallest entry, one byte each.</summary>
     private const int EntryBytesMin = 4;
 
-    // The flags of a raft message. Older releases refuse a message with any but the first two. That is the purpose of InTermFlag:
-    // such a member would ignore the term of a forwarded proposal, and might let it be applied twice.
+    // The flags of a raft message. Older releases refuse a message with any but the first two. That is the purpose of
+    // InTermFlag: such a member would ignore the term of a forwarded proposal, and might let it be applied twice.
     private const int RejectFlag = 1;
     private const int ForceFlag = 2;
     private const int FullFlag = 4;
@@ -188,7 +191,8 @@ internal sealed class PeerCodec(ClusterId cluster, MemberId self)
     }
 
     /// <summary>
-    /// In an append, the entries must follow its index without a gap, and their terms must not be above its own. Proposals have no indexes and terms yet.
+    /// In an append, the entries must follow its index without a gap, and their terms must not be above its own.
+    /// Proposals have no indexes and terms yet.
     /// </summary>
     private static bool EntriesFit(in RaftMessage message)
     {
@@ -267,9 +271,13 @@ internal enum PeerFrameKind : byte
     /// <summary>A part of a snapshot, or an answer to one.</summary>
     Snapshot = 2,
 
-    /// <summary>"You were removed from the cluster": the answer to a removed member that does not know this yet (C1).</summary>
+    /// <summary>
+    /// "You were removed from the cluster": the answer to a removed member that does not know this yet (C1).
+    /// </summary>
     Removed = 3,
 
-    /// <summary>The leader tells a member how far it has caught up. Needs <see cref="Platform.PeerFeatures.CatchUpReports"/>.</summary>
+    /// <summary>
+    /// The leader tells a member how far it has caught up. Needs <see cref="Platform.PeerFeatures.CatchUpReports"/>.
+    /// </summary>
     CatchUp = 4,
 }

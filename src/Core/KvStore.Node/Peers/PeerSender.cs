@@ -4,7 +4,9 @@ using KvStore.Raft;
 
 namespace KvStore.Node;
 
-/// <summary>Encodes messages and passes them to the network. Several lanes use it, so it has no mutable state.</summary>
+/// <summary>
+/// Encodes messages and passes them to the network. Several lanes use it, so it has no mutable state.
+/// </summary>
 internal sealed class PeerSender(PeerCodec codec, IPeerNetwork network)
 {
     private readonly PeerCodec _codec = codec;

@@ -2,12 +2,16 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>Measures how long one part of a member has had work without progress. Owned by <see cref="Vitals"/>.</summary>
+/// <summary>
+/// Measures how long one part of a member has had work without progress. Owned by <see cref="Vitals"/>.
+/// </summary>
 /// <param name="options">The election timeout, and the allowance for each step.</param>
 /// <param name="patience">Further time that this part always gets.</param>
 internal sealed class StallTimer(NodeOptions options, TimeSpan patience)
 {
-    /// <summary>For so many election timeouts, a part that was late counts as slow, unless it does other work in time.</summary>
+    /// <summary>
+    /// For so many election timeouts, a part that was late counts as slow, unless it does other work in time.
+    /// </summary>
     private const int SlowTimeouts = 10;
 
     private (long Batches, long Steps) _last;
@@ -19,8 +23,8 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan patience)
     public TimeSpan? Stalled => _still - Allowance >= options.ElectionTimeout ? _still : null;
 
     /// <summary>
-    /// True if the part is late, or was so recently. Late is half of stalled. So if all members wait for equally slow disks, the leader
-    /// has heard that the others are slow before it finds itself sick.
+    /// True if the part is late, or was so recently. Late is half of stalled. So if all members wait for equally slow
+    /// disks, the leader has heard that the others are slow before it finds itself sick.
     /// </summary>
     public bool IsSlow => _sinceLate < options.ElectionTimeout * (_wasPromptSince ? 1 : SlowTimeouts);
 

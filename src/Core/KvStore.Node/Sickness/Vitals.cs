@@ -6,17 +6,19 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// The one rule for a member that makes no progress: a part that has work, and does not advance for an election timeout, is stalled.
-/// A member whose Log or Apply lane is stalled is sick. Raft acts on <see cref="Fitness"/>;
-/// health checks, metrics and the log show the stall.
+/// The one rule for a member that makes no progress: a part that has work, and does not advance for an election
+/// timeout, is stalled. A member whose Log or Apply lane is stalled is sick. Raft acts on <see cref="Fitness"/>; health
+/// checks, metrics and the log show the stall.
 /// </summary>
 /// <remarks>
-/// N-10: the verdict needs no lane. The thread of the ticks makes it from counters, and any thread may read it. Consensus, Apply and
-/// Watch get every tick, so they always have work.
+/// N-10: the verdict needs no lane. The thread of the ticks makes it from counters, and any thread may read it.
+///   Consensus, Apply and Watch get every tick, so they always have work.
 /// </remarks>
 internal sealed class Vitals
 {
-    /// <summary>The last step of receiving a snapshot flushes a whole memory table, and its steps are not counted.</summary>
+    /// <summary>
+    /// The last step of receiving a snapshot flushes a whole memory table, and its steps are not counted.
+    /// </summary>
     private const int SnapshotTimeouts = 5;
 
     /// <summary>After a stall of so many election timeouts, even a slow member is better than this one.</summary>
@@ -60,7 +62,9 @@ internal sealed class Vitals
 
     public Fitness Fitness => _verdict.Fitness;
 
-    /// <summary>The thread of the ticks may run the Consensus lane. If that lane never returns, there are no more verdicts.</summary>
+    /// <summary>
+    /// The thread of the ticks may run the Consensus lane. If that lane never returns, there are no more verdicts.
+    /// </summary>
     public Stall? StallAt(Instant now) =>
         now - new Instant(Volatile.Read(ref _tickedAt)) is var silence && silence > _options.RequestTimeout
             ? new Stall(StallKind.Consensus, silence)
@@ -98,7 +102,8 @@ internal sealed class Vitals
             fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts
                 ? Fitness.Slow
                 : Fitness.Fit;
-        // Disks that stalled together do not return in the same tick, so another member must have been sound for a while.
+        // Disks that stalled together do not return in the same tick, so another member must have been sound for a
+        // while.
         _soundPeerFor = status.FitnessOfOthers <= worst ? _soundPeerFor + passed : TimeSpan.Zero;
         if (stall is { } found && _soundPeerFor >= _options.ElectionTimeout)
             stall = found with { HasSoundPeer = true };
@@ -107,7 +112,10 @@ internal sealed class Vitals
 
     private StallTimer Timer(StallKind kind) => _timers[(int)kind];
 
-    /// <summary>A stalled Watch lane or a backlog harms only this member's own clients. That is a reason not to be chosen, but none for an election.</summary>
+    /// <summary>
+    /// A stalled Watch lane or a backlog harms only this member's own clients. That is a reason not to be chosen, but
+    /// none for an election.
+    /// </summary>
     private Fitness JudgeFitness()
     {
         var (log, apply) = (Timer(StallKind.Log), Timer(StallKind.Apply));

@@ -1,8 +1,8 @@
 namespace KvStore.Node;
 
 /// <summary>
-/// A member without a vote cannot do its work, and must not stop the cluster for that. It refuses clients, and tells its leader that it is
-/// sick, so it gets no snapshot and no vote. A voter never withdraws: it raises an alarm.
+/// A member without a vote cannot do its work, and must not stop the cluster for that. It refuses clients, and tells
+/// its leader that it is sick, so it gets no snapshot and no vote. A voter never withdraws: it raises an alarm.
 /// </summary>
 /// <param name="Reason">For the operator, with the way out.</param>
 /// <param name="TakesEntries">True if it goes on following the log, which may end the cause.</param>

@@ -6,7 +6,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>What the database of an etcd member says about its cluster and its place in the log. A restore from a snapshot ignores all this.</summary>
+/// <summary>
+/// What the database of an etcd member says about its cluster and its place in the log. A restore from a snapshot
+/// ignores all this.
+/// </summary>
 internal sealed record EtcdDatabase
 {
     public required string Path { get; init; }

@@ -7,13 +7,19 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// The data directory of an etcd member, and its conversion (ADR 0040). The database becomes the store. Term, vote and the later entries
-/// become the log, at the same indexes. So to raft, the converted member is the same member after a restart.
+/// The data directory of an etcd member, and its conversion (ADR 0040). The database becomes the store. Term, vote and
+/// the later entries become the log, at the same indexes. So to raft, the converted member is the same member after a
+/// restart.
 /// </summary>
-/// <remarks>etcd's files are only read. <see cref="TakeoverFiles"/> says where the result goes, and from when it counts.</remarks>
+/// <remarks>
+/// etcd's files are only read. <see cref="TakeoverFiles"/> says where the result goes, and from when it counts.
+/// </remarks>
 public sealed class EtcdDirectory
 {
-    /// <summary>A guess. Few attempts meet a change of the log's files, because etcd begins a segment every 64 MB, and deletes files every 30 s.</summary>
+    /// <summary>
+    /// A guess. Few attempts meet a change of the log's files, because etcd begins a segment every 64 MB, and deletes
+    /// files every 30 s.
+    /// </summary>
     private const int AttemptsMax = 8;
 
     private readonly IFileSystem _files;
@@ -33,7 +39,8 @@ public sealed class EtcdDirectory
         }
 
         Tail = tail;
-        // etcd writes entries before the hard state, and may apply them before both. It has not voted in a term that it has not written.
+        // etcd writes entries before the hard state, and may apply them before both. It has not voted in a term that it
+        // has not written.
         var lastTerm = tail.Count > 0 ? tail[^1].Term : database.Term;
         var state =
             log.HardState.Term < lastTerm
@@ -71,12 +78,17 @@ public sealed class EtcdDirectory
     /// <summary>The entries after <see cref="Applied"/>, translated.</summary>
     public IReadOnlyList<LogEntry> Tail { get; }
 
-    /// <summary>The free space that a conversion needs at most: a fifth more than the database, as measured with small keys, and a segment.</summary>
+    /// <summary>
+    /// The free space that a conversion needs at most: a fifth more than the database, as measured with small keys, and
+    /// a segment.
+    /// </summary>
     public static long SpaceFor(long databaseBytes) =>
         databaseBytes + (databaseBytes / 5) + new WalOptions().SegmentBytes;
 
     /// <summary>Takes the two locks that a running etcd holds. An etcd that starts meanwhile waits for them.</summary>
-    /// <exception cref="StorageException"><see cref="StorageFailure.Locked"/>: another process uses the directory.</exception>
+    /// <exception cref="StorageException">
+    /// <see cref="StorageFailure.Locked"/>: another process uses the directory.
+    /// </exception>
     public static IDisposable Hold(IFileSystem files, NodeOptions etcd) => Explained(etcd, () =>
         {
             var database = files.Lock(TakeoverFiles.DatabaseOf(etcd));
@@ -94,12 +106,17 @@ public sealed class EtcdDirectory
 
     /// <summary>Reads and checks the log, the members and the version. Changes nothing.</summary>
     /// <param name="files">The disk.</param>
-    /// <param name="etcd">etcd's directories, and its flags for the election timeout and the number of learners.</param>
+    /// <param name="etcd">
+    /// etcd's directories, and its flags for the election timeout and the number of learners.
+    /// </param>
     /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
     public static EtcdDirectory Read(IFileSystem files, NodeOptions etcd) =>
         Explained(etcd, () => Read(files, etcd, isInUse: false));
 
-    /// <summary>Reads all that a conversion reads, including every record of the database, and writes nothing. etcd may run meanwhile.</summary>
+    /// <summary>
+    /// Reads all that a conversion reads, including every record of the database, and writes nothing. etcd may run
+    /// meanwhile.
+    /// </summary>
     /// <exception cref="StorageException">The directory cannot be converted. The message has the remedy.</exception>
     public static EtcdDirectory Verify(IFileSystem files, NodeOptions etcd)
     {
@@ -114,7 +131,10 @@ public sealed class EtcdDirectory
         }
     }
 
-    /// <summary>The members that have started, or were restored from a snapshot with keys. Another one may still begin with an empty directory.</summary>
+    /// <summary>
+    /// The members that have started, or were restored from a snapshot with keys. Another one may still begin with an
+    /// empty directory.
+    /// </summary>
     /// <param name="revision">The result of <see cref="Convert"/>.</param>
     public List<MemberId> MembersWithData(Revision revision)
     {
@@ -131,11 +151,13 @@ public sealed class EtcdDirectory
     }
 
     /// <summary>
-    /// Writes the log and the store to <see cref="TakeoverFiles.Converted"/>, in place of an earlier attempt. They are durable when this
-    /// returns. After a failure they are removed.
+    /// Writes the log and the store to <see cref="TakeoverFiles.Converted"/>, in place of an earlier attempt. They are
+    /// durable when this returns. After a failure they are removed.
     /// </summary>
     /// <param name="stores">Creates the store.</param>
-    /// <param name="onWritten">Called with the bytes that were written to the store so far. May throw, to end the conversion.</param>
+    /// <param name="onWritten">
+    /// Called with the bytes that were written to the store so far. May throw, to end the conversion.
+    /// </param>
     /// <returns>The revision of the store.</returns>
     public Revision Convert(IOrderedStoreProvider stores, Action<long> onWritten) =>
         Explained(
@@ -192,7 +214,10 @@ public sealed class EtcdDirectory
         return directory;
     }
 
-    /// <summary>A write that is under way, or a file that etcd shortens or deletes, looks like damage. But only damage is the same twice.</summary>
+    /// <summary>
+    /// A write that is under way, or a file that etcd shortens or deletes, looks like damage. But only damage is the
+    /// same twice.
+    /// </summary>
     private static EtcdDirectory ReadAllInUse(IFileSystem files, NodeOptions etcd)
     {
         var last = "";
@@ -229,7 +254,8 @@ public sealed class EtcdDirectory
     {
         if (database.Index == LogIndex.Zero)
             throw EtcdRefusals.Unsettled("etcd has not applied any entry yet");
-        // etcd 3.4 applies some entries without saving its index. A directory that a later etcdutl has just restored has no such entries.
+        // etcd 3.4 applies some entries without saving its index. A directory that a later etcdutl has just restored
+        // has no such entries.
         if (
             database.Term == Term.Zero
             || (database.Version == new Version(3, 4) && log.HardState.Term > FoundingLog.Term)

@@ -6,13 +6,17 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Reads the records that etcd stores as JSON. Invalid JSON is a <see cref="Platform.StorageException"/>.</summary>
+/// <summary>
+/// Reads the records that etcd stores as JSON. Invalid JSON is a <see cref="Platform.StorageException"/>.
+/// </summary>
 internal static class EtcdJson
 {
     /// <summary>Each directory of the v2 store takes two levels.</summary>
     private static readonly JsonDocumentOptions Deep = new() { MaxDepth = 10_000 };
 
-    /// <summary>A member, or a part of its fields, as in the bucket, in the v2 store and in a membership change.</summary>
+    /// <summary>
+    /// A member, or a part of its fields, as in the bucket, in the v2 store and in a membership change.
+    /// </summary>
     public static (Member Member, bool IsPromotion) ReadMember(MemberId id, byte[] json) =>
         Read(json, $"the record of member {id}", root =>
         {

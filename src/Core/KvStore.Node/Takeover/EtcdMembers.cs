@@ -7,13 +7,13 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Finds the members that etcd's raft had at the last entry of its database. With other voters, a converted member would count a wrong
-/// majority.
+/// Finds the members that etcd's raft had at the last entry of its database. With other voters, a converted member
+/// would count a wrong majority.
 /// </summary>
 /// <remarks>
-/// Since 3.6 the database decides. In 3.5 it may still list removed members, and promoted ones as learners. There the v2 store decides,
-/// which exists only as its last snapshot and the later entries. The database's record "confState" is never used: after a restore, it
-/// names the old cluster.
+/// Since 3.6 the database decides. In 3.5 it may still list removed members, and promoted ones as learners. There the
+/// v2 store decides, which exists only as its last snapshot and the later entries. The database's record "confState" is
+/// never used: after a restore, it names the old cluster.
 /// </remarks>
 internal static class EtcdMembers
 {

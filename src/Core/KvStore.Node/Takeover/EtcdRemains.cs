@@ -3,11 +3,14 @@ using KvStore.Platform;
 
 namespace KvStore.Node;
 
-/// <summary>etcd's files in a directory that KvStore has taken over. They are outdated, and no tool may take them for the member's data.</summary>
+/// <summary>
+/// etcd's files in a directory that KvStore has taken over. They are outdated, and no tool may take them for the
+/// member's data.
+/// </summary>
 /// <remarks>
-/// A note takes the place of the database (ADR 0068), so a copy of that file cannot be restored. The note stays for good. Without a file
-/// there, an embedded etcd, which ignores the marker, would start a new member and empty the log's directory. So would a release of
-/// KvStore that knows no takeover.
+/// A note takes the place of the database (ADR 0068), so a copy of that file cannot be restored. The note stays for
+/// good. Without a file there, an embedded etcd, which ignores the marker, would start a new member and empty the log's
+/// directory. So would a release of KvStore that knows no takeover.
 /// </remarks>
 public static class EtcdRemains
 {
@@ -36,7 +39,9 @@ public static class EtcdRemains
         return IsNote(file);
     }
 
-    /// <summary>True if the path names one of etcd's databases in a directory that was taken over, by whichever release.</summary>
+    /// <summary>
+    /// True if the path names one of etcd's databases in a directory that was taken over, by whichever release.
+    /// </summary>
     public static bool IsOutdatedDatabase(IFileSystem files, string directory, string name) =>
         (name == "db" || IsLeftInStore(name)) && TakeoverFiles.WasTaken(files, directory);
 
@@ -47,7 +52,9 @@ public static class EtcdRemains
             + FailedLogs(files, etcd).Count
         > 0;
 
-    /// <summary>Gives the database another name, and puts the note in its place. Call this again after a crash.</summary>
+    /// <summary>
+    /// Gives the database another name, and puts the note in its place. Call this again after a crash.
+    /// </summary>
     internal static void RetireDatabase(IFileSystem files, NodeOptions etcd)
     {
         SetAside(files, etcd);
@@ -71,7 +78,9 @@ public static class EtcdRemains
         return bytes + Delete(files, etcd.WalDirectory, IsLeftInLog);
     }
 
-    /// <summary>The end of a remedy that deletes KvStore's files: what else brings etcd's database back, or removes the note.</summary>
+    /// <summary>
+    /// The end of a remedy that deletes KvStore's files: what else brings etcd's database back, or removes the note.
+    /// </summary>
     internal static string LastStepBack(IFileSystem files, NodeOptions etcd)
     {
         var (old, database) = (OldDatabaseOf(etcd), TakeoverFiles.DatabaseOf(etcd));
@@ -102,7 +111,9 @@ public static class EtcdRemains
 
     private static string OldDatabaseOf(NodeOptions etcd) => $"{etcd.StoreDirectory}/{OldName}";
 
-    /// <summary>"db.tmp…" is of an interrupted defragmentation, and "tmp…" of a snapshot that was being received.</summary>
+    /// <summary>
+    /// "db.tmp…" is of an interrupted defragmentation, and "tmp…" of a snapshot that was being received.
+    /// </summary>
     private static bool IsLeftInStore(string name) =>
         name == OldName
         || Starts(name, "db.tmp")

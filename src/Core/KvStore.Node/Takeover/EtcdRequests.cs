@@ -11,8 +11,9 @@ using StepKind = KvStore.Protocol.Snapshots.MembershipStep.Types.Kind;
 namespace KvStore.Node;
 
 /// <summary>
-/// Translates an entry of etcd's log into one of KvStore's, with the same term and index. The result depends only on the entry and on
-/// flags that all members share, so their logs still match. An entry that changes nothing here becomes an empty one.
+/// Translates an entry of etcd's log into one of KvStore's, with the same term and index. The result depends only on
+/// the entry and on flags that all members share, so their logs still match. An entry that changes nothing here becomes
+/// an empty one.
 /// </summary>
 /// <remarks>The numbers are those of the fields of etcd's <c>InternalRaftRequest</c>.</remarks>
 internal static class EtcdRequests
@@ -46,7 +47,10 @@ internal static class EtcdRequests
         );
     }
 
-    /// <summary>etcd also logs changes that it then refuses. They are refused here by the same rules, with the same limit of learners.</summary>
+    /// <summary>
+    /// etcd also logs changes that it then refuses. They are refused here by the same rules, with the same limit of
+    /// learners.
+    /// </summary>
     private static MembershipCommand ChangeOf(in EtcdEntry entry, int learnersMax)
     {
         if (!EtcdMessage.TryRead(entry.Data, out var change) || change.Number(2) > 3 || change.Number(3) == 0)
@@ -134,8 +138,8 @@ internal static class EtcdRequests
     }
 
     /// <summary>
-    /// Reads, a log-in (its token ends, as at any restart), a cancelled downgrade and its test. Also the cluster version, which the
-    /// first leader sets.
+    /// Reads, a log-in (its token ends, as at any restart), a cancelled downgrade and its test. Also the cluster
+    /// version, which the first leader sets.
     /// </summary>
     private static bool ChangesNothing(int field) =>
         field is 3 or 1012 or 1013 or 1102 or 1106 or 1107 or 1202 or 1300 or DowngradeField or 9900;
@@ -169,7 +173,8 @@ internal static class EtcdRequests
     {
         if (kind is not (CommandKind.UserAdd or CommandKind.UserChangePassword) || request.Bytes(2).IsEmpty)
             return false;
-        // A password is neither hashed nor used if the change brings a hash too, or if the new user has the option "no password".
+        // A password is neither hashed nor used if the change brings a hash too, or if the new user has the option "no
+        // password".
         return kind == CommandKind.UserChangePassword
             ? request.Bytes(3).IsEmpty
             : !EtcdMessage.TryRead(request.Bytes(3), out var options) || options.Number(1) == 0;
@@ -207,7 +212,10 @@ internal static class EtcdRequests
         text.Length <= "DELETE".Length
         && Encoding.ASCII.GetString(text) is "PUT" or "POST" or "DELETE" or "QGET" or "SYNC";
 
-    /// <summary>The v2 store has the cluster's own records under /0, the keys of users under /1, and the v2 API's permissions under /2.</summary>
+    /// <summary>
+    /// The v2 store has the cluster's own records under /0, the keys of users under /1, and the v2 API's permissions
+    /// under /2.
+    /// </summary>
     private static byte[]? CommandOfV2(in EtcdEntry entry, ReadOnlySpan<byte> encoded)
     {
         if (!EtcdMessage.TryRead(encoded, out var request) || !IsV2Method(request.Bytes(2)))

@@ -2,10 +2,12 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>Runs an action once, before the log gets the first vote or entry of this run (T-2). Owned by the Log lane.</summary>
+/// <summary>
+/// Runs an action once, before the log gets the first vote or entry of this run (T-2). Owned by the Log lane.
+/// </summary>
 /// <remarks>
-/// A higher term or commit index alone promises nothing, so it may be forgotten. Converted members that wait for the others learn both
-/// from each other, and must still be able to go back to etcd.
+/// A higher term or commit index alone promises nothing, so it may be forgotten. Converted members that wait for the
+/// others learn both from each other, and must still be able to go back to etcd.
 /// </remarks>
 internal sealed class FirstPromise(HardState restored, Action? action)
 {

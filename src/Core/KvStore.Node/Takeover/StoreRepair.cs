@@ -6,10 +6,13 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// Replaces the store of a member that differs from a majority with that of another member. The running member only receives the store.
-/// It is put in place while the member is stopped, so raft sees a restart, and the log with its votes and entries stays.
+/// Replaces the store of a member that differs from a majority with that of another member. The running member only
+/// receives the store. It is put in place while the member is stopped, so raft sees a restart, and the log with its
+/// votes and entries stays.
 /// </summary>
-/// <remarks>The Background lane sets the stage; any thread reads it. After a crash, the next start removes the received store.</remarks>
+/// <remarks>
+/// The Background lane sets the stage; any thread reads it. After a crash, the next start removes the received store.
+/// </remarks>
 public sealed class StoreRepair(MemberId source)
 {
     private const long ReadBytes = 1 << 20;
@@ -25,8 +28,13 @@ public sealed class StoreRepair(MemberId source)
         internal set => _stage = value;
     }
 
-    /// <summary>Makes the received store the store of the stopped member. The old one stays on disk, and is never removed.</summary>
-    /// <returns>The path of the old store. Null, and nothing is changed, if the log no longer has the entries after the received one.</returns>
+    /// <summary>
+    /// Makes the received store the store of the stopped member. The old one stays on disk, and is never removed.
+    /// </summary>
+    /// <returns>
+    /// The path of the old store. Null, and nothing is changed, if the log no longer has the entries after the received
+    /// one.
+    /// </returns>
     public string? Finish(IFileSystem files, IOrderedStoreProvider stores, NodeOptions options)
     {
         Check.That(Stage == RepairStage.Received, "only a complete store replaces the member's");
@@ -48,7 +56,10 @@ public sealed class StoreRepair(MemberId source)
         Stage = RepairStage.Received;
     }
 
-    /// <summary>Opening the log has checked only the entries after its mark. The start must not be the first to find damage in earlier ones.</summary>
+    /// <summary>
+    /// Opening the log has checked only the entries after its mark. The start must not be the first to find damage in
+    /// earlier ones.
+    /// </summary>
     private static bool CanRead(WriteAheadLog log, LogIndex from)
     {
         try

@@ -3,7 +3,10 @@ using KvStore.Platform;
 
 namespace KvStore.Node;
 
-/// <summary>Decides whose data a directory has, and changes that (ADR 0040). The member's data is never moved, so no crash leaves a mixture.</summary>
+/// <summary>
+/// Decides whose data a directory has, and changes that (ADR 0040). The member's data is never moved, so no crash
+/// leaves a mixture.
+/// </summary>
 /// <remarks>
 /// <code>
 /// proxy                      the marker; etcd refuses a directory that has this name beside "member"
@@ -12,7 +15,8 @@ namespace KvStore.Node;
 /// member/wal/*.wal           etcd's; or in --wal-dir
 /// member/wal/kvstore/        the log, and the file "taken"
 /// </code>
-/// T-1: without the marker, etcd's files are the member's data. Each start converts them again, because etcd may have run since.
+/// T-1: without the marker, etcd's files are the member's data. Each start converts them again, because etcd may have
+///   run since.
 /// T-2: the marker is durable before the member votes, appends or acknowledges a snapshot (<see cref="FirstPromise"/>).
 /// T-3: the files "taken" follow the marker. If somebody deletes the marker, they keep T-1 from discarding newer data.
 /// </remarks>
@@ -34,14 +38,19 @@ public static class TakeoverFiles
     /// <summary>The directory of the converted log.</summary>
     public static string ConvertedLog(string walDirectory) => walDirectory + Subdirectory;
 
-    /// <summary>The directories that a starting member uses. Call this after <see cref="Find"/>, and after the conversion if one is due.</summary>
+    /// <summary>
+    /// The directories that a starting member uses. Call this after <see cref="Find"/>, and after the conversion if one
+    /// is due.
+    /// </summary>
     public static NodeOptions InUse(IFileSystem files, NodeOptions given) =>
         IsTakenOver(files, given) || (HasStore(files, Converted(given)) && !HasStore(files, given))
             ? Converted(given)
             : given;
 
     /// <summary>Changes nothing.</summary>
-    /// <exception cref="StorageException">Parts are missing, or belong to different members. The message has the remedy.</exception>
+    /// <exception cref="StorageException">
+    /// Parts are missing, or belong to different members. The message has the remedy.
+    /// </exception>
     public static DirectoryOwner Find(IFileSystem files, NodeOptions given)
     {
         var own = Converted(given);
@@ -98,7 +107,10 @@ public static class TakeoverFiles
         return HasStore(files, own) && (files.Exists(MarkerOf(given)) || files.Exists(TakenIn(own.StoreDirectory)));
     }
 
-    /// <summary>Makes a complete conversion the member's data, durably. Call this again at each start: a crash may have interrupted it.</summary>
+    /// <summary>
+    /// Makes a complete conversion the member's data, durably. Call this again at each start: a crash may have
+    /// interrupted it.
+    /// </summary>
     public static void Take(IFileSystem files, NodeOptions etcd)
     {
         var own = Converted(etcd);
@@ -118,11 +130,17 @@ public static class TakeoverFiles
     public static bool IsUncompared(IFileSystem files, NodeOptions given) =>
         IsConverted(files, given) && !files.Exists(ComparedOf(given));
 
-    /// <summary>True if the member's state comes from another member: it installed a snapshot before its comparison, or joined later.</summary>
+    /// <summary>
+    /// True if the member's state comes from another member: it installed a snapshot before its comparison, or joined
+    /// later.
+    /// </summary>
     public static bool IsCopy(IFileSystem files, NodeOptions given) =>
         !IsConverted(files, given) || files.Exists(CopiedOf(given));
 
-    /// <summary>Call this before a snapshot is installed. The mark stays after the comparison, because another member may compare later.</summary>
+    /// <summary>
+    /// Call this before a snapshot is installed. The mark stays after the comparison, because another member may
+    /// compare later.
+    /// </summary>
     public static void MarkCopied(IFileSystem files, NodeOptions given)
     {
         if (IsUncompared(files, given))
@@ -132,11 +150,16 @@ public static class TakeoverFiles
     public static void MarkCompared(IFileSystem files, NodeOptions etcd) =>
         Ensure(files, ComparedOf(etcd), Converted(etcd).StoreDirectory);
 
-    /// <summary>True if <see cref="RemoveEtcdFiles"/> would succeed for a member that has started, and would find something to remove.</summary>
+    /// <summary>
+    /// True if <see cref="RemoveEtcdFiles"/> would succeed for a member that has started, and would find something to
+    /// remove.
+    /// </summary>
     public static bool CanRemoveEtcdFiles(IFileSystem files, NodeOptions given) =>
         IsTakenOver(files, given) && !IsUncompared(files, given) && EtcdRemains.Exist(files, given);
 
-    /// <summary>Deletes etcd's database, snapshots and log. The member may run meanwhile. After a crash, call it again.</summary>
+    /// <summary>
+    /// Deletes etcd's database, snapshots and log. The member may run meanwhile. After a crash, call it again.
+    /// </summary>
     /// <returns>The size of the deleted files.</returns>
     /// <exception cref="StorageException">They are still needed, or the directories are not the member's.</exception>
     public static long RemoveEtcdFiles(IFileSystem files, NodeOptions etcd)

@@ -4,12 +4,15 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Handles one sequence of events: finds the watched ranges that contain them, and sends frames to their watchers. Synced and
-/// unsynced watchers are handled in the same way, except when a stream has no credit left.
+/// Handles one sequence of events: finds the watched ranges that contain them, and sends frames to their watchers.
+/// Synced and unsynced watchers are handled in the same way, except when a stream has no credit left.
 /// </summary>
 internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
 {
-    /// <summary>The maximum size of field 1 of a response. The edge adds this header later, so it counts when a response is split.</summary>
+    /// <summary>
+    /// The maximum size of field 1 of a response. The edge adds this header later, so it counts when a response is
+    /// split.
+    /// </summary>
     private const int HeaderBytesMax = 46;
 
     private readonly List<WatchedRange> _stabbed = [];
@@ -20,7 +23,10 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
 
     public long EventsSent { get; private set; }
 
-    /// <summary>The ranges of this pass. For a committed batch: all ranges with events. For a part of the history: only the requested ranges.</summary>
+    /// <summary>
+    /// The ranges of this pass. For a committed batch: all ranges with events. For a part of the history: only the
+    /// requested ranges.
+    /// </summary>
     public IReadOnlyList<WatchedRange> Ranges => _ranges;
 
     /// <param name="isLive">True for the events of a committed batch.</param>
@@ -42,8 +48,9 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     }
 
     /// <summary>
-    /// Finds the ranges that contain the events: all ranges, or only those that were already added. False if several ranges share so many
-    /// events that their runs cannot fit into a pass. It must then end, and be repeated with fewer ranges.
+    /// Finds the ranges that contain the events: all ranges, or only those that were already added. False if several
+    /// ranges share so many events that their runs cannot fit into a pass. It must then end, and be repeated with fewer
+    /// ranges.
     /// </summary>
     public bool TryDistribute(ReadOnlySpan<KeyEvent> events, bool includeAll)
     {
@@ -75,8 +82,8 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     }
 
     /// <summary>
-    /// Sends a watcher the events of its range while the stream has credit. If the credit or the memory of the pass ends first, returns false, and
-    /// <paramref name="unsent"/> is the first revision that was not sent.
+    /// Sends a watcher the events of its range while the stream has credit. If the credit or the memory of the pass
+    /// ends first, returns false, and <paramref name="unsent"/> is the first revision that was not sent.
     /// </summary>
     public bool TryDeliver(
         WatchedRange range,
@@ -124,7 +131,9 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
         watcher.Stream.Send(new WatchFrame(watcher.Id, run.Content(from, to, headerRevision)));
     }
 
-    /// <summary>Sends all fragments of a response but the last, which is not marked as one. Returns the first event of the last.</summary>
+    /// <summary>
+    /// Sends all fragments of a response but the last, which is not marked as one. Returns the first event of the last.
+    /// </summary>
     private int SendFragments(in Recipient watcher, EventRun run, int from, int to, Revision headerRevision)
     {
         var overhead = HeaderBytesMax + WatchFrame.IdBytes(watcher.Id);

@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>The events of one pass for one range and one kind of watcher. They are encoded, and can be split between revisions without copying.</summary>
+/// <summary>
+/// The events of one pass for one range and one kind of watcher. They are encoded, and can be split between revisions
+/// without copying.
+/// </summary>
 internal sealed class EventRun
 {
     /// <summary>The number of combinations of two filters and prev_kv, each on or off.</summary>
@@ -33,7 +36,9 @@ internal sealed class EventRun
 
     public int Count => _pieces.Length;
 
-    /// <summary>The first revision that was left out, because the pass had used up its memory. Zero if the run is complete.</summary>
+    /// <summary>
+    /// The first revision that was left out, because the pass had used up its memory. Zero if the run is complete.
+    /// </summary>
     public Revision CutAt { get; private init; }
 
     /// <summary>Counts the run while frames of it wait for clients. It does not keep the events in memory.</summary>
@@ -98,8 +103,8 @@ internal sealed class EventRun
     public Revision RevisionAt(int position) => _revisions[position];
 
     /// <summary>
-    /// The end of a frame that starts at a position. A frame has only whole revisions, at least one, and as many as fit in
-    /// <paramref name="bytesMax"/>.
+    /// The end of a frame that starts at a position. A frame has only whole revisions, at least one, and as many as fit
+    /// in <paramref name="bytesMax"/>.
     /// </summary>
     public int EndOfFrame(int from, long bytesMax)
     {
@@ -115,7 +120,9 @@ internal sealed class EventRun
         return end;
     }
 
-    /// <summary>The end of a fragment: as many events as fit below the limit, at least one (etcd, v3rpc/watch.go sendFragments).</summary>
+    /// <summary>
+    /// The end of a fragment: as many events as fit below the limit, at least one (etcd, v3rpc/watch.go sendFragments).
+    /// </summary>
     public int EndOfFragment(int from, int to, long overhead, long fragmentBytes)
     {
         var end = from + 1;

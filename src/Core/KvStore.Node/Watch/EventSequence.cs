@@ -4,11 +4,12 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The events of one pass, in revision order. Each event is encoded when the first watcher needs it, and a second time if a watcher
-/// needs it with prev_kv. All watchers get the same bytes.
+/// The events of one pass, in revision order. Each event is encoded when the first watcher needs it, and a second time
+/// if a watcher needs it with prev_kv. All watchers get the same bytes.
 /// </summary>
 /// <remarks>
-/// Each event has its own array. So a frame that waits for a slow client keeps only the bytes in memory that its stream was charged for.
+/// Each event has its own array. So a frame that waits for a slow client keeps only the bytes in memory that its stream
+/// was charged for.
 /// </remarks>
 internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory history)
 {
@@ -56,8 +57,8 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
     }
 
     /// <summary>
-    /// As in etcd, the previous value can be read unless revision r - 1 of the event's revision r is compacted. This does not
-    /// depend on the progress of the sweep.
+    /// As in etcd, the previous value can be read unless revision r - 1 of the event's revision r is compacted. This
+    /// does not depend on the progress of the sweep.
     /// </summary>
     private bool TryReadPrevious(in KeyEvent watchEvent, out ReadOnlySpan<byte> previous)
     {

@@ -1,6 +1,9 @@
 namespace KvStore.Node;
 
-/// <summary>The memory of events that wait for clients. A run counts once, until the last stream that got a part of it has sent that.</summary>
+/// <summary>
+/// The memory of events that wait for clients. A run counts once, until the last stream that got a part of it has sent
+/// that.
+/// </summary>
 internal sealed class HeldEvents
 {
     /// <summary>Events that came from the Apply lane.</summary>

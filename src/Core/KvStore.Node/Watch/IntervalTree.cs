@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Finds all watched ranges that contain a key. It is a treap, sorted by <see cref="KeyInterval"/>, in which each node knows the
-/// last end of all ranges below it. Finding h ranges visits O(log n + h log(n/h)) nodes; a change visits O(log n). This holds for
-/// any order of insertion, because priorities are random.
+/// Finds all watched ranges that contain a key. It is a treap, sorted by <see cref="KeyInterval"/>, in which each node
+/// knows the last end of all ranges below it. Finding h ranges visits O(log n + h log(n/h)) nodes; a change visits
+/// O(log n). This holds for any order of insertion, because priorities are random.
 /// </summary>
 internal sealed class IntervalTree(Prng prng)
 {

@@ -1,7 +1,8 @@
 namespace KvStore.Node;
 
 /// <summary>
-/// The keys of a watcher in normalized form: a single key, or [From, To), or all keys from From on. Sorted by From, then by To, where "no end" comes last.
+/// The keys of a watcher in normalized form: a single key, or [From, To), or all keys from From on. Sorted by From,
+/// then by To, where "no end" comes last.
 /// </summary>
 internal readonly struct KeyInterval : IComparable<KeyInterval>
 {

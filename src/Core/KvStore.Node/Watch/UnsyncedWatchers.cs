@@ -4,14 +4,17 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// The watchers that are behind, because they started in the past or their stream had no credit when an event came. They read
-/// missing events from the store in small steps, one step per batch of messages, so that live events never wait long.
-/// A step starts at the watcher that is furthest behind, and the others join it when it reaches them. So the history is read once,
-/// however many watchers resume at different revisions.
+/// The watchers that are behind, because they started in the past or their stream had no credit when an event came.
+/// They read missing events from the store in small steps, one step per batch of messages, so that live events never
+/// wait long. A step starts at the watcher that is furthest behind, and the others join it when it reaches them. So the
+/// history is read once, however many watchers resume at different revisions.
 /// </summary>
 internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, WatchLaneOptions options)
 {
-    /// <summary>One step in this many starts at the watcher that has least to catch up, so that it does not wait for a long history of others.</summary>
+    /// <summary>
+    /// One step in this many starts at the watcher that has least to catch up, so that it does not wait for a long
+    /// history of others.
+    /// </summary>
     private const int StepsPerShortcut = 8;
 
     private readonly SortedSet<WatchStream> _ready = new(
@@ -25,7 +28,9 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
 
     public int Count { get; private set; }
 
-    /// <summary>A watcher of the last step whose next revision does not fit into memory. The lane must cancel it.</summary>
+    /// <summary>
+    /// A watcher of the last step whose next revision does not fit into memory. The lane must cancel it.
+    /// </summary>
     public WatcherState? Overwhelmed { get; private set; }
 
     /// <summary>True if a step could send events now.</summary>
@@ -60,8 +65,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     }
 
     /// <summary>
-    /// Sends past events to some watchers, at most up to <paramref name="upTo"/>. Watchers whose next revision is already compacted
-    /// are added to <paramref name="overtaken"/>.
+    /// Sends past events to some watchers, at most up to <paramref name="upTo"/>. Watchers whose next revision is
+    /// already compacted are added to <paramref name="overtaken"/>.
     /// </summary>
     public void AdvanceSlice(IWatchHistory history, Revision upTo, List<WatcherState> overtaken, out Revision compacted)
     {
@@ -107,7 +112,10 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
             Enqueue(stream);
     }
 
-    /// <summary>Selects the watchers of a step. The first one defines its start, and the others need revisions that the step may reach.</summary>
+    /// <summary>
+    /// Selects the watchers of a step. The first one defines its start, and the others need revisions that the step may
+    /// reach.
+    /// </summary>
     private void Select(Revision compacted, List<WatcherState> overtaken)
     {
         var isShortcut = ++_steps % StepsPerShortcut == 0;
@@ -203,7 +211,10 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     }
 }
 
-/// <summary>The order in which watchers catch up: by their cursors. At the same cursor, the one that has waited longest comes first.</summary>
+/// <summary>
+/// The order in which watchers catch up: by their cursors. At the same cursor, the one that has waited longest comes
+/// first.
+/// </summary>
 internal readonly record struct CatchUpPlace(Revision Next, long Turn) : IComparable<CatchUpPlace>
 {
     public int CompareTo(CatchUpPlace other) => (Next.Value, Turn).CompareTo((other.Next.Value, other.Turn));

@@ -2,9 +2,16 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>One WatchResponse without its header: the watcher's id (field 2), and the fields after it. The edge adds the header (field 1).</summary>
-/// <param name="WatchId">Not encoded in advance, because loading a few bytes of each watcher from memory costs more than encoding them.</param>
-/// <param name="Content">The same object for all watchers that get the same response, so that a frame is cheap to queue.</param>
+/// <summary>
+/// One WatchResponse without its header: the watcher's id (field 2), and the fields after it. The edge adds the header
+/// (field 1).
+/// </summary>
+/// <param name="WatchId">
+/// Not encoded in advance, because loading a few bytes of each watcher from memory costs more than encoding them.
+/// </param>
+/// <param name="Content">
+/// The same object for all watchers that get the same response, so that a frame is cheap to queue.
+/// </param>
 public readonly record struct WatchFrame(long WatchId, WatchContent Content)
 {
     public const int IdBytesMax = 1 + Wire.VarintBytesMax;
@@ -27,7 +34,9 @@ public readonly record struct WatchFrame(long WatchId, WatchContent Content)
 }
 
 /// <summary>What a WatchResponse says, whichever watcher gets it. Immutable.</summary>
-/// <param name="HeaderRevision">The revision for the header. Zero if the watch is canceled because of a compaction.</param>
+/// <param name="HeaderRevision">
+/// The revision for the header. Zero if the watch is canceled because of a compaction.
+/// </param>
 public sealed record WatchContent(Revision HeaderRevision)
 {
     /// <summary>The encoded fields created, canceled, compact_revision, cancel_reason and fragment (3 to 7).</summary>
@@ -49,7 +58,9 @@ public sealed record WatchContent(Revision HeaderRevision)
 /// <summary>Encodes fields 3 to 7 of WatchResponse.</summary>
 internal static class WatchHead
 {
-    /// <summary>The id in responses that belong to no watcher: a refused watcher, or the progress of the whole stream.</summary>
+    /// <summary>
+    /// The id in responses that belong to no watcher: a refused watcher, or the progress of the whole stream.
+    /// </summary>
     public const long NoWatcher = -1;
 
     private const int CreatedField = 3;

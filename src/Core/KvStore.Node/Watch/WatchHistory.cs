@@ -6,27 +6,32 @@ namespace KvStore.Node;
 /// <summary>Past events for the Watch lane. They come from the multi-version store; in tests from a list.</summary>
 public interface IWatchHistory
 {
-    /// <summary>The last published revision. It is never lower than in a Committed message that was already sent.</summary>
+    /// <summary>
+    /// The last published revision. It is never lower than in a Committed message that was already sent.
+    /// </summary>
     Revision Current { get; }
 
     IWatchHistoryView Open();
 }
 
-/// <summary>A consistent view of the store. While it is open, no data in it is removed. It is closed within the same batch of messages.</summary>
+/// <summary>
+/// A consistent view of the store. While it is open, no data in it is removed. It is closed within the same batch of
+/// messages.
+/// </summary>
 public interface IWatchHistoryView : IDisposable
 {
     Revision Current { get; }
 
     /// <summary>
-    /// Events below this revision may have been removed. At this revision itself, an event may be missing if its key was changed
-    /// again within the revision, as in etcd. Zero if there was no compaction.
+    /// Events below this revision may have been removed. At this revision itself, an event may be missing if its key
+    /// was changed again within the revision, as in etcd. Zero if there was no compaction.
     /// </summary>
     Revision Compacted { get; }
 
     /// <summary>
-    /// Appends the events of some keys in [from, to] in order, only whole revisions, until one of the limits is reached. Returns the first
-    /// revision that was not read. <paramref name="from"/> must not be below <see cref="Compacted"/>, and <paramref name="to"/> not
-    /// above <see cref="Current"/>.
+    /// Appends the events of some keys in [from, to] in order, only whole revisions, until one of the limits is
+    /// reached. Returns the first revision that was not read. <paramref name="from"/> must not be below
+    /// <see cref="Compacted"/>, and <paramref name="to"/> not above <see cref="Current"/>.
     /// </summary>
     Revision ReadEvents(
         WantedKeys keys,
@@ -38,7 +43,9 @@ public interface IWatchHistoryView : IDisposable
         List<KeyEvent> events
     );
 
-    /// <summary>Appends the stored KeyValue of a change. If compaction has removed it, returns false and appends nothing.</summary>
+    /// <summary>
+    /// Appends the stored KeyValue of a change. If compaction has removed it, returns false and appends nothing.
+    /// </summary>
     bool TryCopyKeyValue(ItemRevision revision, ByteWriter destination);
 }
 

@@ -5,7 +5,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>All ranges with at least one watcher: single keys in a dictionary, other ranges in an <see cref="IntervalTree"/>.</summary>
+/// <summary>
+/// All ranges with at least one watcher: single keys in a dictionary, other ranges in an <see cref="IntervalTree"/>.
+/// </summary>
 internal sealed class WatchIndex
 {
     private readonly Dictionary<byte[], WatchedRange> _keys;
@@ -67,8 +69,8 @@ internal sealed class WatchIndex
 }
 
 /// <summary>
-/// Compares keys in a dictionary. The hash has a seed, because clients choose the keys. It is not .NET's own hash, which differs in
-/// each process, because a simulation must be repeatable.
+/// Compares keys in a dictionary. The hash has a seed, because clients choose the keys. It is not .NET's own hash,
+/// which differs in each process, because a simulation must be repeatable.
 /// </summary>
 internal sealed class KeyComparer(ulong seed)
     : IEqualityComparer<byte[]>,

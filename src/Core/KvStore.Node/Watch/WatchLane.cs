@@ -5,15 +5,20 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>The Watch lane: sends every watcher all events of its range, in order and exactly once. Events of one revision are sent together.</summary>
+/// <summary>
+/// The Watch lane: sends every watcher all events of its range, in order and exactly once. Events of one revision are
+/// sent together.
+/// </summary>
 /// <remarks>
 /// Invariants.
-/// WA-1: a synced watcher has been sent every event up to the lane's revision, and an unsynced one every event below its cursor. So
-/// a progress notification may be sent only if all watchers that it covers are synced (W2).
+/// WA-1: a synced watcher has been sent every event up to the lane's revision, and an unsynced one every event below
+///   its cursor. So a progress notification may be sent only if all watchers that it covers are synced (W2).
 /// WA-2: a watcher gets no event and no progress below its start (W4).
 /// WA-3: a stream without credit needs memory only for its watchers' cursors (W8).
-/// WA-4: the lane's revision never decreases. If commits are missing, synced watchers become unsynced; the gap is never skipped.
-/// WA-5: a stream with unsynced watchers is queued to catch up, or has asked its sink for credit. So it never waits for a tick.
+/// WA-4: the lane's revision never decreases. If commits are missing, synced watchers become unsynced; the gap is never
+///   skipped.
+/// WA-5: a stream with unsynced watchers is queued to catch up, or has asked its sink for credit. So it never waits for
+///   a tick.
 /// </remarks>
 public sealed class WatchLane : ILaneHandler<WatchMessage>
 {
@@ -60,10 +65,15 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     /// <summary>The state at the last tick. Any thread.</summary>
     public WatchStatistics Statistics => _statistics;
 
-    /// <summary>Sets the lane of this handler, so that it can send messages to itself. Call this once, before the lanes start.</summary>
+    /// <summary>
+    /// Sets the lane of this handler, so that it can send messages to itself. Call this once, before the lanes start.
+    /// </summary>
     public void Attach(ILane<WatchMessage> self) => _self = self;
 
-    /// <summary>Posts a stream's message. False if the lane is full, or if the keys of waiting requests fill their memory. Any thread.</summary>
+    /// <summary>
+    /// Posts a stream's message. False if the lane is full, or if the keys of waiting requests fill their memory. Any
+    /// thread.
+    /// </summary>
     public bool TryPost(in WatchMessage message)
     {
         var bytes = BytesOf(message);
@@ -211,7 +221,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         var sequence = new EventSequence(batch.Events, past);
         foreach (var range in _delivery.Ranges)
         {
-            // Go backwards: if a watcher becomes unsynced, the last one in the list takes its place, and that one has already been handled.
+            // Go backwards: if a watcher becomes unsynced, the last one in the list takes its place, and that one has
+            // already been handled.
             for (var i = range.Synced.Count - 1; i >= 0; i--)
             {
                 var synced = range.Synced[i];
@@ -244,7 +255,10 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         TraceUnsynced(unsyncedBefore);
     }
 
-    /// <summary>W5: watchers continue at their position in the new store. They read the missing events from it, or learn that these are compacted.</summary>
+    /// <summary>
+    /// W5: watchers continue at their position in the new store. They read the missing events from it, or learn that
+    /// these are compacted.
+    /// </summary>
     private void OnStoreReplaced(IWatchHistory history)
     {
         _history = history;
@@ -261,7 +275,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         {
             var stream = watcher.Stream;
             Remove(watcher);
-            // As in etcd, the revision in the header is zero, because the watcher has not seen all events up to any current revision.
+            // As in etcd, the revision in the header is zero, because the watcher has not seen all events up to any
+            // current revision.
             stream.Send(new WatchFrame(watcher.Id, new(Revision.Zero) { Head = WatchHead.Compacted(compacted) }));
         }
 
@@ -292,7 +307,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
 
     private void Create(WatchStream stream, WatcherRequest request)
     {
-        // The store may be ahead of the messages that this lane has received. "From now on" means after everything that is published.
+        // The store may be ahead of the messages that this lane has received. "From now on" means after everything that
+        // is published.
         var current = _history.Current;
         if (current < _revision)
             current = _revision;
@@ -368,8 +384,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
     private static long BytesOf(in KeyInterval range) => 600 + range.From.Length + range.To.Length;
 
     /// <summary>
-    /// Answers a request for progress as soon as all watchers of the stream are synced (W3). etcd drops the request if a watcher is
-    /// behind, and clients must ask again. Several waiting requests get one answer.
+    /// Answers a request for progress as soon as all watchers of the stream are synced (W3). etcd drops the request if
+    /// a watcher is behind, and clients must ask again. Several waiting requests get one answer.
     /// </summary>
     private void RequestProgress(WatchStream stream)
     {
@@ -463,7 +479,10 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
         }
     }
 
-    /// <summary>Adds up to a tenth of the interval, as in etcd, so that streams opened at the same time do not all send at the same time.</summary>
+    /// <summary>
+    /// Adds up to a tenth of the interval, as in etcd, so that streams opened at the same time do not all send at the
+    /// same time.
+    /// </summary>
     private void PlanProgress(WatchStream stream)
     {
         var spread = _options.Prng.Between(0, _options.ProgressInterval.Ticks / 10);

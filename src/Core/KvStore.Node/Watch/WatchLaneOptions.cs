@@ -5,70 +5,90 @@ namespace KvStore.Node;
 /// <summary>The limits of the Watch lane.</summary>
 public sealed record WatchLaneOptions
 {
-    /// <summary>The maximum number of frames with events that are on their way to the client of one stream. etcd buffers the same number of responses.</summary>
+    /// <summary>
+    /// The maximum number of frames with events that are on their way to the client of one stream. etcd buffers the
+    /// same number of responses.
+    /// </summary>
     public int StreamFramesMax { get; init; } = 128;
 
     /// <summary>
-    /// The maximum number of bytes of events on their way to the client of one stream. A client that does not read costs this much
-    /// memory, plus at most one frame.
+    /// The maximum number of bytes of events on their way to the client of one stream. A client that does not read
+    /// costs this much memory, plus at most one frame.
     /// </summary>
     public long StreamBytesMax { get; init; } = 1 << 20;
 
     /// <summary>
-    /// After this many bytes, a response ends at the next revision. So a watcher with many missing events does not block other
-    /// watchers of its stream. A single revision is never split for this reason.
+    /// After this many bytes, a response ends at the next revision. So a watcher with many missing events does not
+    /// block other watchers of its stream. A single revision is never split for this reason.
     /// </summary>
     public long FrameBytesMax { get; init; } = 256 << 10;
 
-    /// <summary>A response of at least this size is split if its watcher allows it: --max-request-bytes + 512 KiB, as in etcd.</summary>
+    /// <summary>
+    /// A response of at least this size is split if its watcher allows it: --max-request-bytes + 512 KiB, as in etcd.
+    /// </summary>
     public long FragmentBytes { get; init; } = (1536 << 10) + (512 << 10);
 
-    /// <summary>The maximum number of revisions read from history in one step, so that live events never wait for a complete catch-up. etcd's number.</summary>
+    /// <summary>
+    /// The maximum number of revisions read from history in one step, so that live events never wait for a complete
+    /// catch-up. etcd's number.
+    /// </summary>
     public int SliceRevisionsMax { get; init; } = 1000;
 
-    /// <summary>The maximum number of bytes of events read from history in one step, which then ends at the next revision.</summary>
+    /// <summary>
+    /// The maximum number of bytes of events read from history in one step, which then ends at the next revision.
+    /// </summary>
     public long SliceBytesMax { get; init; } = 1 << 20;
 
     /// <summary>The maximum number of unsynced watchers that share one step. etcd's number.</summary>
     public int SliceWatchersMax { get; init; } = 512;
 
     /// <summary>
-    /// The maximum number of bytes of past events that wait for clients, over all streams; shared events count once. Above the limit,
-    /// watchers wait before they catch up.
+    /// The maximum number of bytes of past events that wait for clients, over all streams; shared events count once.
+    /// Above the limit, watchers wait before they catch up.
     /// </summary>
     public long PastBytesMax { get; init; } = 256 << 20;
 
     /// <summary>
-    /// The maximum number of bytes of live events that wait for clients, over all streams; shared events count once. Above the limit,
-    /// watchers read new events from the store, within <see cref="PastBytesMax"/>.
+    /// The maximum number of bytes of live events that wait for clients, over all streams; shared events count once.
+    /// Above the limit, watchers read new events from the store, within <see cref="PastBytesMax"/>.
     /// </summary>
     public long LiveBytesMax { get; init; } = 256 << 20;
 
     /// <summary>
-    /// The maximum number of bytes of events that are encoded at once. Previous values can make them much larger than their batch. A watcher
-    /// is canceled if it needs more for a single revision.
+    /// The maximum number of bytes of events that are encoded at once. Previous values can make them much larger than
+    /// their batch. A watcher is canceled if it needs more for a single revision.
     /// </summary>
     public long PassBytesMax { get; init; } = long.MaxValue;
 
-    /// <summary>The maximum size of the keys in requests that wait for the lane. Further requests wait in their streams.</summary>
+    /// <summary>
+    /// The maximum size of the keys in requests that wait for the lane. Further requests wait in their streams.
+    /// </summary>
     public long RequestBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>The maximum memory of all watchers with their keys. Further ones are refused.</summary>
     public long WatcherBytesMax { get; init; } = long.MaxValue;
 
     /// <summary>
-    /// A client that reads nothing for this long loses its stream if other streams wait to catch up. It can create a new watch and
-    /// continue where it stopped.
+    /// A client that reads nothing for this long loses its stream if other streams wait to catch up. It can create a
+    /// new watch and continue where it stopped.
     /// </summary>
     public TimeSpan StallMax { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>--watch-progress-notify-interval: a watcher that asked for progress notifications gets one after this time without events.</summary>
+    /// <summary>
+    /// --watch-progress-notify-interval: a watcher that asked for progress notifications gets one after this time
+    /// without events.
+    /// </summary>
     public TimeSpan ProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>The maximum number of watchers on one member. A guess: they need about 1 GiB. etcd has no limit and runs out of memory.</summary>
+    /// <summary>
+    /// The maximum number of watchers on one member. A guess: they need about 1 GiB. etcd has no limit and runs out of
+    /// memory.
+    /// </summary>
     public int WatchersMax { get; init; } = 2_000_000;
 
-    /// <summary>Spreads progress notifications over time, and seeds the hash of the keys, because clients choose the keys.</summary>
+    /// <summary>
+    /// Spreads progress notifications over time, and seeds the hash of the keys, because clients choose the keys.
+    /// </summary>
     public required Prng Prng { get; init; }
 }
 

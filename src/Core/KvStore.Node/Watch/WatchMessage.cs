@@ -4,7 +4,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>A message to the Watch lane, created by the methods below. Its kind defines which properties are used.</summary>
+/// <summary>
+/// A message to the Watch lane, created by the methods below. Its kind defines which properties are used.
+/// </summary>
 public readonly record struct WatchMessage
 {
     public WatchMessageKind Kind { get; private init; }
@@ -30,9 +32,9 @@ public readonly record struct WatchMessage
     public Instant Now { get; private init; }
 
     /// <summary>
-    /// Sent by the Apply lane after each commit, before the replies of that batch. So a client that has the answer to its write,
-    /// and then creates a watch "from now on", does not get that write as an event. If the lane is full, the batch is dropped; the
-    /// lane notices the gap and reads the events from history.
+    /// Sent by the Apply lane after each commit, before the replies of that batch. So a client that has the answer to
+    /// its write, and then creates a watch "from now on", does not get that write as an event. If the lane is full, the
+    /// batch is dropped; the lane notices the gap and reads the events from history.
     /// </summary>
     public static WatchMessage Committed(CommittedBatch batch) =>
         new() { Kind = WatchMessageKind.Committed, Batch = batch };
@@ -78,7 +80,9 @@ public readonly record struct WatchMessage
     public static WatchMessage Tick(Instant now) => new() { Kind = WatchMessageKind.Tick, Now = now };
 
     /// <param name="history">That of the new store.</param>
-    /// <param name="oldView">Keeps the old store open, which the lane may read until it gets this message. The lane disposes it.</param>
+    /// <param name="oldView">
+    /// Keeps the old store open, which the lane may read until it gets this message. The lane disposes it.
+    /// </param>
     public static WatchMessage StoreReplaced(IWatchHistory history, IDisposable? oldView = null) =>
         new()
         {
@@ -130,7 +134,9 @@ public enum WatchMessageKind
 /// <summary>A watcher's stream, and the first key of its range.</summary>
 public readonly record struct ListedWatcher(IWatchStreamSink Sink, ReadOnlyMemory<byte> Key);
 
-/// <summary>The number of a watch stream on this member. The edge chooses it, and never uses one twice in the same process.</summary>
+/// <summary>
+/// The number of a watch stream on this member. The edge chooses it, and never uses one twice in the same process.
+/// </summary>
 public readonly record struct WatchStreamId(long Value)
 {
     public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
@@ -138,8 +144,13 @@ public readonly record struct WatchStreamId(long Value)
 
 /// <summary>The fields of a client's WatchCreateRequest, unchanged. The lane normalizes and checks them.</summary>
 /// <param name="Key">Empty means the smallest key.</param>
-/// <param name="RangeEnd">Empty: a single key. One zero byte: all keys from <paramref name="Key"/> on. Otherwise the exclusive end of the range.</param>
-/// <param name="Start">Zero: from now on. A past revision: starts with past events. A future revision: sends no earlier events.</param>
+/// <param name="RangeEnd">
+/// Empty: a single key. One zero byte: all keys from <paramref name="Key"/> on. Otherwise the exclusive end of the
+/// range.
+/// </param>
+/// <param name="Start">
+/// Zero: from now on. A past revision: starts with past events. A future revision: sends no earlier events.
+/// </param>
 /// <param name="WatchId">Zero: the stream chooses the next free id.</param>
 /// <param name="Filters">The events to leave out.</param>
 /// <param name="WantsPrevious">True if events must contain prev_kv.</param>

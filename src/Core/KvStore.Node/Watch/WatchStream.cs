@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>One watch stream: its watchers by id, its credit, and its unsynced watchers in the order in which they will catch up.</summary>
+/// <summary>
+/// One watch stream: its watchers by id, its credit, and its unsynced watchers in the order in which they will catch
+/// up.
+/// </summary>
 /// <param name="id">The number of the stream.</param>
 /// <param name="sink">Receives the stream's frames.</param>
 /// <param name="unflushed">The lane's list of streams with new frames since their last flush.</param>
@@ -54,13 +57,18 @@ internal sealed class WatchStream(
     /// <summary>True if the stream has ended.</summary>
     public bool IsOver { get; private set; }
 
-    /// <summary>The place among the streams that can catch up, which is that of its first unsynced watcher. Null if it is not among them.</summary>
+    /// <summary>
+    /// The place among the streams that can catch up, which is that of its first unsynced watcher. Null if it is not
+    /// among them.
+    /// </summary>
     public CatchUpPlace? Place { get; set; }
 
     /// <summary>True if the client requested progress and has no answer yet.</summary>
     public bool ProgressRequested { get; set; }
 
-    /// <summary>The number of watchers with regular progress notifications. A stream without any needs no work at a tick.</summary>
+    /// <summary>
+    /// The number of watchers with regular progress notifications. A stream without any needs no work at a tick.
+    /// </summary>
     public int ProgressWatchers { get; set; }
 
     public Instant ProgressDue { get; set; }
@@ -68,8 +76,8 @@ internal sealed class WatchStream(
     private bool IsWithinLimits => _framesInFlight < options.StreamFramesMax && BytesInFlight < options.StreamBytesMax;
 
     /// <summary>
-    /// True if events may be sent; the last frame may exceed the limit by its own length. If false, the stream has ended, or a Credit
-    /// message follows when its client reads.
+    /// True if events may be sent; the last frame may exceed the limit by its own length. If false, the stream has
+    /// ended, or a Credit message follows when its client reads.
     /// </summary>
     public bool TryGetCredit()
     {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// A range with at least one watcher, its synced watchers, and the events found for it in the current pass. Each event is looked up
-/// in the index only once, and all watchers of a range share the result.
+/// A range with at least one watcher, its synced watchers, and the events found for it in the current pass. Each event
+/// is looked up in the index only once, and all watchers of a range share the result.
 /// </summary>
 internal sealed class WatchedRange(KeyInterval range)
 {
@@ -18,7 +18,10 @@ internal sealed class WatchedRange(KeyInterval range)
     /// <summary>The number of all watchers of the range, including unsynced ones.</summary>
     public int Watchers { get; set; }
 
-    /// <summary>The watchers that have been sent every event up to the lane's revision. Not sorted: when one is removed, the last one takes its place.</summary>
+    /// <summary>
+    /// The watchers that have been sent every event up to the lane's revision. Not sorted: when one is removed, the
+    /// last one takes its place.
+    /// </summary>
     public List<Recipient> Synced { get; } = [];
 
     /// <summary>The pass in which this range takes part. It collects no events in other passes.</summary>

@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// One watcher. A synced watcher is in the list of its range, and has been sent all events up to the lane's revision. An unsynced
-/// watcher is in the set of its stream, and has been sent all events below <see cref="Next"/>. If the client does not read, this
-/// cursor is all that the watcher needs.
+/// One watcher. A synced watcher is in the list of its range, and has been sent all events up to the lane's revision.
+/// An unsynced watcher is in the set of its stream, and has been sent all events below <see cref="Next"/>. If the
+/// client does not read, this cursor is all that the watcher needs.
 /// </summary>
 internal sealed class WatcherState
 {
@@ -34,13 +34,21 @@ internal sealed class WatcherState
     /// <summary>Set by the index.</summary>
     public WatchedRange Range { get; set; } = null!;
 
-    /// <summary>No event below this revision may be sent: the cursor of an unsynced watcher, or the future start of a synced one.</summary>
+    /// <summary>
+    /// No event below this revision may be sent: the cursor of an unsynced watcher, or the future start of a synced
+    /// one.
+    /// </summary>
     public Revision Next { get; set; }
 
-    /// <summary>No progress below this revision may be reported: the start of the watcher, or the revision in the response to its creation.</summary>
+    /// <summary>
+    /// No progress below this revision may be reported: the start of the watcher, or the revision in the response to
+    /// its creation.
+    /// </summary>
     public Revision ProgressFrom { get; set; }
 
-    /// <summary>True if a notification interval has passed without events, so that the next one brings a notification.</summary>
+    /// <summary>
+    /// True if a notification interval has passed without events, so that the next one brings a notification.
+    /// </summary>
     public bool ProgressArmed { get; set; }
 
     /// <summary>The position in the range's list; -1 while the watcher is unsynced.</summary>

@@ -3,12 +3,13 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// A run of consecutive entries. Each slot is written once, because growing and truncating create a new array. So memory that was handed out never changes.
+/// A run of consecutive entries. Each slot is written once, because growing and truncating create a new array. So
+/// memory that was handed out never changes.
 /// </summary>
 internal sealed class LogChunk
 {
-    // Memory is freed in whole chunks. They are large enough to keep the list of chunks short, and small enough that a compaction
-    // leaves little unfreed (at most this size, or one entry).
+    // Memory is freed in whole chunks. They are large enough to keep the list of chunks short, and small enough that a
+    // compaction leaves little unfreed (at most this size, or one entry).
     public const int EntriesMax = 1024;
     private const long BytesMax = 1 << 20;
 

@@ -4,9 +4,9 @@ namespace KvStore.Raft;
 
 /// <summary>The entries after the start of the log, and how far they are committed, handed out and applied.</summary>
 /// <remarks>
-/// Start &lt;= Applied &lt;= Applying &lt;= Committed &lt;= Last, and Applying &lt;= Persisted &lt;= Last (RAFT-3, RAFT-6 in INVARIANTS.md).
-/// Entries handed out as memory never change afterwards, see <see cref="LogChunk"/>. Applied entries leave the memory; only
-/// their terms stay, so a long log on disk costs none.
+/// Start &lt;= Applied &lt;= Applying &lt;= Committed &lt;= Last, and Applying &lt;= Persisted &lt;= Last (RAFT-3,
+/// RAFT-6 in INVARIANTS.md). Entries handed out as memory never change afterwards, see <see cref="LogChunk"/>. Applied
+/// entries leave the memory; only their terms stay, so a long log on disk costs none.
 /// </remarks>
 internal sealed class RaftLog
 {
@@ -14,7 +14,10 @@ internal sealed class RaftLog
     private readonly TermRuns _terms = new();
     private readonly int _chunkEntriesMax;
 
-    /// <summary>Begins with the entries after (<paramref name="startIndex"/>, <paramref name="startTerm"/>) in memory, and earlier ones on disk.</summary>
+    /// <summary>
+    /// Begins with the entries after (<paramref name="startIndex"/>, <paramref name="startTerm"/>) in memory, and
+    /// earlier ones on disk.
+    /// </summary>
     public RaftLog(
         LogIndex startIndex,
         Term startTerm,
@@ -69,7 +72,9 @@ internal sealed class RaftLog
 
     public bool IsUpToDate(LogIndex index, Term term) => term > LastTerm || (term == LastTerm && index >= LastIndex);
 
-    /// <summary>The last entry after the first index, up to the second, that changes the membership. Null if there is none.</summary>
+    /// <summary>
+    /// The last entry after the first index, up to the second, that changes the membership. Null if there is none.
+    /// </summary>
     public LogIndex? LastMembershipWithin(LogIndex after, LogIndex last)
     {
         var first = LogIndex.Max(after.Next, FirstLoaded);
@@ -82,9 +87,10 @@ internal sealed class RaftLog
         return null;
     }
 
-    // A leader proposes a membership change only after it has applied the previous one (RAFT-12). So a member whose log has the later
-    // change knows that the earlier one is committed, even if a crash prevented it from recording this. Otherwise it could stand
-    // for election with a membership that is two changes old, whose majorities may not overlap with the current ones.
+    // A leader proposes a membership change only after it has applied the previous one (RAFT-12). So a member whose log
+    // has the later change knows that the earlier one is committed, even if a crash prevented it from recording this.
+    // Otherwise it could stand for election with a membership that is two changes old, whose majorities may not overlap
+    // with the current ones.
     public LogIndex CommittedByMembership()
     {
         LogIndex last = default,
@@ -142,7 +148,8 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// The last index up to <paramref name="upTo"/> whose term is at most <paramref name="term"/>. Works because terms never decrease along the log.
+    /// The last index up to <paramref name="upTo"/> whose term is at most <paramref name="term"/>. Works because terms
+    /// never decrease along the log.
     /// </summary>
     public LogIndex LastWithTermAtMost(LogIndex upTo, Term term)
     {
@@ -163,8 +170,8 @@ internal sealed class RaftLog
     }
 
     /// <summary>
-    /// At least one entry, starting at <paramref name="from"/>. Their total size is at most <paramref name="bytesMax"/>, unless the
-    /// first one alone is larger.
+    /// At least one entry, starting at <paramref name="from"/>. Their total size is at most
+    /// <paramref name="bytesMax"/>, unless the first one alone is larger.
     /// </summary>
     public ReadOnlyMemory<LogEntry> Slice(LogIndex from, long bytesMax)
     {
@@ -181,7 +188,9 @@ internal sealed class RaftLog
         return chunk.Slice(from, count);
     }
 
-    /// <summary>Frees applied entries, the oldest first: all up to an index, and more while the rest is above a size.</summary>
+    /// <summary>
+    /// Frees applied entries, the oldest first: all up to an index, and more while the rest is above a size.
+    /// </summary>
     public void Unload(LogIndex upTo, long bytesMax)
     {
         while (
@@ -205,7 +214,10 @@ internal sealed class RaftLog
         return true;
     }
 
-    /// <summary>Hands out entries that are committed and on disk, as long as the size of the unapplied entries is below the limit.</summary>
+    /// <summary>
+    /// Hands out entries that are committed and on disk, as long as the size of the unapplied entries is below the
+    /// limit.
+    /// </summary>
     public void TakeEntriesToApply(List<LogEntry> destination, long bytesMax)
     {
         var upTo = LogIndex.Min(Committed, Tail.Persisted);
@@ -237,7 +249,10 @@ internal sealed class RaftLog
         Tail.HandOut(LastIndex);
     }
 
-    /// <summary>Removes entries up to the index. The chunk that contains the index stays in memory, but its removed entries are never read.</summary>
+    /// <summary>
+    /// Removes entries up to the index. The chunk that contains the index stays in memory, but its removed entries are
+    /// never read.
+    /// </summary>
     public void Compact(LogIndex upTo)
     {
         if (upTo <= StartIndex)

@@ -3,11 +3,12 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// Tracks the entries that are being written to disk. For every Ready that is not yet reported as persisted, it remembers the last entry and the vote.
+/// Tracks the entries that are being written to disk. For every Ready that is not yet reported as persisted, it
+/// remembers the last entry and the vote.
 /// </summary>
 /// <remarks>
-/// Persisted &lt;= HandedOut &lt;= last index. A truncation lowers the last entry of the outstanding Readies. An entry that was
-/// written, overwritten and written again is on disk only after its last write (RAFT-5).
+/// Persisted &lt;= HandedOut &lt;= last index. A truncation lowers the last entry of the outstanding Readies. An entry
+/// that was written, overwritten and written again is on disk only after its last write (RAFT-5).
 /// </remarks>
 internal sealed class UnstableTail(LogIndex last)
 {

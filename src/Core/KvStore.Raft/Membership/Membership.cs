@@ -3,9 +3,10 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// The members of the cluster, as raft counts them. Immutable. Every set is ordered by id and has no duplicates. In a joint
-/// membership (<see cref="OutgoingVoters"/> is not empty), a decision needs a majority in both sets of voters (raft paper §6). A
-/// learner is never a voter. LearnersNext are outgoing voters that become learners at the end of the joint membership.
+/// The members of the cluster, as raft counts them. Immutable. Every set is ordered by id and has no duplicates. In a
+/// joint membership (<see cref="OutgoingVoters"/> is not empty), a decision needs a majority in both sets of voters
+/// (raft paper §6). A learner is never a voter. LearnersNext are outgoing voters that become learners at the end of the
+/// joint membership.
 /// </summary>
 public sealed record Membership
 {
@@ -40,7 +41,9 @@ public sealed record Membership
         init => _learnersNext = Ordered(value);
     }
 
-    /// <summary>True if the leader itself proposes to leave the joint membership as soon as the change is applied.</summary>
+    /// <summary>
+    /// True if the leader itself proposes to leave the joint membership as soon as the change is applied.
+    /// </summary>
     public bool AutoLeave { get; init; }
 
     public bool IsJoint => _outgoing.Length > 0;

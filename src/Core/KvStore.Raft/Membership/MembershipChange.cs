@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// A change of the membership. The caller defines its encoding in the log entry. Raft has only one rule: an entry of kind
-/// Membership with empty data means <see cref="LeaveJoint"/>.
+/// A change of the membership. The caller defines its encoding in the log entry. Raft has only one rule: an entry of
+/// kind Membership with empty data means <see cref="LeaveJoint"/>.
 /// </summary>
 public sealed record MembershipChange
 {

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// Computes the membership after a change. The function is pure, because every member applies the change by itself and must get the
-/// same result. An invalid change has no effect on any member.
+/// Computes the membership after a change. The function is pure, because every member applies the change by itself and
+/// must get the same result. An invalid change has no effect on any member.
 /// </summary>
 internal static class MembershipChanger
 {
@@ -70,7 +70,8 @@ internal static class MembershipChanger
         }
     }
 
-    // A majority of the old voters and a majority of the new voters overlap if at most one voter is added or removed (thesis §4.1).
+    // A majority of the old voters and a majority of the new voters overlap if at most one voter is added or removed
+    // (thesis §4.1).
     private static bool IsSimple(Membership current, MembershipTransition transition, SortedSet<MemberId> voters)
     {
         if (transition != MembershipTransition.Auto)

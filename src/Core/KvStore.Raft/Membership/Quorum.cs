@@ -1,8 +1,8 @@
 namespace KvStore.Raft;
 
 /// <summary>
-/// The decision of a majority in one set of voters. Pure functions. The empty set agrees to everything, because it is the second
-/// set of a membership that is not joint.
+/// The decision of a majority in one set of voters. Pure functions. The empty set agrees to everything, because it is
+/// the second set of a membership that is not joint.
 /// </summary>
 internal static class Majority
 {
@@ -12,7 +12,8 @@ internal static class Majority
         if (values.IsEmpty)
             return ulong.MaxValue;
         InsertionSort(values);
-        // The order is ascending: the voters from this position on are a majority, and all of them have at least this value.
+        // The order is ascending: the voters from this position on are a majority, and all of them have at least this
+        // value.
         return values[values.Length - (values.Length / 2) - 1];
     }
 

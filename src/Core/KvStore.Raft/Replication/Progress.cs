@@ -11,7 +11,8 @@ namespace KvStore.Raft;
 ///     ^   rejected, unreachable   |         ^    sent (or failed)       |
 ///     +---------------------------+         +--------------------------+
 /// </code>
-/// Probe: one message, then wait for its answer or a heartbeat's. Replicate: as many as the window allows. Snapshot: no messages.
+/// Probe: one message, then wait for its answer or a heartbeat's. Replicate: as many as the window allows. Snapshot: no
+/// messages.
 /// </remarks>
 internal sealed class Progress(MemberId member, LogIndex next, Inflights inflights)
 {
@@ -47,7 +48,10 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// <summary>True if the peer has sent a message since the leader last checked its quorum.</summary>
     public bool IsActive { get; private set; } = true;
 
-    /// <summary>True if the peer has sent a message since the check before the last one. Right after a check, a healthy peer may not have sent one yet.</summary>
+    /// <summary>
+    /// True if the peer has sent a message since the check before the last one. Right after a check, a healthy peer may
+    /// not have sent one yet.
+    /// </summary>
     public bool IsAlive => IsActive || _wasActive;
 
     /// <summary>The fitness that the peer has reported last. Members of older releases always seem fit.</summary>
@@ -83,13 +87,17 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     /// <summary>True if the peer must get an append now, even an empty one, because earlier ones may be lost.</summary>
     public bool MustSend => _mustSend;
 
-    /// <summary>True if a probe for <see cref="Next"/> has no answer yet. Its entries may still be on their way.</summary>
+    /// <summary>
+    /// True if a probe for <see cref="Next"/> has no answer yet. Its entries may still be on their way.
+    /// </summary>
     public bool IsProbeOpen { get; private set; }
 
     public bool HasSomethingToHear(LogIndex last, LogIndex committed) =>
         _mustSend || Next <= last || CommitSent < LogIndex.Min(committed, Next.Previous);
 
-    /// <summary>True if no message that needs an answer is due. Then a commit index can be sent without asking for one.</summary>
+    /// <summary>
+    /// True if no message that needs an answer is due. Then a commit index can be sent without asking for one.
+    /// </summary>
     public bool HasOnlyToHearCommit(LogIndex last) => State == ReplicationState.Replicate && !_mustSend && Next > last;
 
     public void CommitWasSent(LogIndex committed) => CommitSent = committed;
@@ -162,7 +170,9 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         return isNews;
     }
 
-    /// <summary>An outdated answer changes nothing. <paramref name="agreement"/> is the last index at which the logs may match.</summary>
+    /// <summary>
+    /// An outdated answer changes nothing. <paramref name="agreement"/> is the last index at which the logs may match.
+    /// </summary>
     public void Rejected(LogIndex index, LogIndex agreement)
     {
         if (State == ReplicationState.Snapshot || index <= Match)
@@ -205,7 +215,8 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
         Become(ReplicationState.Probe);
         if (delivered)
             Next = LogIndex.Max(index.Next, Next);
-        // Delivered: the peer installs the snapshot first and then reports by itself. Failed: wait for a message from the peer before trying again.
+        // Delivered: the peer installs the snapshot first and then reports by itself. Failed: wait for a message from
+        // the peer before trying again.
         _probeSent = true;
         _mustSend = true;
     }
@@ -222,7 +233,10 @@ internal sealed class Progress(MemberId member, LogIndex next, Inflights infligh
     }
 }
 
-/// <summary>The replication status of a peer, as the leader knows it. A sick peer is not <c>RecentlyActive</c>, although it answers.</summary>
+/// <summary>
+/// The replication status of a peer, as the leader knows it. A sick peer is not <c>RecentlyActive</c>, although it
+/// answers.
+/// </summary>
 public readonly record struct PeerStatus(
     MemberId Member,
     bool IsLearner,
@@ -250,6 +264,8 @@ public enum ReplicationState
     /// <summary>The logs match: messages are sent without waiting for answers.</summary>
     Replicate = 1,
 
-    /// <summary>The peer needs entries that were removed from the log: it gets a snapshot first, and no messages until then.</summary>
+    /// <summary>
+    /// The peer needs entries that were removed from the log: it gets a snapshot first, and no messages until then.
+    /// </summary>
     Snapshot = 2,
 }

@@ -58,7 +58,9 @@ internal sealed class ProgressTable(RaftOptions options)
     /// <summary>The commit index that a quorum has reported.</summary>
     public LogIndex QuorumCommit() => new(Reached(static progress => progress.CommitKnown.Value));
 
-    /// <summary>The latest heartbeat round that a quorum has answered. This member answers its own rounds at once.</summary>
+    /// <summary>
+    /// The latest heartbeat round that a quorum has answered. This member answers its own rounds at once.
+    /// </summary>
     public ulong QuorumRound(ulong latest)
     {
         if (Find(options.Self) is { } own)
@@ -75,7 +77,10 @@ internal sealed class ProgressTable(RaftOptions options)
             ) > 0;
     }
 
-    /// <summary>The best of the other working voters: a prompt one, then a fit one, then by priority, then by its log. Null if there is none.</summary>
+    /// <summary>
+    /// The best of the other working voters: a prompt one, then a fit one, then by priority, then by its log. Null if
+    /// there is none.
+    /// </summary>
     public Progress? Successor(LogIndex committed)
     {
         // Proposals would wait while a preferred member catches up.

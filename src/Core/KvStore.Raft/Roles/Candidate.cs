@@ -2,15 +2,24 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft;
 
-/// <summary>Asks for votes. As a pre-candidate, it first asks whether it would get them; then it enters a new term and asks for the votes.</summary>
+/// <summary>
+/// Asks for votes. As a pre-candidate, it first asks whether it would get them; then it enters a new term and asks for
+/// the votes.
+/// </summary>
 internal sealed class Candidate(RaftCore core) : IRole
 {
-    /// <summary>How many more election timeouts a slow candidate waits for votes. Disks that need longer than this for a sync are of no use.</summary>
+    /// <summary>
+    /// How many more election timeouts a slow candidate waits for votes. Disks that need longer than this for a sync
+    /// are of no use.
+    /// </summary>
     private const int SlowVoteTimeouts = 5;
 
     private readonly Dictionary<MemberId, Ballot> _ballots = [];
 
-    /// <summary>Asks about the next term without entering it. This member counts its own approval at once, because nothing needs to be on disk.</summary>
+    /// <summary>
+    /// Asks about the next term without entering it. This member counts its own approval at once, because nothing needs
+    /// to be on disk.
+    /// </summary>
     public void AskBeforehand()
     {
         _ballots.Clear();
@@ -27,7 +36,8 @@ internal sealed class Candidate(RaftCore core) : IRole
 
     public void Tick()
     {
-        // If this disk is slow, those of the voters may be slow, too. A new term would make the votes worthless that they are writing.
+        // If this disk is slow, those of the voters may be slow, too. A new term would make the votes worthless that
+        // they are writing.
         var ticksIfSlow = core.Role == RaftRole.Candidate ? SlowVoteTimeouts * core.Options.ElectionTicksMin : 0;
         if (core.TickElectionTimer(ticksIfSlow) && core.MayCampaign)
             core.StartElection(force: false);

@@ -134,8 +134,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
 
     private void OnAppend(in RaftMessage message)
     {
-        // A snapshot is about to replace this log, so nothing is appended. The leader gets an answer when the snapshot is installed.
-        // A full member tells the leader so with its answer to the next heartbeat.
+        // A snapshot is about to replace this log, so nothing is appended. The leader gets an answer when the snapshot
+        // is installed. A full member tells the leader so with its answer to the next heartbeat.
         if (core.Installing is not null || IsFull)
             return;
         if (
@@ -208,7 +208,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
     {
         if (message.Commit > core.Log.LastIndex)
         {
-            // The leader never sends a commit index above the entries that this member acknowledged. So acknowledged entries are lost (R10).
+            // The leader never sends a commit index above the entries that this member acknowledged. So acknowledged
+            // entries are lost (R10).
             core.EnterQuarantine(message.From, message.Commit, "the log has lost entries that it acknowledged");
             return;
         }

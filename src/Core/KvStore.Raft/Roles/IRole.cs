@@ -2,12 +2,16 @@ using KvStore.Primitives;
 
 namespace KvStore.Raft;
 
-/// <summary>The behaviour that differs between follower, candidate and leader. <see cref="RaftCore"/> contains the common part.</summary>
+/// <summary>
+/// The behaviour that differs between follower, candidate and leader. <see cref="RaftCore"/> contains the common part.
+/// </summary>
 internal interface IRole
 {
     void Tick();
 
-    /// <summary>Handles a valid message of this term, or one without a term. Vote requests are answered before this.</summary>
+    /// <summary>
+    /// Handles a valid message of this term, or one without a term. Vote requests are answered before this.
+    /// </summary>
     void Step(in RaftMessage message);
 
     ProposeResult Propose(LogEntryKind kind, ReadOnlyMemory<byte> data, bool leaderOnly);

@@ -3,29 +3,37 @@ using KvStore.Primitives;
 namespace KvStore.Raft;
 
 /// <summary>
-/// Orders proposals, sends them to the peers, counts how many members have them on disk, and commits them. Each call only notes
-/// that messages are due. They are sent once per Ready, so that a thousand proposals need only a few messages.
+/// Orders proposals, sends them to the peers, counts how many members have them on disk, and commits them. Each call
+/// only notes that messages are due. They are sent once per Ready, so that a thousand proposals need only a few
+/// messages.
 /// </summary>
 internal sealed class Leader(RaftCore core) : IRole
 {
-    /// <summary>A leader that works accepts this many times the backlog of a follower, so that a burst of large values is not refused.</summary>
+    /// <summary>
+    /// A leader that works accepts this many times the backlog of a follower, so that a burst of large values is not
+    /// refused.
+    /// </summary>
     private const int BacklogFactor = 4;
 
-    /// <summary>After so many election timeouts without a break, this member is worse than one that is only slow.</summary>
+    /// <summary>
+    /// After so many election timeouts without a break, this member is worse than one that is only slow.
+    /// </summary>
     private const int SickTimeoutsMax = 5;
 
     private readonly ProgressTable _peers = new(core.Options);
     private readonly ReadIndexQueue _reads = new(core.Options);
     private int _heartbeatElapsed;
 
-    // Ticks until a sick leader tries to hand over again. Proposals wait during a transfer, so they need a turn between two that fail.
+    // Ticks until a sick leader tries to hand over again. Proposals wait during a transfer, so they need a turn between
+    // two that fail.
     private int _handOverPause;
     private long _sickTicks;
 
     // A membership change may be proposed only when everything up to this index is applied (RAFT-12).
     private LogIndex _membershipPending;
 
-    // The index of the applied change that removed this leader. It keeps leading until the other members know that the change is committed.
+    // The index of the applied change that removed this leader. It keeps leading until the other members know that the
+    // change is committed.
     private LogIndex? _leavesAfter;
 
     /// <summary>The cost of the uncommitted entries.</summary>
@@ -49,7 +57,10 @@ internal sealed class Leader(RaftCore core) : IRole
 
     public MemberId Transferee { get; private set; }
 
-    /// <summary>True if a change has removed this leader. It refuses proposals, and waits until the other members know of the change (RAFT-16).</summary>
+    /// <summary>
+    /// True if a change has removed this leader. It refuses proposals, and waits until the other members know of the
+    /// change (RAFT-16).
+    /// </summary>
     public bool IsLeaving => _leavesAfter is not null;
 
     public ReadOnlySpan<Progress> Peers => _peers.All;
@@ -182,7 +193,8 @@ internal sealed class Leader(RaftCore core) : IRole
             return false;
         if (Transferee == to)
             return true;
-        // A member that does not answer, is sick or needs a snapshot would not catch up while proposals are refused (R13).
+        // A member that does not answer, is sick or needs a snapshot would not catch up while proposals are refused
+        // (R13).
         if (
             !Transferee.IsNone
             || !peer.IsWorking
@@ -222,16 +234,17 @@ internal sealed class Leader(RaftCore core) : IRole
     }
 
     /// <summary>
-    /// A change is applied. If it removes this leader, the leader continues, without its own vote, until a quorum of the other
-    /// members knows that the change is committed (R20). Otherwise they might need its vote to elect another leader.
+    /// A change is applied. If it removes this leader, the leader continues, without its own vote, until a quorum of
+    /// the other members knows that the change is committed (R20). Otherwise they might need its vote to elect another
+    /// leader.
     /// </summary>
     public void OnMembershipChanged()
     {
         _peers.Change(core.Membership, core.Log.LastIndex);
         if (!Transferee.IsNone && !core.Membership.IsVoter(Transferee))
             AbortTransfer();
-        // This is the index of the change itself, not of a later entry. Only a commit index at or above a change is certain to be
-        // on the other members' disks.
+        // This is the index of the change itself, not of a later entry. Only a commit index at or above a change is
+        // certain to be on the other members' disks.
         _leavesAfter = core.Membership.IsVoter(core.Self)
             ? null
             : core.Log.LastMembershipWithin(core.Log.Applied, core.Log.Committed) ?? _membershipPending;
@@ -259,7 +272,8 @@ internal sealed class Leader(RaftCore core) : IRole
     public void OnSnapshotSent(MemberId member, LogIndex index, bool delivered) =>
         _peers.Find(member)?.SnapshotSent(LogIndex.Min(index, core.Log.LastIndex), delivered);
 
-    // RAFT-19. If the others are slow, too, an election would take long and gain nothing, so this member goes on leading.
+    // RAFT-19. If the others are slow, too, an election would take long and gain nothing, so this member goes on
+    //   leading.
     private void HandOverIfSick()
     {
         if (_handOverPause > 0)
@@ -289,7 +303,8 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         if (message.LogTerm != Term.Zero && message.LogTerm != core.Term)
             return;
-        // A refused proposal is dropped. Forwarding guarantees nothing: the proposer waits for the applied entry or gives up.
+        // A refused proposal is dropped. Forwarding guarantees nothing: the proposer waits for the applied entry or
+        // gives up.
         foreach (ref readonly var entry in message.Entries.Span)
             Propose(entry.Kind, entry.Data, leaderOnly: false);
     }
@@ -315,7 +330,8 @@ internal sealed class Leader(RaftCore core) : IRole
 
     private void OnHeartbeatResponse(Progress peer, in RaftMessage message)
     {
-        // The answer counts only if this leader sent that round in its current term. It then proves that the peer still follows (RAFT-9).
+        // The answer counts only if this leader sent that round in its current term. It then proves that the peer still
+        // follows (RAFT-9).
         var round =
             message.Token.Epoch == core.Term.Value && message.Token.Sequence <= _reads.LatestRound
                 ? message.Token.Sequence
@@ -351,7 +367,8 @@ internal sealed class Leader(RaftCore core) : IRole
         core.BecomeFollower(core.Term, MemberId.None);
     }
 
-    // An entry of an earlier term is committed only together with a later entry of this leader's term (raft paper §5.4.2; RAFT-7).
+    // An entry of an earlier term is committed only together with a later entry of this leader's term (raft paper
+    // §5.4.2; RAFT-7).
     private void TryCommit()
     {
         var log = core.Log;
@@ -401,7 +418,9 @@ internal sealed class Leader(RaftCore core) : IRole
         }
     }
 
-    /// <summary>False if the peer must answer first. A probe has no entries, because it may be repeated with every heartbeat.</summary>
+    /// <summary>
+    /// False if the peer must answer first. A probe has no entries, because it may be repeated with every heartbeat.
+    /// </summary>
     private bool TrySendFromDisk(Progress peer, in RaftMessage append)
     {
         var options = core.Options;
@@ -416,7 +435,8 @@ internal sealed class Leader(RaftCore core) : IRole
         return true;
     }
 
-    // The answer to an empty append shows whether the earlier ones were lost. More entries would only fill the queue of a slow link.
+    // The answer to an empty append shows whether the earlier ones were lost. More entries would only fill the queue of
+    // a slow link.
     private void AskForAnswer(Progress peer, in RaftMessage append)
     {
         core.Send(append);

@@ -19,7 +19,9 @@ internal sealed class AlarmApplier
 
     public AlarmTable Table { get; private set; }
 
-    /// <summary>The members whose last alarm was raised because of their memory. Only for the log, and not stored.</summary>
+    /// <summary>
+    /// The members whose last alarm was raised because of their memory. Only for the log, and not stored.
+    /// </summary>
     public ImmutableHashSet<MemberId> OutOfMemory { get; private set; } = [];
 
     /// <summary>The response lists the affected alarms. Clearing an alarm that is not active affects none.</summary>

@@ -12,9 +12,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Changes users and roles, enables and disables authentication, and assigns tokens. It checks whether the caller in the command
-/// may do so, using the state after all earlier entries. So every member gets the same result (C13). Passwords arrive as hashes,
-/// because hashing takes long and uses a random salt.
+/// Changes users and roles, enables and disables authentication, and assigns tokens. It checks whether the caller in
+/// the command may do so, using the state after all earlier entries. So every member gets the same result (C13).
+/// Passwords arrive as hashes, because hashing takes long and uses a random salt.
 /// </summary>
 internal sealed class AuthApplier
 {
@@ -28,7 +28,8 @@ internal sealed class AuthApplier
         _writer = writer;
         _tokens = tokens;
         Table = AuthRecords.Load(store);
-        // Tokens assigned under an earlier state of the store may have been revoked in the state that is loaded now (C12).
+        // Tokens assigned under an earlier state of the store may have been revoked in the state that is loaded now
+        // (C12).
         tokens.RevokeAll();
     }
 
@@ -38,7 +39,8 @@ internal sealed class AuthApplier
         kind is >= CommandKind.AuthEnable and <= CommandKind.RoleRevokePermission;
 
     /// <summary>
-    /// The reason why the caller must not run this command, or null if it may. Also null for commands that are checked elsewhere (CommandKind.LeaseGrant).
+    /// The reason why the caller must not run this command, or null if it may. Also null for commands that are checked
+    /// elsewhere (CommandKind.LeaseGrant).
     /// </summary>
     public EtcdError? Refusal(in CommandFields command, Lessor leases)
     {
@@ -104,7 +106,10 @@ internal sealed class AuthApplier
         }
     }
 
-    /// <summary>A later revision means that the users have changed since the comparison. An old password must not come back then.</summary>
+    /// <summary>
+    /// A later revision means that the users have changed since the comparison. An old password must not come back
+    /// then.
+    /// </summary>
     public void Align(AuthAlignment alignment)
     {
         var revision = new AuthRevision(alignment.Revision);
@@ -141,8 +146,8 @@ internal sealed class AuthApplier
     }
 
     /// <summary>
-    /// The password was checked before the proposal, and the state may have changed since then. So the member that proposed the
-    /// command checks again when it is applied. The log index makes the token unique.
+    /// The password was checked before the proposal, and the state may have changed since then. So the member that
+    /// proposed the command checks again when it is applied. The log index makes the token unique.
     /// </summary>
     private EtcdError? Authenticate(TokenGrant grant, LogIndex index, ByteWriter body)
     {
@@ -194,7 +199,9 @@ internal sealed class AuthApplier
         return null;
     }
 
-    /// <summary>The root role needs no record. Granting a role that the user already has changes nothing, not even the revision.</summary>
+    /// <summary>
+    /// The root role needs no record. Granting a role that the user already has changes nothing, not even the revision.
+    /// </summary>
     private EtcdError? GrantRole(AuthUserGrantRoleRequest request)
     {
         if (Table.FindUser(request.User) is not { } user)
@@ -242,7 +249,10 @@ internal sealed class AuthApplier
         return null;
     }
 
-    /// <summary>A role has one permission per range. Another grant for the same range replaces its kind (etcd sometimes keeps both).</summary>
+    /// <summary>
+    /// A role has one permission per range. Another grant for the same range replaces its kind (etcd sometimes keeps
+    /// both).
+    /// </summary>
     private EtcdError? GrantPermission(AuthRoleGrantPermissionRequest request)
     {
         if (request.Perm is not { } granted)

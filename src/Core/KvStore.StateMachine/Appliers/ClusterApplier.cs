@@ -9,7 +9,8 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Applies changes of the membership, of the members' attributes and of the cluster version. They are stored only here, in the batch of their entry (C3).
+/// Applies changes of the membership, of the members' attributes and of the cluster version. They are stored only here,
+/// in the batch of their entry (C3).
 /// </summary>
 internal sealed class ClusterApplier
 {
@@ -30,7 +31,10 @@ internal sealed class ClusterApplier
 
     public ClusterState State { get; private set; }
 
-    /// <summary>The response to MemberAdd has the new member in field 2 and all members in field 3. Other responses have all members in field 2.</summary>
+    /// <summary>
+    /// The response to MemberAdd has the new member in field 2 and all members in field 3. Other responses have all
+    /// members in field 2.
+    /// </summary>
     public EtcdError? ApplyMembership(MembershipCommand change, ByteWriter body)
     {
         if (State.Members.TryChange(change, out var changed) is { } error)
@@ -82,7 +86,9 @@ internal sealed class ClusterApplier
         }
     }
 
-    /// <summary>A member publishes its name and client URLs. If it was removed in the meantime, the command has no effect (C1).</summary>
+    /// <summary>
+    /// A member publishes its name and client URLs. If it was removed in the meantime, the command has no effect (C1).
+    /// </summary>
     public void ApplyAttributes(MemberAttributes attributes)
     {
         if (attributes.History != 0 && State.History == 0)

@@ -5,21 +5,26 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The response to the command that is being applied. It may contain any number of stored pairs, but the command is in the log and
-/// must not fail. So a response that exceeds its limit or the member's memory is dropped, and the command goes on without it.
-/// Writing a response only reads the state, so it can be given up at any point. Apply lane only.
+/// The response to the command that is being applied. It may contain any number of stored pairs, but the command is in
+/// the log and must not fail. So a response that exceeds its limit or the member's memory is dropped, and the command
+/// goes on without it. Writing a response only reads the state, so it can be given up at any point. Apply lane
+/// only.
 /// </summary>
 internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 {
     private const int InitialBytes = 4096;
 
-    /// <summary>A buffer is reused up to this size. A larger one goes to its reply, because a copy would double the memory.</summary>
+    /// <summary>
+    /// A buffer is reused up to this size. A larger one goes to its reply, because a copy would double the memory.
+    /// </summary>
     private const int KeptBytesMax = 1024 * 1024;
 
     /// <summary>More than the tags, lengths and numbers around the response of one operation.</summary>
     private const int FrameBytesMax = 64;
 
-    /// <summary>A response of this size needs no free memory: like a small read, it fits into the buffer of its connection.</summary>
+    /// <summary>
+    /// A response of this size needs no free memory: like a small read, it fits into the buffer of its connection.
+    /// </summary>
     private const int SmallBytes = 32 * 1024;
 
     private RequestId _request;
@@ -44,7 +49,9 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
         Body.Clear();
     }
 
-    /// <summary>The body, with room for a few small fields. Null if no call waits, or if the response was dropped.</summary>
+    /// <summary>
+    /// The body, with room for a few small fields. Null if no call waits, or if the response was dropped.
+    /// </summary>
     public ByteWriter? Next()
     {
         if (_isWanted && Body.Capacity - Body.WrittenCount < FrameBytesMax)
@@ -82,7 +89,9 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
         reader.CopyKeyValue(version, Body);
     }
 
-    /// <summary>Null unless the response was dropped. Only a command that changed nothing may be reported as refused (R16).</summary>
+    /// <summary>
+    /// Null unless the response was dropped. Only a command that changed nothing may be reported as refused (R16).
+    /// </summary>
     public EtcdError? ErrorAfter(in TxnResult applied) =>
         !IsDropped ? null
         : applied.Changed ? KvStoreErrors.AppliedWithoutResponse

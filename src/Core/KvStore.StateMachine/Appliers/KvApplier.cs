@@ -4,7 +4,10 @@ using KvStore.Protocol;
 
 namespace KvStore.StateMachine;
 
-/// <summary>Checks, applies and answers puts and deletes. Checks come first (M4). Only this class updates the keys that are attached to a lease.</summary>
+/// <summary>
+/// Checks, applies and answers puts and deletes. Checks come first (M4). Only this class updates the keys that are
+/// attached to a lease.
+/// </summary>
 internal sealed class KvApplier
 {
     private const int PutPreviousField = 2;
@@ -51,7 +54,10 @@ internal sealed class KvApplier
         return _response.ErrorAfter(applied);
     }
 
-    /// <summary>Checks everything that can refuse a put except limits, using the state before the first write of its transaction.</summary>
+    /// <summary>
+    /// Checks everything that can refuse a put except limits, using the state before the first write of its
+    /// transaction.
+    /// </summary>
     public EtcdError? CheckPut(in PutFields put)
     {
         if (RequestValidator.Check(put) is { } malformed)
@@ -63,7 +69,10 @@ internal sealed class KvApplier
         return null;
     }
 
-    /// <summary>The maximum number of bytes that a checked put adds to the store's batch. With ignore_value, the existing value is written again.</summary>
+    /// <summary>
+    /// The maximum number of bytes that a checked put adds to the store's batch. With ignore_value, the existing value
+    /// is written again.
+    /// </summary>
     public long BytesOf(in PutFields put)
     {
         var valueBytes =

@@ -5,7 +5,10 @@ using KvStore.Protocol;
 
 namespace KvStore.StateMachine;
 
-/// <summary>Applies the replicated part of leases: grants, revocations and checkpoints. Their records are written in the same batch.</summary>
+/// <summary>
+/// Applies the replicated part of leases: grants, revocations and checkpoints. Their records are written in the same
+/// batch.
+/// </summary>
 internal sealed class LeaseApplier
 {
     /// <summary>The list of a lease's keys is kept up to this length, which is 256 KiB.</summary>
@@ -43,7 +46,10 @@ internal sealed class LeaseApplier
         return null;
     }
 
-    /// <summary>The attached keys are deleted in key order, in one revision. Without attached keys, the revision does not change (L7).</summary>
+    /// <summary>
+    /// The attached keys are deleted in key order, in one revision. Without attached keys, the revision does not change
+    /// (L7).
+    /// </summary>
     public EtcdError? ApplyRevoke(ReadOnlySpan<byte> request, bool expired)
     {
         if (!TryReadId(request, out var lease))
@@ -101,7 +107,8 @@ internal sealed class LeaseApplier
     public static bool TryReadId(ReadOnlySpan<byte> request, out LeaseId lease) =>
         TryReadCheckpoint(request, out lease, out _);
 
-    // LeaseRevokeRequest and LeaseCheckpoint both have the lease in field 1. LeaseCheckpoint also has the remaining TTL in field 2.
+    // LeaseRevokeRequest and LeaseCheckpoint both have the lease in field 1. LeaseCheckpoint also has the remaining TTL
+    // in field 2.
     private static bool TryReadCheckpoint(ReadOnlySpan<byte> encoded, out LeaseId lease, out long remaining)
     {
         ulong id = 0,

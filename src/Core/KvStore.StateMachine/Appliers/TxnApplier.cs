@@ -5,8 +5,9 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Applies a transaction that may write, in three passes over the same bytes: choose the branches, check all their operations, run
-/// them. Only the third pass writes, and it cannot fail. So a refused transaction changes nothing and uses no revision.
+/// Applies a transaction that may write, in three passes over the same bytes: choose the branches, check all their
+/// operations, run them. Only the third pass writes, and it cannot fail. So a refused transaction changes nothing and
+/// uses no revision.
 /// </summary>
 internal sealed class TxnApplier
 {
@@ -34,12 +35,17 @@ internal sealed class TxnApplier
     /// <summary>The comparisons and ranges of all applied transactions.</summary>
     public long Reads { get; private set; }
 
-    /// <summary>The applied transactions with more than one operation. As in etcd, comparisons do not count here.</summary>
+    /// <summary>
+    /// The applied transactions with more than one operation. As in etcd, comparisons do not count here.
+    /// </summary>
     public long Compound { get; private set; }
 
     public ReadOnlySpan<bool> LastBranches => _path.Branches;
 
-    /// <summary>If no call waits for the response, ranges are only checked, because they can refuse the transaction, but not read.</summary>
+    /// <summary>
+    /// If no call waits for the response, ranges are only checked, because they can refuse the transaction, but not
+    /// read.
+    /// </summary>
     public EtcdError? Apply(in TxnFields txn)
     {
         if (!_path.TryChoose(_writer, txn))
@@ -107,8 +113,8 @@ internal sealed class TxnApplier
     }
 
     /// <summary>
-    /// A put with ignore_value or ignore_lease needs its key when it runs, not only before the transaction. The overlap check
-    /// (<see cref="TxnOverlaps"/>) misses a few earlier deletes; in etcd, such a transaction stops all members.
+    /// A put with ignore_value or ignore_lease needs its key when it runs, not only before the transaction. The overlap
+    /// check (<see cref="TxnOverlaps"/>) misses a few earlier deletes; in etcd, such a transaction stops all members.
     /// </summary>
     private EtcdError? CheckNotDeletedBefore(in PutFields put)
     {
@@ -133,8 +139,8 @@ internal sealed class TxnApplier
     }
 
     /// <summary>
-    /// The maximum number of bytes that range deletes add to the store's batch. Each key is counted once, because it is deleted
-    /// only once: a request may cover all keys with thousands of deletes.
+    /// The maximum number of bytes that range deletes add to the store's batch. Each key is counted once, because it is
+    /// deleted only once: a request may cover all keys with thousands of deletes.
     /// </summary>
     private long BytesOfRanges()
     {

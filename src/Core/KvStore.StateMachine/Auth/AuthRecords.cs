@@ -10,7 +10,8 @@ namespace KvStore.StateMachine;
 
 /// <summary>
 /// The auth state in the store. <c>as</c> → enabled (one byte), revision (8 bytes big-endian) · <c>au</c> + name →
-/// <c>authpb.User</c> · <c>ar</c> + name → <c>authpb.Role</c>. etcd has the same records in its buckets, so users can be moved with their password hashes.
+/// <c>authpb.User</c> · <c>ar</c> + name → <c>authpb.Role</c>. etcd has the same records in its buckets, so users can
+/// be moved with their password hashes.
 /// </summary>
 internal static class AuthRecords
 {

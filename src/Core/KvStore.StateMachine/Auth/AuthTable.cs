@@ -8,8 +8,8 @@ using KvStore.Protocol.Auth;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The complete auth state after one log entry: users, roles, and whether authentication is enabled. Immutable: a change creates a
-/// new table, so any thread may use it.
+/// The complete auth state after one log entry: users, roles, and whether authentication is enabled. Immutable: a
+/// change creates a new table, so any thread may use it.
 /// </summary>
 public sealed class AuthTable
 {
@@ -63,7 +63,10 @@ public sealed class AuthTable
     /// <summary>The caller's permissions for keys. While authentication is disabled, everything is allowed.</summary>
     public KeyAccess AccessOf(in Caller caller) => IsEnabled ? KeyAccess.Of(this, caller) : default;
 
-    /// <summary>Checks that the caller has the root role now, whatever the auth revision of its identity. The errors are checked in etcd's order.</summary>
+    /// <summary>
+    /// Checks that the caller has the root role now, whatever the auth revision of its identity. The errors are checked
+    /// in etcd's order.
+    /// </summary>
     public EtcdError? CheckRoot(in Caller caller)
     {
         if (!IsEnabled)
@@ -111,7 +114,9 @@ public sealed class AuthTable
         return new AuthTable(IsEnabled, Revision.Next, users, _roles.SetItem(name, permissions));
     }
 
-    /// <summary>Removes a role, also from all users who have it. Returns these users in <paramref name="changed"/>.</summary>
+    /// <summary>
+    /// Removes a role, also from all users who have it. Returns these users in <paramref name="changed"/>.
+    /// </summary>
     internal AuthTable WithoutRole(string name, out IReadOnlyList<AuthUser> changed)
     {
         var without = _users
@@ -125,8 +130,8 @@ public sealed class AuthTable
 }
 
 /// <summary>
-/// Counts changes of users, roles and permissions, and each time authentication is disabled. A new store starts at one. Zero
-/// belongs to a caller without an identity.
+/// Counts changes of users, roles and permissions, and each time authentication is disabled. A new store starts at one.
+/// Zero belongs to a caller without an identity.
 /// </summary>
 public readonly record struct AuthRevision(ulong Value) : IComparable<AuthRevision>
 {
@@ -150,7 +155,10 @@ public readonly record struct AuthRevision(ulong Value) : IComparable<AuthRevisi
     public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
 }
 
-/// <summary>One user, with the merged permissions of its roles, which are computed when first needed. Otherwise immutable. Any thread.</summary>
+/// <summary>
+/// One user, with the merged permissions of its roles, which are computed when first needed. Otherwise immutable. Any
+/// thread.
+/// </summary>
 public sealed class AuthUser
 {
     private Grants? _grants;

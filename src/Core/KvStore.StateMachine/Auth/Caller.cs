@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The identity of a caller, determined before the proposal: a name, and the auth revision at that time. The caller's permissions
-/// are checked when the request is applied or answered.
+/// The identity of a caller, determined before the proposal: a name, and the auth revision at that time. The caller's
+/// permissions are checked when the request is applied or answered.
 /// </summary>
 /// <param name="User">The user's name; empty for a certificate without a common name.</param>
 /// <param name="Revision">None if the caller has no token and no certificate.</param>

@@ -6,8 +6,8 @@ using KvStore.Protocol.Auth;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The permissions of one caller for keys, in one auth state. The same rules apply to a command when it is applied and to a read
-/// before it is answered. The default value allows everything, because authentication is disabled.
+/// The permissions of one caller for keys, in one auth state. The same rules apply to a command when it is applied and
+/// to a read before it is answered. The default value allows everything, because authentication is disabled.
 /// </summary>
 public readonly struct KeyAccess
 {
@@ -46,8 +46,8 @@ public readonly struct KeyAccess
         CheckWrite(delete.Key, delete.End) ?? (delete.PreviousWanted ? CheckRead(delete.Key, delete.End) : null);
 
     /// <summary>
-    /// Attaching a key to a lease needs write permission for all its keys, because a revocation deletes them too. A put that
-    /// returns the previous value also needs read permission.
+    /// Attaching a key to a lease needs write permission for all its keys, because a revocation deletes them too. A put
+    /// that returns the previous value also needs read permission.
     /// </summary>
     public EtcdError? Check(in PutFields put, Lessor? leases)
     {
@@ -59,14 +59,18 @@ public readonly struct KeyAccess
     }
 
     /// <summary>
-    /// Checks every comparison and every operation of both branches, including nested transactions, because the choice of a branch
-    /// also reveals information. Invalid messages are refused elsewhere; transactions with too many levels are refused here.
+    /// Checks every comparison and every operation of both branches, including nested transactions, because the choice
+    /// of a branch also reveals information. Invalid messages are refused elsewhere; transactions with too many levels
+    /// are refused here.
     /// </summary>
     /// <param name="txn">The transaction.</param>
     /// <param name="leases">Needed for the keys of leases in puts. May be null if the transaction only reads.</param>
     public EtcdError? Check(in TxnFields txn, Lessor? leases) => _table is null ? null : Check(txn, leases, depth: 0);
 
-    /// <summary>Checks that the caller may write every key of a lease. It may then attach keys to the lease, renew it and revoke it.</summary>
+    /// <summary>
+    /// Checks that the caller may write every key of a lease. It may then attach keys to the lease, renew it and revoke
+    /// it.
+    /// </summary>
     public EtcdError? CheckLeaseWrite(LeaseId lease, Lessor leases) => MayAll ? null : leases.CheckWrite(lease, this);
 
     /// <summary>Checks that the caller may see the keys of a lease.</summary>
@@ -156,8 +160,8 @@ public readonly struct KeyAccess
 }
 
 /// <summary>
-/// All keys for which one user has read (or write) permission, as half-open ranges in key order. The ranges neither overlap nor
-/// touch, so a request is allowed if a single range contains it. Immutable.
+/// All keys for which one user has read (or write) permission, as half-open ranges in key order. The ranges neither
+/// overlap nor touch, so a request is allowed if a single range contains it. Immutable.
 /// </summary>
 internal sealed class RangePermissions
 {
@@ -183,8 +187,8 @@ internal sealed class RangePermissions
     }
 
     /// <summary>
-    /// True if a key (empty <paramref name="end"/>) or a whole range of keys is covered. An end of one zero byte means "no upper
-    /// bound". If the end is below the key, only the key must be covered.
+    /// True if a key (empty <paramref name="end"/>) or a whole range of keys is covered. An end of one zero byte means
+    /// "no upper bound". If the end is below the key, only the key must be covered.
     /// </summary>
     public bool Cover(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {

@@ -6,8 +6,9 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Makes text of a name that is not UTF-8. etcd accepted any bytes in a string until 3.7, but most clients cannot read an answer that has
-/// them. Each invalid byte is spelled like <c>\xfc</c>, so different names stay different. Valid text is unchanged.
+/// Makes text of a name that is not UTF-8. etcd accepted any bytes in a string until 3.7, but most clients cannot read
+/// an answer that has them. Each invalid byte is spelled like <c>\xfc</c>, so different names stay different. Valid
+/// text is unchanged.
 /// </summary>
 public static class NameText
 {
@@ -29,7 +30,9 @@ public static class NameText
         return text.ToString();
     }
 
-    /// <summary>A copy of an encoded message with text in these fields. What cannot be read is copied as it is.</summary>
+    /// <summary>
+    /// A copy of an encoded message with text in these fields. What cannot be read is copied as it is.
+    /// </summary>
     public static byte[] In(ReadOnlySpan<byte> message, params ReadOnlySpan<int> fields)
     {
         var copy = new ByteWriter(message.Length + 1);

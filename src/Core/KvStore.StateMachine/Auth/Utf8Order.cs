@@ -1,6 +1,9 @@
 namespace KvStore.StateMachine;
 
-/// <summary>Sorts names by their UTF-8 bytes, as etcd lists users and roles. .NET's ordinal order differs for characters above U+FFFF.</summary>
+/// <summary>
+/// Sorts names by their UTF-8 bytes, as etcd lists users and roles. .NET's ordinal order differs for characters above
+/// U+FFFF.
+/// </summary>
 internal sealed class Utf8Order : IComparer<string>
 {
     public static readonly Utf8Order Instance = new();

@@ -3,12 +3,16 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The keys of one lease, in key order, which is also the order of their deletion (L7). Most leases have only one key, which is
-/// stored without a tree. It is a tree and not a hash table, because clients choose the keys and could make a hash table slow.
+/// The keys of one lease, in key order, which is also the order of their deletion (L7). Most leases have only one key,
+/// which is stored without a tree. It is a tree and not a hash table, because clients choose the keys and could make a
+/// hash table slow.
 /// </summary>
 internal sealed class AttachedKeys
 {
-    /// <summary>Maximum number of new keys that are remembered for a caller with permission for all earlier keys. After more, all keys are checked again.</summary>
+    /// <summary>
+    /// Maximum number of new keys that are remembered for a caller with permission for all earlier keys. After more,
+    /// all keys are checked again.
+    /// </summary>
     private const int UncheckedMax = 64;
 
     private byte[]? _only;
@@ -61,8 +65,9 @@ internal sealed class AttachedKeys
     }
 
     /// <summary>
-    /// Checks that a caller may write all keys. An owner often makes many puts in a row. So if the same caller was allowed before,
-    /// only the new keys are checked. The result depends only on the keys and the auth state, so it is the same on all members.
+    /// Checks that a caller may write all keys. An owner often makes many puts in a row. So if the same caller was
+    /// allowed before, only the new keys are checked. The result depends only on the keys and the auth state, so it is
+    /// the same on all members.
     /// </summary>
     public EtcdError? CheckWrite(in KeyAccess caller)
     {
@@ -120,7 +125,9 @@ internal sealed class AttachedKeys
             _permitted = null;
     }
 
-    /// <summary>A caller with write permission for every key, except perhaps the ones in <see cref="Unchecked"/>.</summary>
+    /// <summary>
+    /// A caller with write permission for every key, except perhaps the ones in <see cref="Unchecked"/>.
+    /// </summary>
     private sealed class PermittedCaller(KeyAccess caller)
     {
         public KeyAccess Caller => caller;

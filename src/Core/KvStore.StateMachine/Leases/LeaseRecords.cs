@@ -6,9 +6,9 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The table of leases: <c>l</c> + id (8 bytes big-endian) → <c>kvstore.snapshot.LeaseRecord</c>. The attached keys are not stored
-/// here, because each key's metadata contains its lease. <c>o</c> + id, with no value: a lease that is set in keys but did not
-/// exist when the data was imported.
+/// The table of leases: <c>l</c> + id (8 bytes big-endian) → <c>kvstore.snapshot.LeaseRecord</c>. The attached keys are
+/// not stored here, because each key's metadata contains its lease. <c>o</c> + id, with no value: a lease that is set
+/// in keys but did not exist when the data was imported.
 /// </summary>
 internal static class LeaseRecords
 {

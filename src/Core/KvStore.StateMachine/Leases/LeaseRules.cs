@@ -2,15 +2,18 @@ using KvStore.Primitives;
 
 namespace KvStore.StateMachine;
 
-/// <summary>The proposer of a LeaseGrant decides the id and the TTL and puts them in the command, so that the state machine need not.</summary>
+/// <summary>
+/// The proposer of a LeaseGrant decides the id and the TTL and puts them in the command, so that the state machine need
+/// not.
+/// </summary>
 public static class LeaseRules
 {
     /// <summary>etcd's maximum: about 285 years.</summary>
     public const long TtlSecondsMax = 9_000_000_000;
 
     /// <summary>
-    /// The minimum TTL: one and a half election timeouts, in whole seconds. A shorter lease would expire during a change of leader.
-    /// 2 s with the default of ten ticks of 100 ms.
+    /// The minimum TTL: one and a half election timeouts, in whole seconds. A shorter lease would expire during a
+    /// change of leader. 2 s with the default of ten ticks of 100 ms.
     /// </summary>
     public static long TtlSecondsMin(int electionTicks, TimeSpan tick)
     {
@@ -20,8 +23,9 @@ public static class LeaseRules
     }
 
     /// <summary>
-    /// The grant for the proposal: the TTL is raised to the minimum, and an id is chosen if the client set none. The caller passes
-    /// a random or counted number for the id. If a lease with this id exists, the state machine refuses the grant.
+    /// The grant for the proposal: the TTL is raised to the minimum, and an id is chosen if the client set none. The
+    /// caller passes a random or counted number for the id. If a lease with this id exists, the state machine refuses
+    /// the grant.
     /// </summary>
     public static LeaseGrantFields Resolve(in LeaseGrantFields asked, long ttlSecondsMin, ulong number)
     {
@@ -36,14 +40,17 @@ public static class LeaseRules
 public sealed record LessorOptions
 {
     /// <summary>
-    /// How often the remaining TTL of a lease is recorded in the log, for leases with a longer TTL than this. Otherwise repeated
-    /// changes of leader could keep a lease alive for ever. 5 minutes is etcd's interval: one entry per lease and interval.
+    /// How often the remaining TTL of a lease is recorded in the log, for leases with a longer TTL than this. Otherwise
+    /// repeated changes of leader could keep a lease alive for ever. 5 minutes is etcd's interval: one entry per lease
+    /// and interval.
     /// </summary>
     public TimeSpan CheckpointInterval { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>False: propose no checkpoints. Checkpoints in the log are still applied.</summary>
     public bool Checkpoints { get; init; } = true;
 
-    /// <summary>How long to wait before an expired lease is returned again if its revocation has not been applied. etcd's value.</summary>
+    /// <summary>
+    /// How long to wait before an expired lease is returned again if its revocation has not been applied. etcd's value.
+    /// </summary>
     public TimeSpan RevokeRetry { get; init; } = TimeSpan.FromSeconds(3);
 }

@@ -6,7 +6,8 @@ namespace KvStore.StateMachine;
 /// <summary>The leases by id, in slabs, so that adding a lease never copies existing ones.</summary>
 internal sealed class LeaseTable
 {
-    // 1024 slots of about 64 bytes: below the garbage collector's threshold for large objects, and only a thousand slabs for a million leases.
+    // 1024 slots of about 64 bytes: below the garbage collector's threshold for large objects, and only a thousand
+    // slabs for a million leases.
     private const int SlabSlots = 1024;
 
     private readonly Dictionary<LeaseId, int> _places = [];
@@ -52,8 +53,9 @@ internal sealed class LeaseTable
 }
 
 /// <summary>
-/// One lease. Id, TtlSeconds, CheckpointedSeconds and Keys are replicated. The other fields belong to the primary's clock and are
-/// unused on other members. It is a struct in a slab, so the garbage collector sees a few arrays instead of a million objects.
+/// One lease. Id, TtlSeconds, CheckpointedSeconds and Keys are replicated. The other fields belong to the primary's
+/// clock and are unused on other members. It is a struct in a slab, so the garbage collector sees a few arrays instead
+/// of a million objects.
 /// </summary>
 internal struct LeaseSlot
 {
@@ -65,10 +67,14 @@ internal struct LeaseSlot
 
     public AttachedKeys? Keys;
 
-    /// <summary>The time when the lease expires; <see cref="long.MaxValue"/> on a member that is not the primary.</summary>
+    /// <summary>
+    /// The time when the lease expires; <see cref="long.MaxValue"/> on a member that is not the primary.
+    /// </summary>
     public long ExpiryTicks;
 
-    /// <summary>The time of this lease's valid item in the expiry queue. Items with another time are outdated.</summary>
+    /// <summary>
+    /// The time of this lease's valid item in the expiry queue. Items with another time are outdated.
+    /// </summary>
     public long QueuedTicks;
 
     /// <summary>The time of this lease's valid item in the checkpoint queue; zero if there is none.</summary>
@@ -79,8 +85,9 @@ internal struct LeaseSlot
 }
 
 /// <summary>
-/// Leases ordered by time. Items are never moved. Each lease remembers the time of its valid item, and an item with another time is
-/// dropped when it reaches the front. So a renewal costs nothing here. The queue is rebuilt before it has too many outdated items.
+/// Leases ordered by time. Items are never moved. Each lease remembers the time of its valid item, and an item with
+/// another time is dropped when it reaches the front. So a renewal costs nothing here. The queue is rebuilt before it
+/// has too many outdated items.
 /// </summary>
 internal sealed class LeaseQueue
 {
@@ -95,7 +102,9 @@ internal sealed class LeaseQueue
 
     public bool TryPeek(out long ticks) => _items.TryPeek(out _, out ticks);
 
-    /// <summary>Removes and returns the first item if its time is not later than <paramref name="untilTicks"/>.</summary>
+    /// <summary>
+    /// Removes and returns the first item if its time is not later than <paramref name="untilTicks"/>.
+    /// </summary>
     public bool TryTake(long untilTicks, out LeaseId lease, out long ticks)
     {
         if (_items.TryPeek(out lease, out ticks) && ticks <= untilTicks)

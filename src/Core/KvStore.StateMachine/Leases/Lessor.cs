@@ -4,16 +4,17 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The leases. One part is replicated and changes only when entries are applied: the existing leases, their TTL, their last
-/// checkpoint and their attached keys. The other part is the clock of the primary, which is the leader. Only the primary decides
-/// that a lease has expired, and proposes its revocation. Apply lane only; the caller passes the time.
+/// The leases. One part is replicated and changes only when entries are applied: the existing leases, their TTL, their
+/// last checkpoint and their attached keys. The other part is the clock of the primary, which is the leader. Only the
+/// primary decides that a lease has expired, and proposes its revocation. Apply lane only; the caller passes the time.
 /// </summary>
 /// <remarks>
-/// Invariants. LS-1: a lease never expires before its TTL has passed since its last answered renewal, even if the leader changes
-/// several times. A new primary starts every lease with its whole TTL, or with a checkpoint that is newer than its last renewal
-/// (<see cref="RenewOutcome.CheckpointFirst"/>), and adds an election timeout. LS-2: leases never expire on a member that is not
-/// the primary. LS-3: every attached key has an existing lease. LS-4: every key whose metadata contains an existing lease is
-/// attached to it, even if the key existed first (imported data). A restart does not change this.
+/// Invariants. LS-1: a lease never expires before its TTL has passed since its last answered renewal, even if the
+/// leader changes several times. A new primary starts every lease with its whole TTL, or with a checkpoint that is
+/// newer than its last renewal (<see cref="RenewOutcome.CheckpointFirst"/>), and adds an election timeout. LS-2: leases
+/// never expire on a member that is not the primary. LS-3: every attached key has an existing lease. LS-4: every key
+/// whose metadata contains an existing lease is attached to it, even if the key existed first (imported data). A
+/// restart does not change this.
 /// <code>
 ///            Promote(now, extend)
 ///   follower ───────────────────▶ primary     Promote: after every entry of earlier terms is applied (L1)
@@ -23,7 +24,10 @@ namespace KvStore.StateMachine;
 /// </remarks>
 public sealed class Lessor
 {
-    /// <summary>The end of a lease with fewer bytes of keys fits into any member. Few leases can have more, so they are quickly searched.</summary>
+    /// <summary>
+    /// The end of a lease with fewer bytes of keys fits into any member. Few leases can have more, so they are quickly
+    /// searched.
+    /// </summary>
     private const long LargeKeyBytesMin = 1 << 20;
 
     private readonly LessorOptions _options;
@@ -99,8 +103,9 @@ public sealed class Lessor
     // The primary's clock.
 
     /// <summary>
-    /// Call this when this member is the leader and has applied every entry of earlier terms. Every lease starts again with its
-    /// full or checkpointed TTL. <paramref name="extend"/> is added, because its owner may have lost this time in the election (L5).
+    /// Call this when this member is the leader and has applied every entry of earlier terms. Every lease starts again
+    /// with its full or checkpointed TTL. <paramref name="extend"/> is added, because its owner may have lost this time
+    /// in the election (L5).
     /// </summary>
     public void Promote(Instant now, TimeSpan extend)
     {
@@ -121,7 +126,9 @@ public sealed class Lessor
         RebuildCheckpoints(now);
     }
 
-    /// <summary>Call this when this member is no longer the leader. Its clock stops, so no lease expires here.</summary>
+    /// <summary>
+    /// Call this when this member is no longer the leader. Its clock stops, so no lease expires here.
+    /// </summary>
     public void Demote()
     {
         IsPrimary = false;
@@ -132,9 +139,9 @@ public sealed class Lessor
     }
 
     /// <summary>
-    /// Renews a lease (keep-alive). <paramref name="ttlSeconds"/> is the TTL for the answer, or zero if the lease is not renewed.
-    /// The caller must make sure that everything committed before the call has been applied (L4), and that this member was still
-    /// the leader afterwards (L3).
+    /// Renews a lease (keep-alive). <paramref name="ttlSeconds"/> is the TTL for the answer, or zero if the lease is
+    /// not renewed. The caller must make sure that everything committed before the call has been applied (L4), and that
+    /// this member was still the leader afterwards (L3).
     /// </summary>
     public RenewOutcome Renew(LeaseId lease, Instant now, out long ttlSeconds)
     {
@@ -148,7 +155,8 @@ public sealed class Lessor
             return RenewOutcome.Expired;
         // Even if the answer must wait, so that the lease does not end while it does.
         slot.ExpiryTicks = Math.Max(slot.ExpiryTicks, (now + TimeSpan.FromSeconds(slot.TtlSeconds)).Ticks);
-        // A proposed checkpoint could be applied after this renewal and undo it. So the renewal needs a later checkpoint of 0 first.
+        // A proposed checkpoint could be applied after this renewal and undo it. So the renewal needs a later
+        // checkpoint of 0 first.
         if (slot.CheckpointedSeconds > 0 || slot.CheckpointProposed)
             return RenewOutcome.CheckpointFirst;
         ScheduleCheckpoint(ref slot, now);
@@ -172,8 +180,9 @@ public sealed class Lessor
     public Instant? NextExpiry => _expiries.TryPeek(out var ticks) ? new Instant(ticks) : null;
 
     /// <summary>
-    /// Returns expired leases in the order of their expiry, as many as fit in the span, and their number. A lease that still exists
-    /// after <see cref="LessorOptions.RevokeRetry"/> is returned again. The cost is O(log n) for each returned lease (L10).
+    /// Returns expired leases in the order of their expiry, as many as fit in the span, and their number. A lease that
+    /// still exists after <see cref="LessorOptions.RevokeRetry"/> is returned again. The cost is O(log n) for each
+    /// returned lease (L10).
     /// </summary>
     public int Expired(Instant now, Span<LeaseId> destination)
     {
@@ -221,10 +230,15 @@ public sealed class Lessor
         return found;
     }
 
-    /// <summary>The memory of the leases: 200 bytes for each in the tables and queues, which grow by doubling, and the copies of their keys.</summary>
+    /// <summary>
+    /// The memory of the leases: 200 bytes for each in the tables and queues, which grow by doubling, and the copies of
+    /// their keys.
+    /// </summary>
     public long MemoryBytes => (200L * _leases.Count) + _keyBytes;
 
-    /// <summary>The largest part of <see cref="MemoryBytes"/> that the keys of one lease take; zero if that is less than 1 MiB.</summary>
+    /// <summary>
+    /// The largest part of <see cref="MemoryBytes"/> that the keys of one lease take; zero if that is less than 1 MiB.
+    /// </summary>
     public long LargestKeyBytes
     {
         get
@@ -321,7 +335,9 @@ public sealed class Lessor
         }
     }
 
-    /// <summary>Remembers a stored key whose lease does not exist here. It is attached if the lease is granted later.</summary>
+    /// <summary>
+    /// Remembers a stored key whose lease does not exist here. It is attached if the lease is granted later.
+    /// </summary>
     internal void AttachWhenGranted(LeaseId lease, ReadOnlySpan<byte> key)
     {
         if (!_orphans.TryGetValue(lease, out var keys))
@@ -412,14 +428,14 @@ public enum RenewOutcome
     NotPrimary,
 
     /// <summary>
-    /// The lease has expired but is not revoked yet. The caller must wait until it is removed (then answer with TTL 0) or until
-    /// this member is no longer the primary.
+    /// The lease has expired but is not revoked yet. The caller must wait until it is removed (then answer with TTL 0)
+    /// or until this member is no longer the primary.
     /// </summary>
     Expired,
 
     /// <summary>
-    /// A checkpoint recorded less than the full TTL. Before the renewal, a checkpoint of 0 must be applied; otherwise a new leader
-    /// would let the lease expire too early. Then the caller must try again.
+    /// A checkpoint recorded less than the full TTL. Before the renewal, a checkpoint of 0 must be applied; otherwise a
+    /// new leader would let the lease expire too early. Then the caller must try again.
     /// </summary>
     CheckpointFirst,
 }

@@ -6,8 +6,8 @@ using static System.FormattableString;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The errors of limits. A refused write has the code of etcd's own quota, ResourceExhausted: etcd's client neither repeats such a
-/// write nor takes its member for lost.
+/// The errors of limits. A refused write has the code of etcd's own quota, ResourceExhausted: etcd's client neither
+/// repeats such a write nor takes its member for lost.
 /// </summary>
 public static class LimitErrors
 {

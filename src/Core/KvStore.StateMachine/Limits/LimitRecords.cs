@@ -4,9 +4,10 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The form of a limit in the store and in snapshots: its <see cref="Limit"/> message. If it has a byte rate, a zero byte comes first.
-/// No message begins with that byte, so a release without byte rates refuses the record. Otherwise that release would skip the
-/// figure, and refuse a change that leaves only this figure, while the other members accept the change (ADR 0036).
+/// The form of a limit in the store and in snapshots: its <see cref="Limit"/> message. If it has a byte rate, a zero
+/// byte comes first. No message begins with that byte, so a release without byte rates refuses the record. Otherwise
+/// that release would skip the figure, and refuse a change that leaves only this figure, while the other members accept
+/// the change (ADR 0036).
 /// </summary>
 internal static class LimitRecords
 {

@@ -7,8 +7,8 @@ using KvStore.Protocol.PrefixLimits;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The limits by prefix. Immutable: a change creates a new table, so any thread may read it. The use of a prefix is not stored,
-/// because the index knows it (ADR 0036).
+/// The limits by prefix. Immutable: a change creates a new table, so any thread may read it. The use of a prefix is not
+/// stored, because the index knows it (ADR 0036).
 /// </summary>
 public sealed class LimitTable
 {
@@ -35,7 +35,9 @@ public sealed class LimitTable
 
     public bool IsEmpty => _limits.Length == 0;
 
-    /// <summary>The limit with the longest prefix of a key. <see cref="PrefixLimit.Outer"/> leads to the key's other limits.</summary>
+    /// <summary>
+    /// The limit with the longest prefix of a key. <see cref="PrefixLimit.Outer"/> leads to the key's other limits.
+    /// </summary>
     public PrefixLimit? Innermost(ReadOnlySpan<byte> key)
     {
         int low = 0,
@@ -56,7 +58,9 @@ public sealed class LimitTable
     public PrefixLimit? Find(ReadOnlySpan<byte> prefix) =>
         Innermost(prefix) is { } limit && limit.Prefix.Length == prefix.Length ? limit : null;
 
-    /// <summary>The reason why a request cannot be applied to this table; otherwise null and the limit that it results in.</summary>
+    /// <summary>
+    /// The reason why a request cannot be applied to this table; otherwise null and the limit that it results in.
+    /// </summary>
     public EtcdError? CheckSet(LimitSetRequest request, out Limit record)
     {
         var before = Find(request.Prefix.Span);

@@ -5,7 +5,9 @@ using KvStore.Protocol.PrefixLimits;
 
 namespace KvStore.StateMachine;
 
-/// <summary>The limit of one prefix in a <see cref="LimitTable"/>. A figure of 0 is unlimited. Immutable; any thread.</summary>
+/// <summary>
+/// The limit of one prefix in a <see cref="LimitTable"/>. A figure of 0 is unlimited. Immutable; any thread.
+/// </summary>
 public sealed class PrefixLimit
 {
     private readonly byte[] _end;
@@ -20,7 +22,9 @@ public sealed class PrefixLimit
 
     public ByteString Prefix => Record.Prefix;
 
-    /// <summary>The prefix in printable ASCII, for errors and metrics. Different prefixes have different names.</summary>
+    /// <summary>
+    /// The prefix in printable ASCII, for errors and metrics. Different prefixes have different names.
+    /// </summary>
     public string Name => field ??= LimitErrors.NameOf(Prefix.Span);
 
     public long Keys => Record.Keys;
@@ -31,7 +35,9 @@ public sealed class PrefixLimit
 
     public long BytesPerSecond => Record.BytesPerSecond;
 
-    /// <summary>The limit of the longest prefix with which this prefix begins. It also applies to all keys of this one.</summary>
+    /// <summary>
+    /// The limit of the longest prefix with which this prefix begins. It also applies to all keys of this one.
+    /// </summary>
     public PrefixLimit? Outer { get; }
 
     internal Limit Record { get; }
@@ -54,7 +60,9 @@ public sealed class PrefixLimit
 
     internal bool Restricts(RangeSize growth) => (Keys > 0 && growth.Keys > 0) || (Bytes > 0 && growth.Bytes > 0);
 
-    /// <summary>Only a figure that grows can refuse a write. So a prefix above its limit can still be changed, and can shrink.</summary>
+    /// <summary>
+    /// Only a figure that grows can refuse a write. So a prefix above its limit can still be changed, and can shrink.
+    /// </summary>
     internal EtcdError? Refusal(MvccReader reader, RangeSize growth)
     {
         if (!Restricts(growth))

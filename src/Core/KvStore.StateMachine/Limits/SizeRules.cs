@@ -4,12 +4,15 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Decides whether a write fits into the limits of keys and bytes, before it changes anything. The result depends only on the
-/// live keys and the table, so all members decide alike. A later release must not change it while older members may run.
+/// Decides whether a write fits into the limits of keys and bytes, before it changes anything. The result depends
+/// only on the live keys and the table, so all members decide alike. A later release must not change it while older
+/// members may run.
 /// </summary>
 public static class SizeRules
 {
-    /// <summary>The error with which a limit would refuse an encoded Put or Txn in the state of a view. Any thread.</summary>
+    /// <summary>
+    /// The error with which a limit would refuse an encoded Put or Txn in the state of a view. Any thread.
+    /// </summary>
     public static EtcdError? Refusal(MvccReader reader, LimitTable limits, CommandKind kind, ReadOnlySpan<byte> request)
     {
         if (kind == CommandKind.Put)

@@ -4,12 +4,12 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Computes by how much the chosen branches of a transaction would grow each limited prefix, without running them. Only the state
-/// after the whole transaction counts. One thread.
+/// Computes by how much the chosen branches of a transaction would grow each limited prefix, without running them. Only
+/// the state after the whole transaction counts. One thread.
 /// </summary>
 /// <remarks>
-/// Deletes may overlap each other. They may also cover a put, because <see cref="TxnOverlaps"/> misses the same cases as etcd. A
-/// request can have many thousands of nested operations, so they are sorted instead of compared in pairs.
+/// Deletes may overlap each other. They may also cover a put, because <see cref="TxnOverlaps"/> misses the same cases
+/// as etcd. A request can have many thousands of nested operations, so they are sorted instead of compared in pairs.
 /// </remarks>
 internal sealed class TxnGrowth(MvccReader reader)
 {
@@ -106,7 +106,9 @@ internal sealed class TxnGrowth(MvccReader reader)
         }
     }
 
-    /// <summary>The place in the transaction of the last delete that covers a key. Keys must come in ascending order.</summary>
+    /// <summary>
+    /// The place in the transaction of the last delete that covers a key. Keys must come in ascending order.
+    /// </summary>
     private int? LastDeleteOf(ReadOnlySpan<byte> key, ref int next)
     {
         for (; next < _deletes.Count && key.SequenceCompareTo(_deletes[next].Key) >= 0; next++)
@@ -116,7 +118,9 @@ internal sealed class TxnGrowth(MvccReader reader)
         return _begun.Count > 0 ? _begun.Peek().Order : null;
     }
 
-    /// <summary>The keys of a prefix that exist before the transaction and that it deletes, each counted once.</summary>
+    /// <summary>
+    /// The keys of a prefix that exist before the transaction and that it deletes, each counted once.
+    /// </summary>
     private RangeSize DeletedIn(PrefixLimit limit)
     {
         RangeSize deleted = default;

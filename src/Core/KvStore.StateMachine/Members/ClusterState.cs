@@ -8,18 +8,20 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The replicated state of the cluster itself. Raft's membership is derived from these members, so the two cannot differ (C3).
-/// Immutable; any thread may read it.
+/// The replicated state of the cluster itself. Raft's membership is derived from these members, so the two cannot
+/// differ (C3). Immutable; any thread may read it.
 /// </summary>
 public sealed record ClusterState
 {
     /// <summary>
-    /// The cluster id, only in a store that started a cluster (<see cref="MemberTable.Found"/>), for example after restoring a
-    /// snapshot. Zero in all other stores: their cluster id is in the write-ahead log.
+    /// The cluster id, only in a store that started a cluster (<see cref="MemberTable.Found"/>), for example after
+    /// restoring a snapshot. Zero in all other stores: their cluster id is in the write-ahead log.
     /// </summary>
     public required ClusterId Id { get; init; }
 
-    /// <summary>The first ID that a leader has proposed for this history; 0 if there is none, or an older release applied it.</summary>
+    /// <summary>
+    /// The first ID that a leader has proposed for this history; 0 if there is none, or an older release applied it.
+    /// </summary>
     public required ulong History { get; init; }
 
     public required MemberTable Members { get; init; }
@@ -32,9 +34,9 @@ public sealed record ClusterState
 }
 
 /// <summary>
-/// The records of the cluster. <c>nm</c> + id → <c>MemberRecord</c> · <c>nr</c> + id → empty, for a removed member. In the meta
-/// table: <c>mcluster</c> → cluster id · <c>mversion</c> → cluster version · <c>mdowngrade</c> → target version, only during a
-/// downgrade · <c>mhistory</c> → history id. Ids are 8 bytes big-endian.
+/// The records of the cluster. <c>nm</c> + id → <c>MemberRecord</c> · <c>nr</c> + id → empty, for a removed member. In
+/// the meta table: <c>mcluster</c> → cluster id · <c>mversion</c> → cluster version · <c>mdowngrade</c> → target
+/// version, only during a downgrade · <c>mhistory</c> → history id. Ids are 8 bytes big-endian.
 /// </summary>
 internal static class ClusterRecords
 {

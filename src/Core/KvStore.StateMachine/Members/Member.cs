@@ -3,7 +3,9 @@ using KvStore.Protocol.Snapshots;
 
 namespace KvStore.StateMachine;
 
-/// <summary>A member of the cluster, according to the log. Immutable. A member without a name has never started.</summary>
+/// <summary>
+/// A member of the cluster, according to the log. Immutable. A member without a name has never started.
+/// </summary>
 public sealed record Member
 {
     private readonly string[] _peerUrls = [];
@@ -85,12 +87,16 @@ public sealed record Member
 /// <summary>The stage of a member in a joint membership. The numbers are stored.</summary>
 public enum MemberStage
 {
-    /// <summary>A voter in both sets, or a learner. Outside of a joint membership, all members have this stage.</summary>
+    /// <summary>
+    /// A voter in both sets, or a learner. Outside of a joint membership, all members have this stage.
+    /// </summary>
     Settled = 0,
 
     /// <summary>A voter in the incoming set only: the current change added or promoted it.</summary>
     Joining = 1,
 
-    /// <summary>A voter in the outgoing set only: it votes until the end of the joint membership and is then removed.</summary>
+    /// <summary>
+    /// A voter in the outgoing set only: it votes until the end of the joint membership and is then removed.
+    /// </summary>
     Leaving = 2,
 }

@@ -6,9 +6,9 @@ using KvStore.Protocol.Snapshots;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The current and the removed members. Removed ids are kept for ever. So a member that returns with old data learns that it was
-/// removed (C1), and no new member gets its id (C2). In a joint membership, each member's stage shows in which set it votes, so the
-/// change continues after a restart. Immutable; any thread may read it.
+/// The current and the removed members. Removed ids are kept for ever. So a member that returns with old data learns
+/// that it was removed (C1), and no new member gets its id (C2). In a joint membership, each member's stage shows in
+/// which set it votes, so the change continues after a restart. Immutable; any thread may read it.
 /// </summary>
 public sealed class MemberTable
 {
@@ -26,10 +26,14 @@ public sealed class MemberTable
         Check.That(!_removed.Overlaps(_members.Keys), "a removed member is not a current member");
     }
 
-    /// <summary>Reads the table from a store that no state machine uses, such as a snapshot that is being received.</summary>
+    /// <summary>
+    /// Reads the table from a store that no state machine uses, such as a snapshot that is being received.
+    /// </summary>
     public static MemberTable Load(IOrderedStore store) => ClusterRecords.LoadMembers(store);
 
-    /// <summary>Writes the first members and the cluster id to a store without members, to start a cluster (C4, C11).</summary>
+    /// <summary>
+    /// Writes the first members and the cluster id to a store without members, to start a cluster (C4, C11).
+    /// </summary>
     public static void Found(
         StoreBatch batch,
         ClusterId cluster,
@@ -69,8 +73,8 @@ public sealed class MemberTable
     public Member? Find(MemberId member) => _members.GetValueOrDefault(member);
 
     /// <summary>
-    /// Makes all steps of a change, or none, and then returns the error. The function is pure, so all members get the same result,
-    /// and the proposer can check a change before proposing it.
+    /// Makes all steps of a change, or none, and then returns the error. The function is pure, so all members get the
+    /// same result, and the proposer can check a change before proposing it.
     /// </summary>
     public EtcdError? TryChange(MembershipCommand change, out MemberTable changed)
     {
@@ -92,7 +96,9 @@ public sealed class MemberTable
         return null;
     }
 
-    /// <summary>Ends the joint membership: removes the leaving members. Returns the same table if the membership is not joint.</summary>
+    /// <summary>
+    /// Ends the joint membership: removes the leaving members. Returns the same table if the membership is not joint.
+    /// </summary>
     public MemberTable LeaveJoint()
     {
         if (!IsJoint)
@@ -124,8 +130,8 @@ public sealed class MemberTable
         switch (step.Kind)
         {
             case MembershipStep.Types.Kind.AddVoter or MembershipStep.Types.Kind.AddLearner:
-                // Check the addresses first. Earlier releases compute an id from the addresses and the time, so an existing id is
-                // only a consequence of equal addresses.
+                // Check the addresses first. Earlier releases compute an id from the addresses and the time, so an
+                // existing id is only a consequence of equal addresses.
                 if (HasUrlOf(step.Member))
                     return EtcdErrors.PeerUrlExists;
                 if (known is not null)
@@ -173,7 +179,10 @@ public sealed class MemberTable
         return null;
     }
 
-    /// <summary>Makes one step. In a joint change, an added or removed voter only changes its stage, so that both sets of voters stay known.</summary>
+    /// <summary>
+    /// Makes one step. In a joint change, an added or removed voter only changes its stage, so that both sets of voters
+    /// stay known.
+    /// </summary>
     private void Carry(MembershipStep step, bool joint)
     {
         var id = new MemberId(step.Member.Id);

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Writes a message field whose length is known only at the end. One byte is reserved for the length, which is usually enough. A
-/// longer length moves the content, so the encoding is always the shortest one.
+/// Writes a message field whose length is known only at the end. One byte is reserved for the length, which is usually
+/// enough. A longer length moves the content, so the encoding is always the shortest one.
 /// </summary>
 internal static class LengthPrefix
 {

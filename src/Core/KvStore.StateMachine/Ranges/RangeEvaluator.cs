@@ -5,13 +5,13 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Answers a Range from a reader. Pure; any thread that may use the reader. The stored pairs are copied to the response unchanged,
-/// and decoded only to sort by value.
+/// Answers a Range from a reader. Pure; any thread that may use the reader. The stored pairs are copied to the response
+/// unchanged, and decoded only to sort by value.
 /// </summary>
 /// <remarks>
-/// The order of evaluation is etcd's: read in key order (at most limit + 1 pairs if there is no sorting and no filter) → revision
-/// filters → sort → apply the limit → remove values. The count ignores limit and filters. A sort target without a sort order sorts
-/// only the pairs within the limit, as in etcd.
+/// The order of evaluation is etcd's: read in key order (at most limit + 1 pairs if there is no sorting and no filter)
+/// → revision filters → sort → apply the limit → remove values. The count ignores limit and filters. A sort target
+/// without a sort order sorts only the pairs within the limit, as in etcd.
 /// </remarks>
 public static class RangeEvaluator
 {
@@ -22,7 +22,9 @@ public static class RangeEvaluator
     /// <summary>The maximum size of a field after the pairs.</summary>
     private const int FieldBytesMax = 16;
 
-    /// <summary>Appends the body of a <c>RangeResponse</c>. After an error, ignore everything that was appended.</summary>
+    /// <summary>
+    /// Appends the body of a <c>RangeResponse</c>. After an error, ignore everything that was appended.
+    /// </summary>
     /// <param name="reader">The state to read; a view for a request outside of a transaction.</param>
     /// <param name="range">The request, already checked by <see cref="RequestValidator"/>.</param>
     /// <param name="body">The buffer to which the body is appended.</param>
@@ -39,8 +41,9 @@ public static class RangeEvaluator
     }
 
     /// <summary>
-    /// Checks the revision of a range in a transaction, before the first write of the transaction. Only 0 means the latest
-    /// revision. Negative revisions count as compacted, except −1 before the first compaction, which etcd uses for "never compacted".
+    /// Checks the revision of a range in a transaction, before the first write of the transaction. Only 0 means the
+    /// latest revision. Negative revisions count as compacted, except −1 before the first compaction, which etcd uses
+    /// for "never compacted".
     /// </summary>
     internal static EtcdError? CheckRevisionInTxn(MvccReader reader, Revision revision)
     {
@@ -95,8 +98,8 @@ public static class RangeEvaluator
     }
 
     /// <summary>
-    /// Writes one pair. A pair without its value comes from the index and, as in etcd 3.7, has no lease. It has a lease only if the
-    /// sort needed the stored pair.
+    /// Writes one pair. A pair without its value comes from the index and, as in etcd 3.7, has no lease. It has a lease
+    /// only if the sort needed the stored pair.
     /// </summary>
     internal static void WritePair(
         MvccReader reader,
@@ -121,7 +124,9 @@ public static class RangeEvaluator
         reader.CopyKeyValue(version, body);
     }
 
-    /// <summary>Measures first, so the buffer grows once, and no value is read for a response that is too large.</summary>
+    /// <summary>
+    /// Measures first, so the buffer grows once, and no value is read for a response that is too large.
+    /// </summary>
     private static EtcdError? WriteInKeyOrder(
         MvccReader reader,
         in RangeFields range,

@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The encoded pairs of a response, measured from the index alone: no value is read. Pure; any thread that may use the reader.
+/// The encoded pairs of a response, measured from the index alone: no value is read. Pure; any thread that may use the
+/// reader.
 /// </summary>
 /// <param name="Pairs">The number of pairs.</param>
 /// <param name="Bytes">Their length, with tags and lengths.</param>
@@ -29,7 +30,10 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
     public static long BytesAtLeast(MvccReader reader, in RangeFields range) =>
         RangeEvaluator.IsSorted(range) && range.Limit > 0 ? 0 : Of(reader, range).Bytes;
 
-    /// <summary>Begins with the cursor's current key, and ends early above <paramref name="bytesMax"/>. The caller's cursor does not move.</summary>
+    /// <summary>
+    /// Begins with the cursor's current key, and ends early above <paramref name="bytesMax"/>. The caller's cursor does
+    /// not move.
+    /// </summary>
     internal static RangeLength From(KeyCursor cursor, in RangeFields range, long bytesMax)
     {
         var (pairs, bytes, pairBytesMax) = (0L, 0L, 0);
@@ -46,7 +50,9 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
         return new RangeLength(pairs, bytes, pairBytesMax, HasMore: false);
     }
 
-    /// <summary>What <see cref="RangeEvaluator.WritePair"/> appends. The key is needed only for a pair without its value.</summary>
+    /// <summary>
+    /// What <see cref="RangeEvaluator.WritePair"/> appends. The key is needed only for a pair without its value.
+    /// </summary>
     internal static int OfPair(in RangeFields range, ReadOnlySpan<byte> key, in KeyVersion version)
     {
         var bytes = range.KeysOnly

@@ -5,8 +5,9 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The body of one <c>RangeResponse</c> in key order, written in pieces. Its length is known before the first value is read, so it can
-/// be sent while it is read. Between two pieces, only a key and a revision are kept. One caller at a time.
+/// The body of one <c>RangeResponse</c> in key order, written in pieces. Its length is known before the first value is
+/// read, so it can be sent while it is read. Between two pieces, only a key and a revision are kept. One caller at a
+/// time.
 /// </summary>
 public sealed class RangePieces
 {
@@ -44,7 +45,9 @@ public sealed class RangePieces
     public static bool CanAnswer(ReadOnlySpan<byte> request) =>
         RangeFields.TryRead(request, out var range) && !range.CountOnly && !RangeEvaluator.IsSorted(range);
 
-    /// <summary>Measures a request for which <see cref="CanAnswer"/> is true. Its memory must not change until the last piece.</summary>
+    /// <summary>
+    /// Measures a request for which <see cref="CanAnswer"/> is true. Its memory must not change until the last piece.
+    /// </summary>
     public static EtcdError? Measure(MvccReader reader, ReadOnlyMemory<byte> request, out RangePieces? pieces)
     {
         var range = Fields(request);
@@ -54,9 +57,9 @@ public sealed class RangePieces
     }
 
     /// <summary>
-    /// Appends as many whole pairs as fit into <paramref name="bytesMax"/>, and at least one. Each call may use another reader that has
-    /// <see cref="Revision"/>. If that has other pairs than were measured, the store was repaired meanwhile. The result is then an error,
-    /// and the piece must not be sent.
+    /// Appends as many whole pairs as fit into <paramref name="bytesMax"/>, and at least one. Each call may use another
+    /// reader that has <see cref="Revision"/>. If that has other pairs than were measured, the store was repaired
+    /// meanwhile. The result is then an error, and the piece must not be sent.
     /// </summary>
     public EtcdError? Next(MvccReader reader, ByteWriter body, int bytesMax)
     {

@@ -6,9 +6,9 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Answers a Range with sorting. It collects the metadata of the pairs in the range, sorts them, and copies them up to the limit.
-/// With a limit, it keeps only the first pairs so far, so the first or last key of any range needs little memory.
-/// Equal pairs stay in key order, in both directions; in etcd their order is undefined.
+/// Answers a Range with sorting. It collects the metadata of the pairs in the range, sorts them, and copies them up to
+/// the limit. With a limit, it keeps only the first pairs so far, so the first or last key of any range needs little
+/// memory. Equal pairs stay in key order, in both directions; in etcd their order is undefined.
 /// </summary>
 internal static class RangeSort
 {
@@ -39,7 +39,9 @@ internal static class RangeSort
         return null;
     }
 
-    /// <summary>A limit that <see cref="Write"/> does not exceed, with the response or with what it collects. No value is read.</summary>
+    /// <summary>
+    /// A limit that <see cref="Write"/> does not exceed, with the response or with what it collects. No value is read.
+    /// </summary>
     public static long BytesAtMost(MvccReader reader, in RangeFields range)
     {
         var all = range with { Limit = 0 };
@@ -94,7 +96,8 @@ internal static class RangeSort
                 bytes.Write(value);
             }
 
-            // Values and pairs are kept in memory until they are sorted, so they count against the same limit as the response.
+            // Values and pairs are kept in memory until they are sorted, so they count against the same limit as the
+            // response.
             if (bytes.WrittenCount > bytesMax || pairs.Count > bytesMax / Unsafe.SizeOf<Pair>())
                 return EtcdErrors.ResponseTooLarge;
             pairs.Add(pair);

@@ -5,15 +5,16 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Answers a Range in chunks. All chunks have the revision of the first. Between two chunks, only a key and a revision are kept,
-/// not a view. So a slow client blocks nothing, and gets an error if the revision is compacted in the meantime.
+/// Answers a Range in chunks. All chunks have the revision of the first. Between two chunks, only a key and a revision
+/// are kept, not a view. So a slow client blocks nothing, and gets an error if the revision is compacted in the
+/// meantime.
 /// </summary>
 /// <remarks>
-/// The chunk sizes follow etcd 3.7. The first chunk has ten keys. The number doubles after a chunk below half of the target size,
-/// and halves after a chunk above twice the target. Unlike in etcd, a chunk ends at twice the target, so that large values cannot
-/// make it too large. Only the last chunk has the header, more and count; merged, the chunks equal the response of a Range. A sort
-/// target without an order applies only if the result fits in the first chunk, as in etcd. A longer result comes in key order,
-/// where etcd would lose some keys.
+/// The chunk sizes follow etcd 3.7. The first chunk has ten keys. The number doubles after a chunk below half of the
+/// target size, and halves after a chunk above twice the target. Unlike in etcd, a chunk ends at twice the target, so
+/// that large values cannot make it too large. Only the last chunk has the header, more and count; merged, the chunks
+/// equal the response of a Range. A sort target without an order applies only if the result fits in the first chunk, as
+/// in etcd. A longer result comes in key order, where etcd would lose some keys.
 /// </remarks>
 public sealed class RangeStream
 {
@@ -57,8 +58,8 @@ public sealed class RangeStream
     public bool IsFinished { get; private set; }
 
     /// <summary>
-    /// Appends the body of the next chunk's <c>RangeResponse</c>. After an error, the stream has ended. Each call may use another
-    /// reader, if it is not older than the previous one.
+    /// Appends the body of the next chunk's <c>RangeResponse</c>. After an error, the stream has ended. Each call may
+    /// use another reader, if it is not older than the previous one.
     /// </summary>
     public EtcdError? Next(MvccReader reader, ByteWriter body)
     {

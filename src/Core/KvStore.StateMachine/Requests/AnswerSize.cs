@@ -1,8 +1,8 @@
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Finds out whether the response to a command may contain stored pairs. Such a response can be large, and it is created when the
-/// command is applied, too late to refuse the command.
+/// Finds out whether the response to a command may contain stored pairs. Such a response can be large, and it is
+/// created when the command is applied, too late to refuse the command.
 /// </summary>
 public static class AnswerSize
 {

@@ -4,7 +4,9 @@ namespace KvStore.StateMachine;
 
 /// <summary>An <c>etcdserverpb.CompactionRequest</c>, read without copying; see <see cref="PutFields"/>.</summary>
 /// <param name="Revision">The new oldest revision that can be read.</param>
-/// <param name="IsPhysical">True if the caller wants its answer only after old versions are removed and this is on disk.</param>
+/// <param name="IsPhysical">
+/// True if the caller wants its answer only after old versions are removed and this is on disk.
+/// </param>
 public readonly record struct CompactionFields(Revision Revision, bool IsPhysical)
 {
     public static bool TryRead(ReadOnlySpan<byte> encoded, out CompactionFields compaction)

@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// An <c>etcdserverpb.Compare</c>, read without copying; see <see cref="PutFields"/>. The operand is a oneof, so its last
-/// occurrence counts. An operand that does not match the target counts as missing (zero or empty).
+/// An <c>etcdserverpb.Compare</c>, read without copying; see <see cref="PutFields"/>. The operand is a oneof, so its
+/// last occurrence counts. An operand that does not match the target counts as missing (zero or empty).
 /// </summary>
 public readonly ref struct CompareFields
 {

@@ -3,9 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// An <c>etcdserverpb.PutRequest</c>, read without copying. The checks before the proposal and the state machine both read requests
-/// for keys in this way, so they always understand the same bytes in the same way. As in protobuf, the last occurrence of a field
-/// counts and unknown fields are skipped.
+/// An <c>etcdserverpb.PutRequest</c>, read without copying. The checks before the proposal and the state machine both
+/// read requests for keys in this way, so they always understand the same bytes in the same way. As in protobuf, the
+/// last occurrence of a field counts and unknown fields are skipped.
 /// </summary>
 public readonly ref struct PutFields
 {

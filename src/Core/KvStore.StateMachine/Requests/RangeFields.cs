@@ -3,8 +3,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// An <c>etcdserverpb.RangeRequest</c>, read without copying; see <see cref="PutFields"/>. Enums are plain numbers here, because a
-/// client may send any number.
+/// An <c>etcdserverpb.RangeRequest</c>, read without copying; see <see cref="PutFields"/>. Enums are plain numbers
+/// here, because a client may send any number.
 /// </summary>
 public readonly ref struct RangeFields
 {

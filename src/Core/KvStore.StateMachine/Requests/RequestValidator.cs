@@ -3,14 +3,15 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Checks requests before they reach raft, as etcd does (server/etcdserver/api/v3rpc). Pure, without state; any thread. These
-/// checks only give the client etcd's errors. The state machine itself checks everything that could affect its state.
+/// Checks requests before they reach raft, as etcd does (server/etcdserver/api/v3rpc). Pure, without state; any thread.
+/// These checks only give the client etcd's errors. The state machine itself checks everything that could affect its
+/// state.
 /// </summary>
 public static class RequestValidator
 {
     /// <summary>
-    /// The maximum depth of nested transactions. The maximum number of operations also limits the depth, but it is an option of
-    /// each member, while the stack size of the Apply lane is fixed. Real clients need two or three levels.
+    /// The maximum depth of nested transactions. The maximum number of operations also limits the depth, but it is an
+    /// option of each member, while the stack size of the Apply lane is fixed. Real clients need two or three levels.
     /// </summary>
     public const int NestedTxnsMax = 64;
 
@@ -48,9 +49,14 @@ public static class RequestValidator
 
     public static EtcdError? Check(in DeleteRangeFields delete) => delete.Key.IsEmpty ? EtcdErrors.EmptyKey : null;
 
-    /// <summary>Checks the structure of a transaction first, and then whether its puts and deletes overlap, in etcd's order.</summary>
+    /// <summary>
+    /// Checks the structure of a transaction first, and then whether its puts and deletes overlap, in etcd's order.
+    /// </summary>
     /// <param name="txn">The transaction. Its own fields are valid; nested messages are checked here.</param>
-    /// <param name="opsMax">The maximum number of operations in any of the three lists, along any path of nested transactions (--max-txn-ops).</param>
+    /// <param name="opsMax">
+    /// The maximum number of operations in any of the three lists, along any path of nested transactions
+    /// (--max-txn-ops).
+    /// </param>
     public static EtcdError? Check(in TxnFields txn, int opsMax) =>
         CheckShape(txn, opsMax, 0) ?? TxnOverlaps.Check(txn);
 
@@ -61,7 +67,9 @@ public static class RequestValidator
     /// <summary>etcd returns "unknown method", with code Unknown, for an unknown action.</summary>
     public static EtcdError? CheckAlarmAction(int action) => action is >= 0 and <= 2 ? null : EtcdErrors.UnknownMethod;
 
-    /// <summary>An unknown kind may be an alarm of a later version. In etcd, raising one stops all members (M21).</summary>
+    /// <summary>
+    /// An unknown kind may be an alarm of a later version. In etcd, raising one stops all members (M21).
+    /// </summary>
     public static EtcdError? CheckAlarmKind(int kind) =>
         Enum.IsDefined((AlarmKind)kind) ? null : EtcdErrors.InvalidAlarm;
 
@@ -116,15 +124,21 @@ public static class RequestValidator
     }
 }
 
-/// <summary>Decides how a transaction is processed. As in etcd, only the operations at the top level of both branches count.</summary>
+/// <summary>
+/// Decides how a transaction is processed. As in etcd, only the operations at the top level of both branches count.
+/// </summary>
 public static class TxnClassification
 {
     /// <summary>
-    /// True if every operation is a range. Such a transaction is not written to the log. A nested transaction counts as a write, even if it only reads.
+    /// True if every operation is a range. Such a transaction is not written to the log. A nested transaction counts as
+    /// a write, even if it only reads.
     /// </summary>
     public static bool IsReadOnly(in TxnFields txn) => AllRanges(txn.Success, false) && AllRanges(txn.Failure, false);
 
-    /// <summary>True if every operation is a serializable range. Such a transaction is answered from local state, without a quorum.</summary>
+    /// <summary>
+    /// True if every operation is a serializable range. Such a transaction is answered from local state, without a
+    /// quorum.
+    /// </summary>
     public static bool IsSerializable(in TxnFields txn) => AllRanges(txn.Success, true) && AllRanges(txn.Failure, true);
 
     private static bool AllRanges(FieldCursor ops, bool serializable)

@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.StateMachine;
 
-/// <summary>An <c>etcdserverpb.TxnRequest</c>, read without copying; see <see cref="PutFields"/>. Its lists are iterated over, never copied.</summary>
+/// <summary>
+/// An <c>etcdserverpb.TxnRequest</c>, read without copying; see <see cref="PutFields"/>. Its lists are iterated over,
+/// never copied.
+/// </summary>
 public readonly ref struct TxnFields
 {
     private const int CompareField = 1;
@@ -69,7 +72,10 @@ public readonly ref struct TxnFields
     internal FieldCursor Branch(bool succeeded) => succeeded ? Success : Failure;
 }
 
-/// <summary>An <c>etcdserverpb.RequestOp</c>, read without copying; see <see cref="PutFields"/>. The last field of the oneof counts.</summary>
+/// <summary>
+/// An <c>etcdserverpb.RequestOp</c>, read without copying; see <see cref="PutFields"/>. The last field of the oneof
+/// counts.
+/// </summary>
 public readonly ref struct OpFields
 {
     public OpKind Kind { get; init; }
@@ -96,7 +102,10 @@ public readonly ref struct OpFields
     }
 }
 
-/// <summary>The field of the <c>RequestOp</c> oneof that is set. The numbers are its field numbers, which <c>ResponseOp</c> also uses.</summary>
+/// <summary>
+/// The field of the <c>RequestOp</c> oneof that is set. The numbers are its field numbers, which <c>ResponseOp</c> also
+/// uses.
+/// </summary>
 public enum OpKind
 {
     /// <summary>No field is set. etcd returns "key not found".</summary>

@@ -3,13 +3,14 @@ using KvStore.Protocol;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// Finds keys that a transaction could write twice: two puts, or a put within a deleted range. The two branches of a transaction
-/// may write the same keys, and deletes may overlap each other.
+/// Finds keys that a transaction could write twice: two puts, or a put within a deleted range. The two branches of a
+/// transaction may write the same keys, and deletes may overlap each other.
 /// </summary>
 /// <remarks>
-/// The order is etcd's, with the same gaps: first the deletes of this level, then each nested transaction, then the puts of this
-/// level. So a put in one nested transaction and a later delete of the same key in another are not noticed. A delete without an
-/// upper bound is compared literally: its end "\0" is below its key, so it overlaps with no put. Such a transaction runs its operations in order.
+/// The order is etcd's, with the same gaps: first the deletes of this level, then each nested transaction, then the
+/// puts of this level. So a put in one nested transaction and a later delete of the same key in another are not
+/// noticed. A delete without an upper bound is compared literally: its end "\0" is below its key, so it overlaps with
+/// no put. Such a transaction runs its operations in order.
 /// </remarks>
 internal static class TxnOverlaps
 {
@@ -89,7 +90,9 @@ internal static class TxnOverlaps
     }
 }
 
-/// <summary>The keys and deleted ranges of a list of operations. Ranges are merged, so that a key can be found by binary search.</summary>
+/// <summary>
+/// The keys and deleted ranges of a list of operations. Ranges are merged, so that a key can be found by binary search.
+/// </summary>
 internal sealed class WrittenKeys
 {
     private readonly SortedSet<byte[]> _puts = new(ByteOrder.Instance);
@@ -112,7 +115,9 @@ internal sealed class WrittenKeys
         return !IsDeleted(copy) && _puts.Add(copy);
     }
 
-    /// <summary>Adds the keys of both branches of a nested transaction. Only one branch runs, so both may write the same key.</summary>
+    /// <summary>
+    /// Adds the keys of both branches of a nested transaction. Only one branch runs, so both may write the same key.
+    /// </summary>
     public bool TryAddBranches(WrittenKeys then, WrittenKeys otherwise)
     {
         foreach (var key in then._puts)

@@ -4,15 +4,17 @@ using KvStore.Protocol;
 
 namespace KvStore.StateMachine;
 
-/// <summary>Answers a transaction with only ranges (<see cref="TxnClassification.IsReadOnly"/>) from a view, without the log.</summary>
+/// <summary>
+/// Answers a transaction with only ranges (<see cref="TxnClassification.IsReadOnly"/>) from a view, without the log.
+/// </summary>
 public static class ReadOnlyTxn
 {
     /// <summary>More than the header, the count and the lengths around one range.</summary>
     private const int AroundRangeBytesMax = 64;
 
     /// <summary>
-    /// Appends the body of the <c>TxnResponse</c>. After an error, ignore everything that was appended. <paramref name="reads"/> is the number
-    /// of comparisons and ranges.
+    /// Appends the body of the <c>TxnResponse</c>. After an error, ignore everything that was appended.
+    /// <paramref name="reads"/> is the number of comparisons and ranges.
     /// </summary>
     public static EtcdError? Evaluate(MvccReader reader, in TxnFields txn, ByteWriter body, int bytesMax, out int reads)
     {
@@ -40,7 +42,10 @@ public static class ReadOnlyTxn
         return null;
     }
 
-    /// <summary>A limit with which <see cref="Evaluate"/> does not find the response too large, whichever branch runs. No value is read.</summary>
+    /// <summary>
+    /// A limit with which <see cref="Evaluate"/> does not find the response too large, whichever branch runs. No value
+    /// is read.
+    /// </summary>
     public static long BytesToBuild(MvccReader reader, in TxnFields txn) =>
         Math.Max(BytesToBuild(reader, txn.Success), BytesToBuild(reader, txn.Failure));
 

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// The branches that a transaction and its nested transactions take, depth first. As in etcd, they are chosen before any operation
-/// runs, using the state before the transaction.
+/// The branches that a transaction and its nested transactions take, depth first. As in etcd, they are chosen before
+/// any operation runs, using the state before the transaction.
 /// </summary>
 internal sealed class TxnPath
 {
@@ -71,9 +71,9 @@ internal sealed class TxnPath
 }
 
 /// <summary>
-/// Evaluates one Compare on the latest state of a reader. A missing key has version, revisions and lease zero, but never a value.
-/// For a range, the comparison must be true for every key. An unknown result is always true, and an unknown target compares as
-/// equal. These are etcd's rules, so clients get the same answers.
+/// Evaluates one Compare on the latest state of a reader. A missing key has version, revisions and lease zero, but
+/// never a value. For a range, the comparison must be true for every key. An unknown result is always true, and an
+/// unknown target compares as equal. These are etcd's rules, so clients get the same answers.
 /// </summary>
 internal static class CompareEvaluator
 {

@@ -4,12 +4,15 @@ using KvStore.Primitives;
 namespace KvStore.StateMachine;
 
 /// <summary>
-/// What a transaction writes beyond the bytes of its request. All of it is in memory at once, because it is one write to the store. Nested
-/// transactions can have a hundred thousand operations, and a put with ignore_value writes the stored value again.
+/// What a transaction writes beyond the bytes of its request. All of it is in memory at once, because it is one write
+/// to the store. Nested transactions can have a hundred thousand operations, and a put with ignore_value writes the
+/// stored value again.
 /// </summary>
 public static class TxnWrites
 {
-    /// <summary>The rows of one put or delete. Its event and its version take about as much as the further copies of a value.</summary>
+    /// <summary>
+    /// The rows of one put or delete. Its event and its version take about as much as the further copies of a value.
+    /// </summary>
     private const int OperationBytes = 160;
 
     /// <summary>The larger of the branches, if each stored value has <paramref name="valueBytes"/>.</summary>

@@ -4,7 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Reads a file from front to back through one buffer. The buffer grows to the requested size, which the caller has checked against the file's length.
+/// Reads a file from front to back through one buffer. The buffer grows to the requested size, which the caller has
+/// checked against the file's length.
 /// </summary>
 internal sealed class FileWindow
 {

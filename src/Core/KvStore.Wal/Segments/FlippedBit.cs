@@ -3,8 +3,9 @@ using System.Numerics;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Finds the one bit that would make an invalid record valid (D10). Such a record can look torn: its length may have grown, or its
-/// data may contain zeros like those of unwritten space. But it was written completely, so it may have been acknowledged.
+/// Finds the one bit that would make an invalid record valid (D10). Such a record can look torn: its length may have
+/// grown, or its data may contain zeros like those of unwritten space. But it was written completely, so it may have
+/// been acknowledged.
 /// </summary>
 internal static class FlippedBit
 {
@@ -12,8 +13,8 @@ internal static class FlippedBit
     private const uint Polynomial = 0x82F63B78;
 
     /// <summary>
-    /// A torn record has a random checksum, which matches one of its bits by chance: at this size once in 32,000 times. The member
-    /// would then refuse a sound log. So in larger records only the length and the checksum are searched.
+    /// A torn record has a random checksum, which matches one of its bits by chance: at this size once in 32,000 times.
+    /// The member would then refuse a sound log. So in larger records only the length and the checksum are searched.
     /// </summary>
     private const int SearchedBytesMax = 16 << 10;
 
@@ -21,7 +22,10 @@ internal static class FlippedBit
     private const int ChecksumAt = 4;
     private const int AfterChecksum = 8;
 
-    /// <summary>The offset of the byte with the flipped bit in the record after the reader's last one. Null if no single bit explains it.</summary>
+    /// <summary>
+    /// The offset of the byte with the flipped bit in the record after the reader's last one. Null if no single bit
+    /// explains it.
+    /// </summary>
     public static long? Find(SegmentReader reader, long lastWritten)
     {
         var start = reader.NextOffset;
@@ -52,8 +56,8 @@ internal static class FlippedBit
     }
 
     /// <summary>
-    /// A CRC is linear, so the difference that a flipped bit makes depends only on its distance from the end. For the last bit it is the
-    /// polynomial, and each bit before that takes one more step of the division.
+    /// A CRC is linear, so the difference that a flipped bit makes depends only on its distance from the end. For the
+    /// last bit it is the polynomial, and each bit before that takes one more step of the division.
     /// </summary>
     private static long? Search(uint difference, long from, long to)
     {

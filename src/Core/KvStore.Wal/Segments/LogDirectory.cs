@@ -2,7 +2,10 @@ using KvStore.Platform;
 
 namespace KvStore.Wal;
 
-/// <summary>The files of a log. A segment gets its final name only after its head is on disk, so a segment with that name always has a valid head.</summary>
+/// <summary>
+/// The files of a log. A segment gets its final name only after its head is on disk, so a segment with that name always
+/// has a valid head.
+/// </summary>
 internal sealed class LogDirectory
 {
     private const string LockName = "LOCK";
@@ -18,7 +21,10 @@ internal sealed class LogDirectory
 
     public string PathOf(SegmentName name) => $"{_path}/{name}";
 
-    /// <summary>Creates the directory and makes its name durable. Syncs an existing one too, because a failed start may have created it.</summary>
+    /// <summary>
+    /// Creates the directory and makes its name durable. Syncs an existing one too, because a failed start may have
+    /// created it.
+    /// </summary>
     public void Ensure()
     {
         _fileSystem.CreateDirectory(_path);
@@ -88,7 +94,10 @@ internal sealed class LogDirectory
 
 internal static class WalErrors
 {
-    /// <summary>Refuses to start on a damaged log. The message names the file and the offset, so that an operator can examine them (D2).</summary>
+    /// <summary>
+    /// Refuses to start on a damaged log. The message names the file and the offset, so that an operator can examine
+    /// them (D2).
+    /// </summary>
     public static StorageException Damaged(string path, long offset, string what) =>
         new(StorageFailure.Corrupt, $"the log is damaged: {path}, offset {offset}: {what}");
 }

@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// The record that says: the store has everything up to this entry on disk, so a start reads only later ones. After its type and the flag
-/// "empties the log", it has little-endian numbers:
+/// The record that says: the store has everything up to this entry on disk, so a start reads only later ones. After its
+/// type and the flag "empties the log", it has little-endian numbers:
 /// <code>
 ///  2  u64  index
 /// 10  u64  term

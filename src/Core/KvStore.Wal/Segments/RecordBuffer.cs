@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Encoded records of one segment that are not written yet. Keeps the chain of checksums and the offset of the next record. The
-/// buffer is reused, so encoding allocates nothing once its array is large enough.
+/// Encoded records of one segment that are not written yet. Keeps the chain of checksums and the offset of the next
+/// record. The buffer is reused, so encoding allocates nothing once its array is large enough.
 /// </summary>
 internal sealed class RecordBuffer
 {
@@ -14,7 +14,10 @@ internal sealed class RecordBuffer
     public const int HeadPayloadBytes = 1 + 1 + 8 + 8 + 8 + 8;
     public const byte FormatVersion = 1;
 
-    /// <summary>Twice the amount that a log buffers before it writes (WalOptions.BufferBytesMax). Only a single large entry needs a larger buffer.</summary>
+    /// <summary>
+    /// Twice the amount that a log buffers before it writes (WalOptions.BufferBytesMax). Only a single large entry
+    /// needs a larger buffer.
+    /// </summary>
     private const int KeptBytesMax = 8 << 20;
 
     private readonly ByteWriter _bytes = new(64 << 10);

@@ -12,9 +12,10 @@ namespace KvStore.Wal;
 /// 12  u32  durable: offset / 8 up to which this segment was already synced when the record was written
 /// 16       payload, its first byte is the <see cref="RecordType"/>; zeros up to a multiple of 8
 /// </code>
-/// The checksum covers sequence and offset, so a record is valid only where it was written. A scan can therefore find later records
-/// after a damaged one. "Previous" reveals a record that was exchanged or lost in the middle. "Durable" tells a torn batch from
-/// damage to synced records: behind a torn batch, no record was written after a sync of the torn part.
+/// The checksum covers sequence and offset, so a record is valid only where it was written. A scan can therefore find
+/// later records after a damaged one. "Previous" reveals a record that was exchanged or lost in the middle. "Durable"
+/// tells a torn batch from damage to synced records: behind a torn batch, no record was written after a sync of the
+/// torn part.
 /// </summary>
 internal readonly struct RecordFrame
 {
@@ -54,7 +55,9 @@ internal readonly struct RecordFrame
             BinaryPrimitives.ReadUInt32LittleEndian(header[12..])
         );
 
-    /// <summary>True if a record at this offset, with this many bytes after its header, can have these fields.</summary>
+    /// <summary>
+    /// True if a record at this offset, with this many bytes after its header, can have these fields.
+    /// </summary>
     public bool IsPlausible(long offset, long bytesBehindHeader) =>
         PayloadLength > 0
         && PayloadLength <= PayloadBytesMax
@@ -79,7 +82,9 @@ internal readonly struct RecordFrame
         return checksum;
     }
 
-    /// <summary>The checksum of a header and its payload (without padding) at a position in the log. The span gives the length.</summary>
+    /// <summary>
+    /// The checksum of a header and its payload (without padding) at a position in the log. The span gives the length.
+    /// </summary>
     public static uint ChecksumOf(ReadOnlySpan<byte> headerAndPayload, ulong sequence, long offset)
     {
         Span<byte> place = stackalloc byte[24];
@@ -100,7 +105,9 @@ internal enum RecordType : byte
     /// <summary>Term, vote, commit index.</summary>
     HardState = 2,
 
-    /// <summary>One entry of the raft log. An entry at or below the last index replaces everything from that index on.</summary>
+    /// <summary>
+    /// One entry of the raft log. An entry at or below the last index replaces everything from that index on.
+    /// </summary>
     Entry = 3,
 
     /// <summary>See <see cref="LogMark"/>.</summary>

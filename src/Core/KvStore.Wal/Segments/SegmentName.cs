@@ -4,15 +4,18 @@ using KvStore.Primitives;
 namespace KvStore.Wal;
 
 /// <summary>
-/// The position of a segment in the log, which is also its file name: <c>sequence-firstindex.wal</c> in hexadecimal. The first
-/// index is the index of the next entry when the segment was created; raft may later overwrite entries below it.
+/// The position of a segment in the log, which is also its file name: <c>sequence-firstindex.wal</c> in hexadecimal.
+/// The first index is the index of the next entry when the segment was created; raft may later overwrite entries below
+/// it.
 /// </summary>
 internal readonly record struct SegmentName(ulong Sequence, LogIndex FirstIndex)
 {
     private const string Suffix = ".wal";
     private const int Digits = 16;
 
-    /// <summary>The suffix of a segment whose head is not on disk yet. Such a file is never read; the next start removes it.</summary>
+    /// <summary>
+    /// The suffix of a segment whose head is not on disk yet. Such a file is never read; the next start removes it.
+    /// </summary>
     public const string UnfinishedSuffix = ".new";
 
     public override string ToString() =>

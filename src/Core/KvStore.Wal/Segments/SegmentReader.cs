@@ -3,8 +3,8 @@ using KvStore.Platform;
 namespace KvStore.Wal;
 
 /// <summary>
-/// Reads the records of one segment and stops where the chain of valid records ends. <see cref="SegmentTail"/> checks the bytes
-/// after that position. A length is used only after a comparison with the file's size (D8).
+/// Reads the records of one segment and stops where the chain of valid records ends. <see cref="SegmentTail"/> checks
+/// the bytes after that position. A length is used only after a comparison with the file's size (D8).
 /// </summary>
 internal sealed class SegmentReader
 {
@@ -22,7 +22,10 @@ internal sealed class SegmentReader
 
     public long FileLength => _window.Length;
 
-    /// <summary>The offset of the next record. After the last record, the end of the log in this segment. Set it only to begin at a record.</summary>
+    /// <summary>
+    /// The offset of the next record. After the last record, the end of the log in this segment. Set it only to begin
+    /// at a record.
+    /// </summary>
     public long NextOffset { get; set; }
 
     /// <summary>The offset of the current record.</summary>
@@ -34,10 +37,14 @@ internal sealed class SegmentReader
     /// <summary>The checksum of the current record.</summary>
     public uint LastChecksum { get; private set; }
 
-    /// <summary>The checksum of the previous segment's last record, as the first record of this segment states it.</summary>
+    /// <summary>
+    /// The checksum of the previous segment's last record, as the first record of this segment states it.
+    /// </summary>
     public uint ChecksumBefore { get; private set; }
 
-    /// <summary>The payload of the current record, starting with its type. Valid until the next call of this reader.</summary>
+    /// <summary>
+    /// The payload of the current record, starting with its type. Valid until the next call of this reader.
+    /// </summary>
     public ReadOnlySpan<byte> Payload => _window.At(_current + RecordFrame.HeaderBytes, _payloadLength);
 
     /// <summary>Moves to the next record. False if no valid record continues the chain.</summary>
@@ -61,7 +68,9 @@ internal sealed class SegmentReader
     /// <summary>True if the bytes at an offset are a valid record for that position, whatever precedes it.</summary>
     public bool IsRecordAt(long offset) => TryReadAt(offset, out _);
 
-    /// <summary>The checksum that a record at an offset must have if its payload has this length, which must fit into the file.</summary>
+    /// <summary>
+    /// The checksum that a record at an offset must have if its payload has this length, which must fit into the file.
+    /// </summary>
     public uint ChecksumAt(long offset, int payloadLength) =>
         RecordFrame.ChecksumOf(_window.At(offset, RecordFrame.HeaderBytes + payloadLength), _sequence, offset);
 

@@ -1,20 +1,23 @@
 namespace KvStore.Wal;
 
 /// <summary>
-/// Checks the bytes after the last valid record of the last segment. There are three cases. Unused space is zero. A batch that a
-/// crash tore before its sync was not acknowledged, so it is removed. If synced records are damaged, the member must not start,
-/// because a quorum may rely on them.
+/// Checks the bytes after the last valid record of the last segment. There are three cases. Unused space is zero. A
+/// batch that a crash tore before its sync was not acknowledged, so it is removed. If synced records are damaged, the
+/// member must not start, because a quorum may rely on them.
 /// </summary>
 /// <remarks>
-/// A torn write leaves whole disk sectors unwritten, and unwritten space in a segment is zero. So the tail is damaged in four
-/// cases: (1) a later valid record was written after a sync that covered the gap; (2) the record at the gap is valid but does not
-/// continue the chain; (3) the invalid record is complete, so no part is missing and none of its sectors is zero; (4) one flipped bit
-/// in its written part explains it (<see cref="FlippedBit"/>). Other damage in the last batch before a crash can look like a torn
-/// write, for example if it zeroes a sector. A clean stop prevents this by writing one more record.
+/// A torn write leaves whole disk sectors unwritten, and unwritten space in a segment is zero. So the tail is damaged
+/// in four cases: (1) a later valid record was written after a sync that covered the gap; (2) the record at the gap is
+/// valid but does not continue the chain; (3) the invalid record is complete, so no part is missing and none of its
+/// sectors is zero; (4) one flipped bit in its written part explains it (<see cref="FlippedBit"/>). Other damage in the
+/// last batch before a crash can look like a torn write, for example if it zeroes a sector. A clean stop prevents this
+/// by writing one more record.
 /// </remarks>
 internal readonly struct SegmentTail
 {
-    /// <summary>The smallest unit that a disk writes as a whole. Disks with 4 KiB sectors tear at multiples of it.</summary>
+    /// <summary>
+    /// The smallest unit that a disk writes as a whole. Disks with 4 KiB sectors tear at multiples of it.
+    /// </summary>
     private const int SectorBytes = 512;
 
     private const int ChunkBytes = 64 << 10;
@@ -91,7 +94,9 @@ internal readonly struct SegmentTail
         return true;
     }
 
-    /// <summary>False if a torn write explains the byte as well: it is among the zeros at the end, or in a sector of zeros.</summary>
+    /// <summary>
+    /// False if a torn write explains the byte as well: it is among the zeros at the end, or in a sector of zeros.
+    /// </summary>
     private static bool WasWritten(SegmentReader reader, long offset, long lastWritten)
     {
         var sector = offset / SectorBytes * SectorBytes;

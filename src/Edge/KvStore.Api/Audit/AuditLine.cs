@@ -9,8 +9,8 @@ using System.Text.Unicode;
 namespace KvStore.Api;
 
 /// <summary>
-/// Builds one line of the audit trail: a JSON object whose size is limited by that of the request. Each thread has one builder, so it must finish a line before it
-/// begins the next.
+/// Builds one line of the audit trail: a JSON object whose size is limited by that of the request. Each thread has one
+/// builder, so it must finish a line before it begins the next.
 /// </summary>
 [SuppressMessage(
     "Design",
@@ -62,8 +62,8 @@ internal sealed class AuditLine
     }
 
     /// <summary>
-    /// Lists all comparisons and operations, for a request that had an effect or may have one. Anybody can cause a refusal, so its line
-    /// stays short.
+    /// Lists all comparisons and operations, for a request that had an effect or may have one. Anybody can cause a
+    /// refusal, so its line stays short.
     /// </summary>
     public AuditLine CompleteIf(bool hasEffect)
     {
@@ -91,7 +91,9 @@ internal sealed class AuditLine
         return this;
     }
 
-    /// <summary>Writes UTF-8 as NAME and other bytes as NAME_base64. If they are cut, NAME_length has their full length.</summary>
+    /// <summary>
+    /// Writes UTF-8 as NAME and other bytes as NAME_base64. If they are cut, NAME_length has their full length.
+    /// </summary>
     public AuditLine Bytes(string name, ReadOnlySpan<byte> bytes)
     {
         if (bytes.IsEmpty)
@@ -140,10 +142,14 @@ internal sealed class AuditLine
     /// <summary>Begins a list of objects. Lists cannot be nested, and an empty one is left out.</summary>
     public void BeginList(string name) => (_list, _listStart, _items, _omitted) = (name, Length, 0, 0);
 
-    /// <summary>Begins the next object of the list. False if the list is full; the item then counts in NAME_omitted.</summary>
+    /// <summary>
+    /// Begins the next object of the list. False if the list is full; the item then counts in NAME_omitted.
+    /// </summary>
     public bool TryBeginItem() => TryBeginItem(HasRoom(share: 1));
 
-    /// <summary>As <see cref="TryBeginItem()"/>, for a part of a transaction. Reads leave half of a limited list to the writes.</summary>
+    /// <summary>
+    /// As <see cref="TryBeginItem()"/>, for a part of a transaction. Reads leave half of a limited list to the writes.
+    /// </summary>
     public bool TryBeginStep(bool isWrite) => TryBeginItem(_isComplete || HasRoom(share: isWrite ? 1 : 2));
 
     private bool HasRoom(int share) => _items < ListItemsMax / share && Length - _listStart <= ListBytesMax / share;

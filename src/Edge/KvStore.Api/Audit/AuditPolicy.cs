@@ -2,14 +2,18 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>The prefixes whose reads the audit trail records. A read counts if its range could contain such a key. Immutable.</summary>
+/// <summary>
+/// The prefixes whose reads the audit trail records. A read counts if its range could contain such a key. Immutable.
+/// </summary>
 public sealed class AuditPolicy(IEnumerable<byte[]> prefixes)
 {
     private readonly byte[][] _prefixes = [.. prefixes];
 
     public static AuditPolicy NoReads { get; } = new([]);
 
-    /// <summary>As in requests, an empty <paramref name="end"/> means one key, and one zero byte means all later keys.</summary>
+    /// <summary>
+    /// As in requests, an empty <paramref name="end"/> means one key, and one zero byte means all later keys.
+    /// </summary>
     public bool Covers(ReadOnlySpan<byte> key, ReadOnlySpan<byte> end)
     {
         foreach (var prefix in _prefixes)
@@ -28,7 +32,10 @@ public sealed class AuditPolicy(IEnumerable<byte[]> prefixes)
     internal bool CoversRange(ReadOnlySpan<byte> request) =>
         RangeFields.TryRead(request, out var range) && Covers(range.Key, range.End);
 
-    /// <summary>True if any branch writes or reads a chosen key. A comparison is a read, because its result tells about the value.</summary>
+    /// <summary>
+    /// True if any branch writes or reads a chosen key. A comparison is a read, because its result tells about the
+    /// value.
+    /// </summary>
     internal bool CoversTxn(ReadOnlySpan<byte> request, int depth)
     {
         if (depth > RequestValidator.NestedTxnsMax || !TxnFields.TryRead(request, out var txn))

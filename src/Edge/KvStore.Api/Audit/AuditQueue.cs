@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// The lines that wait for the audit file, and the thread that writes them in order. Any thread adds lines, and never waits for the file.
-/// A failed write is repeated. If the queue is full, lines are dropped, and a "gap" line takes their place.
+/// The lines that wait for the audit file, and the thread that writes them in order. Any thread adds lines, and never
+/// waits for the file. A failed write is repeated. If the queue is full, lines are dropped, and a "gap" line takes
+/// their place.
 /// </summary>
 public sealed class AuditQueue : IDisposable
 {
@@ -58,7 +59,10 @@ public sealed class AuditQueue : IDisposable
         || _counts.QueuedBytes >= _options.BehindBytes
         || (_busySince is { } since && _options.Time.GetElapsedTime(since) > _options.StallTime);
 
-    /// <summary>Writes and syncs the waiting lines. If the file fails or hangs, they remain in <see cref="AuditCounts.QueuedBytes"/>.</summary>
+    /// <summary>
+    /// Writes and syncs the waiting lines. If the file fails or hangs, they remain in
+    /// <see cref="AuditCounts.QueuedBytes"/>.
+    /// </summary>
     public void Dispose()
     {
         lock (_lock)
@@ -74,7 +78,9 @@ public sealed class AuditQueue : IDisposable
     }
 
     /// <summary>False if an audited call must be refused. It then counts in the next "gap" line.</summary>
-    /// <param name="isLogin">Logins pass for longer, because a client without a valid token cannot renew its leases.</param>
+    /// <param name="isLogin">
+    /// Logins pass for longer, because a client without a valid token cannot renew its leases.
+    /// </param>
     internal bool TryAdmit(bool isLogin = false)
     {
         if (!_options.RefusesCalls)
@@ -93,7 +99,8 @@ public sealed class AuditQueue : IDisposable
     {
         lock (_lock)
         {
-            // The line of a very large transaction may exceed the queue by itself. It is not dropped while the file keeps up.
+            // The line of a very large transaction may exceed the queue by itself. It is not dropped while the file
+            // keeps up.
             if (
                 _counts.QueuedBytes + line.Length > _options.QueueBytesMax
                 && _counts.QueuedBytes >= _options.BehindBytes
@@ -153,7 +160,9 @@ public sealed class AuditQueue : IDisposable
         }
     }
 
-    /// <summary>Waits for work, and fills the batch. After a failed write, the batch still has the lines of that write.</summary>
+    /// <summary>
+    /// Waits for work, and fills the batch. After a failed write, the batch still has the lines of that write.
+    /// </summary>
     private (bool IsStopping, bool HasMore) TakeBatch()
     {
         lock (_lock)

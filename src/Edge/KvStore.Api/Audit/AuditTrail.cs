@@ -9,15 +9,18 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Decides when a call gets its line in the audit trail (ADR 0035). A command gets it when this member applies it, so changes are in the
-/// order of the log, even if their caller has left. A read gets it before its data is sent. Any other call gets it when it ends. Any thread.
+/// Decides when a call gets its line in the audit trail (ADR 0035). A command gets it when this member applies it, so
+/// changes are in the order of the log, even if their caller has left. A read gets it before its data is sent. Any
+/// other call gets it when it ends. Any thread.
 /// </summary>
 public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<RequestId, AuditedCall> _proposed = [];
 
-    /// <summary>Proposals for which no call waits, oldest first. Raft may have lost them, so they must be forgotten some time.</summary>
+    /// <summary>
+    /// Proposals for which no call waits, oldest first. Raft may have lost them, so they must be forgotten some time.
+    /// </summary>
     private readonly Queue<RequestId> _abandoned = new();
 
     /// <summary>Set once, before the first call.</summary>
@@ -48,7 +51,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
         queue.Add(End(line.Id("resolves", call.IsPending ? reply.Request.Value : 0), reply.Error.ToStatus()));
     }
 
-    /// <summary>Call this before a command goes to the node. Without a call, the member proposes it by itself.</summary>
+    /// <summary>
+    /// Call this before a command goes to the node. Without a call, the member proposes it by itself.
+    /// </summary>
     internal void OnProposing(GrpcCall? call, RequestId request, CommandKind kind)
     {
         if (call is not null)
@@ -76,7 +81,9 @@ public sealed class AuditTrail(AuditOptions options, AuditQueue queue)
             _proposed[request] = audited;
     }
 
-    /// <summary>Call this before data is sent. The end of the call would be too late, because a client can delay it for ever.</summary>
+    /// <summary>
+    /// Call this before data is sent. The end of the call would be too late, because a client can delay it for ever.
+    /// </summary>
     internal void OnRead(GrpcCall call, Revision revision)
     {
         if (EtcdCall.Of(call).Audited is not { } audited)

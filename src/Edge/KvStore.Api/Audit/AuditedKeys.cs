@@ -4,8 +4,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Adds the keys of KV requests to a line of the audit trail, and never a value. It reads requests with the code of the state machine, so
-/// both see the same key even in an unusual encoding.
+/// Adds the keys of KV requests to a line of the audit trail, and never a value. It reads requests with the code of the
+/// state machine, so both see the same key even in an unusual encoding.
 /// </summary>
 internal static class AuditedKeys
 {
@@ -29,7 +29,10 @@ internal static class AuditedKeys
             _ => line,
         };
 
-    /// <summary>Lists the operations of the branches that ran. If <paramref name="branches"/> is empty, it lists those of all branches.</summary>
+    /// <summary>
+    /// Lists the operations of the branches that ran. If <paramref name="branches"/> is empty, it lists those of all
+    /// branches.
+    /// </summary>
     public static AuditLine Txn(this AuditLine line, ReadOnlySpan<byte> request, ReadOnlySpan<bool> branches)
     {
         if (!branches.IsEmpty)

@@ -11,8 +11,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Adds the fields of a request to a line of the audit trail. Only fields that are named here are written, so a new secret field cannot
-/// leak. A malformed request has no fields.
+/// Adds the fields of a request to a line of the audit trail. Only fields that are named here are written, so a new
+/// secret field cannot leak. A malformed request has no fields.
 /// </summary>
 internal static class AuditedRequests
 {
@@ -35,7 +35,9 @@ internal static class AuditedRequests
             _ => line.Message(Parse(type, request)),
         };
 
-    /// <summary>The request as it is in the log, where it has the ID that the server chose for a lease or a member.</summary>
+    /// <summary>
+    /// The request as it is in the log, where it has the ID that the server chose for a lease or a member.
+    /// </summary>
     public static AuditLine Request(this AuditLine line, in AppliedEntry applied)
     {
         if (applied.Entry.Kind == LogEntryKind.Membership)

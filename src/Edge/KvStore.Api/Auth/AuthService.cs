@@ -12,8 +12,8 @@ using static KvStore.Protocol.Etcd.Auth;
 namespace KvStore.Api;
 
 /// <summary>
-/// The Auth service. Changes go through the log and are checked when they are applied. Queries are answered from the state that a
-/// linearizable read would see. Only hashes of passwords go into the log.
+/// The Auth service. Changes go through the log and are checked when they are applied. Queries are answered from the
+/// state that a linearizable read would see. Only hashes of passwords go into the log.
 /// </summary>
 internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher passwords, ResponseHeaders headers)
     : AuthBase
@@ -59,7 +59,8 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
     }
 
     /// <summary>
-    /// The request may contain a hash instead of a password, so that users can be copied from another cluster without their passwords.
+    /// The request may contain a hash instead of a password, so that users can be copied from another cluster without
+    /// their passwords.
     /// </summary>
     public override async Task<AuthUserChangePasswordResponse> UserChangePassword(
         AuthUserChangePasswordRequest request,
@@ -109,7 +110,9 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
         ServerCallContext context
     ) => ProposeAsync(CommandKind.RoleRevokePermission, request, AuthRoleRevokePermissionResponse.Parser, context);
 
-    /// <summary>Needs no token since etcd 3.7, because clients call it before they log in. But an invalid token is refused.</summary>
+    /// <summary>
+    /// Needs no token since etcd 3.7, because clients call it before they log in. But an invalid token is refused.
+    /// </summary>
     public override async Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context)
     {
         var identity = await ReadAsync(context).ConfigureAwait(false);
@@ -139,7 +142,8 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
     }
 
     /// <summary>
-    /// Allowed for root and for users with this role. The root role is always shown with access to all keys, whatever is stored for it.
+    /// Allowed for root and for users with this role. The root role is always shown with access to all keys, whatever
+    /// is stored for it.
     /// </summary>
     public override async Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context)
     {
@@ -174,8 +178,8 @@ internal sealed class AuthService(IKvNode node, NodeCalls calls, PasswordHasher 
     {
         passwords.Check(password).ThrowIfRefused();
         (await calls.Identity.CheckRootAsync(GrpcCall.Of(context)).ConfigureAwait(false)).ThrowIfRefused();
-        // An empty password becomes a random one that nobody knows. So it never allows a login, not even on an older member or on an etcd
-        // that imports the users.
+        // An empty password becomes a random one that nobody knows. So it never allows a login, not even on an older
+        // member or on an etcd that imports the users.
         var hashed = password.Length > 0 ? password : RandomNumberGenerator.GetHexString(UnknownPasswordLength);
         var (error, hash) = await passwords.HashAsync(hashed, context.CancellationToken).ConfigureAwait(false);
         error.ThrowIfRefused();

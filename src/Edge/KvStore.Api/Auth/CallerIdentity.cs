@@ -9,8 +9,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Identifies callers by their token, or without a token by their certificate. Authorization comes later. A write is authorized when it is
-/// applied, in order with the changes of users and roles. A read is authorized against the state that it reads.
+/// Identifies callers by their token, or without a token by their certificate. Authorization comes later. A write is
+/// authorized when it is applied, in order with the changes of users and roles. A read is authorized against the state
+/// that it reads.
 /// </summary>
 internal sealed class CallerIdentity(
     IKvNode node,
@@ -34,7 +35,9 @@ internal sealed class CallerIdentity(
 
     public CallerSecurity Security => security;
 
-    /// <summary>False if this member may not have received the token yet. Then call <see cref="IdentifyAsync"/>.</summary>
+    /// <summary>
+    /// False if this member may not have received the token yet. Then call <see cref="IdentifyAsync"/>.
+    /// </summary>
     public bool TryIdentify(GrpcCall call, out Identity identity)
     {
         var table = node.Auth;
@@ -67,7 +70,10 @@ internal sealed class CallerIdentity(
         return !mayComeYet;
     }
 
-    /// <summary>As <see cref="TryIdentify"/>, but waits until this member has applied everything that was committed before the call.</summary>
+    /// <summary>
+    /// As <see cref="TryIdentify"/>, but waits until this member has applied everything that was committed before the
+    /// call.
+    /// </summary>
     public ValueTask<Identity> IdentifyAsync(GrpcCall call) =>
         TryIdentify(call, out var identity) ? new ValueTask<Identity>(identity) : IdentifyLaterAsync(call);
 
@@ -79,7 +85,10 @@ internal sealed class CallerIdentity(
     public async ValueTask<EtcdError?> CheckKnownAsync(GrpcCall call) =>
         (await IdentifyAsync(call).ConfigureAwait(false)).CheckKnown();
 
-    /// <summary>The user's name for a report, even if the call was refused before it was identified. Does not log invalid credentials.</summary>
+    /// <summary>
+    /// The user's name for a report, even if the call was refused before it was identified. Does not log invalid
+    /// credentials.
+    /// </summary>
     public string? UserOf(GrpcCall call)
     {
         var known = EtcdCall.Of(call).User;

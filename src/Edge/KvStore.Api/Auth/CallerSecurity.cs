@@ -11,29 +11,43 @@ public sealed record CallerSecurity
 
     public required ICallerTokens Tokens { get; init; }
 
-    /// <summary>--client-cert-auth: a caller without a token is the user named by its certificate's common name.</summary>
+    /// <summary>
+    /// --client-cert-auth: a caller without a token is the user named by its certificate's common name.
+    /// </summary>
     public bool UsesCertificates { get; init; }
 
-    /// <summary>--bcrypt-cost: the logarithm of the number of rounds. etcd's default takes about 50 ms of processor time.</summary>
+    /// <summary>
+    /// --bcrypt-cost: the logarithm of the number of rounds. etcd's default takes about 50 ms of processor time.
+    /// </summary>
     public int BcryptCost { get; init; } = 10;
 
     /// <summary>
-    /// Minimum length of a new password in bytes. As in etcd, an empty password can be set, but does not allow a login (CVE-2020-15115).
+    /// Minimum length of a new password in bytes. As in etcd, an empty password can be set, but does not allow a login
+    /// (CVE-2020-15115).
     /// </summary>
     public int PasswordBytesMin { get; init; }
 
-    /// <summary>How many passwords are hashed or checked at the same time. Half of the processors stay free for other work.</summary>
+    /// <summary>
+    /// How many passwords are hashed or checked at the same time. Half of the processors stay free for other work.
+    /// </summary>
     public int PasswordsAtOnceMax { get; init; } = Math.Max(1, Environment.ProcessorCount / 2);
 
-    /// <summary>How many passwords may wait for a check, about ten seconds of work. Above it, logins fail with "too many requests".</summary>
+    /// <summary>
+    /// How many passwords may wait for a check, about ten seconds of work. Above it, logins fail with "too many
+    /// requests".
+    /// </summary>
     public int PasswordsWaitingMax { get; init; } = 256;
 
-    /// <summary>Called when a login is refused, with the user (empty if not known) and the reason. It never gets a password or a token.</summary>
+    /// <summary>
+    /// Called when a login is refused, with the user (empty if not known) and the reason. It never gets a password or a
+    /// token.
+    /// </summary>
     public Action<string, AuthRefusalReason>? OnRefused { get; init; }
 }
 
 /// <summary>
-/// Why a login was refused, for the operator's log. The caller gets etcd's general error, which does not reveal the reason (TOB-009).
+/// Why a login was refused, for the operator's log. The caller gets etcd's general error, which does not reveal the
+/// reason (TOB-009).
 /// </summary>
 public enum AuthRefusalReason
 {
@@ -65,7 +79,9 @@ public interface ICallerTokens
     /// <param name="caller">The user.</param>
     bool TryIdentify(string token, AuthRevision current, out Caller caller);
 
-    /// <summary>Finds the log entry that assigned the token. A member that has not applied this entry cannot know the token yet.</summary>
+    /// <summary>
+    /// Finds the log entry that assigned the token. A member that has not applied this entry cannot know the token yet.
+    /// </summary>
     bool TryGetIndex(string token, out LogIndex index);
 
     /// <summary>Signs a token; null if only the public key is known.</summary>

@@ -6,8 +6,8 @@ using Signature = Org.BouncyCastle.Math.EC.Rfc8032.Ed25519;
 namespace KvStore.Api;
 
 /// <summary>
-/// Ed25519 signatures (RFC 8032), which .NET does not have (ADR 0022), with the interface of .NET's own algorithms. Keys have the formats
-/// of RFC 8410.
+/// Ed25519 signatures (RFC 8032), which .NET does not have (ADR 0022), with the interface of .NET's own algorithms.
+/// Keys have the formats of RFC 8410.
 /// </summary>
 internal sealed class Ed25519 : AsymmetricAlgorithm
 {

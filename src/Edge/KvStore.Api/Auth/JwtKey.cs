@@ -6,8 +6,8 @@ using KvStore.Grpc;
 namespace KvStore.Api;
 
 /// <summary>
-/// The key of signed tokens and its signing method: EdDSA, or RS, PS, ES and HS with 256, 384 or 512 bits. Any thread. .NET's algorithm
-/// objects can be used by one thread at a time, so each use borrows one from a pool.
+/// The key of signed tokens and its signing method: EdDSA, or RS, PS, ES and HS with 256, 384 or 512 bits. Any thread.
+/// .NET's algorithm objects can be used by one thread at a time, so each use borrows one from a pool.
 /// </summary>
 public sealed class JwtKey : IDisposable
 {
@@ -40,7 +40,8 @@ public sealed class JwtKey : IDisposable
     public bool CanSign { get; }
 
     /// <summary>
-    /// Loads a key. Throws <see cref="CryptographicException"/> or <see cref="ArgumentException"/> if it is invalid; the message says why.
+    /// Loads a key. Throws <see cref="CryptographicException"/> or <see cref="ArgumentException"/> if it is invalid;
+    /// the message says why.
     /// </summary>
     /// <param name="method">RS256, PS384, ES512, HS256, EdDSA and so on.</param>
     /// <param name="publicKey">PEM of the public key or of its certificate; null if not given.</param>
@@ -148,7 +149,9 @@ public sealed class JwtKey : IDisposable
         return new JwtKey(method, canSign: privateKey is { Length: > 0 }, secret: null, Make);
     }
 
-    /// <summary>If a file contains only certificates, the key of the first one, as in etcd. Otherwise the text itself.</summary>
+    /// <summary>
+    /// If a file contains only certificates, the key of the first one, as in etcd. Otherwise the text itself.
+    /// </summary>
     private static string KeyText(byte[] pem)
     {
         using var reader = new StreamReader(

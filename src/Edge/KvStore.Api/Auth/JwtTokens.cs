@@ -7,9 +7,10 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Signed tokens (RFC 7519) with etcd's claims: username, revision, exp. No member stores them. The revision is the state of users and
-/// roles at the login: after a change, <see cref="KeyAccess"/> refuses access to keys. Requests that depend only on the user (leases,
-/// administration) use that user's current rights until the token expires. Like etcd, KvStore cannot revoke a signed token. Any thread.
+/// Signed tokens (RFC 7519) with etcd's claims: username, revision, exp. No member stores them. The revision is the
+/// state of users and roles at the login: after a change, <see cref="KeyAccess"/> refuses access to keys. Requests that
+/// depend only on the user (leases, administration) use that user's current rights until the token expires. Like etcd,
+/// KvStore cannot revoke a signed token. Any thread.
 /// </summary>
 public sealed class JwtTokens : ICallerTokens, IDisposable
 {
@@ -87,8 +88,8 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
     }
 
     /// <summary>
-    /// Replaces the key by another one for the same method. Tokens signed with the old key become invalid. The old key is not disposed,
-    /// because calls may still be using it.
+    /// Replaces the key by another one for the same method. Tokens signed with the old key become invalid. The old key
+    /// is not disposed, because calls may still be using it.
     /// </summary>
     public void Replace(JwtKey key)
     {
@@ -102,7 +103,10 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
 
     public void Dispose() => _key.Dispose();
 
-    /// <summary>A token without a user or a revision is invalid (#15676). As in etcd, a token without an expiry time never expires.</summary>
+    /// <summary>
+    /// A token without a user or a revision is invalid (#15676). As in etcd, a token without an expiry time never
+    /// expires.
+    /// </summary>
     private bool TryReadClaims(JsonElement claims, out Caller caller)
     {
         caller = default;

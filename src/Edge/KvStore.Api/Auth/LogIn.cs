@@ -11,8 +11,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Exchanges a password for a token. Only this member sees the password; the log gets the user's name and the random part of the token
-/// (CVE-2021-28235).
+/// Exchanges a password for a token. Only this member sees the password; the log gets the user's name and the random
+/// part of the token (CVE-2021-28235).
 /// </summary>
 internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwords, ResponseHeaders headers)
 {
@@ -21,7 +21,10 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
     /// <summary>91 random bits, in etcd's format.</summary>
     private const int TokenPrefixLength = 16;
 
-    /// <summary>Maximum number of characters of a user name in the log. A login needs no rights, and log lines wait in memory for the disk.</summary>
+    /// <summary>
+    /// Maximum number of characters of a user name in the log. A login needs no rights, and log lines wait in memory
+    /// for the disk.
+    /// </summary>
     private const int ToldNameMax = 128;
 
     private readonly CallerSecurity _security = calls.Identity.Security;
@@ -29,8 +32,9 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
     public async Task<AuthenticateResponse> AuthenticateAsync(GrpcCall call, AuthenticateRequest request)
     {
         (await calls.AskAsync(call, NodeRequest.ReadIndex).ConfigureAwait(false)).OrThrow();
-        // A token is valid only for the users and roles at its login. If they change meanwhile, the login is repeated. The slow password
-        // check is repeated only if this user's password changed. Otherwise nobody could log in during changes of other users.
+        // A token is valid only for the users and roles at its login. If they change meanwhile, the login is repeated.
+        // The slow password check is repeated only if this user's password changed. Otherwise nobody could log in
+        // during changes of other users.
         var checkedHash = ReadOnlyMemory<byte>.Empty;
         while (true)
         {
@@ -56,7 +60,8 @@ internal sealed class LogIn(IKvNode node, NodeCalls calls, PasswordHasher passwo
             return Refused(request.Name, AuthRefusalReason.UnknownUser, EtcdErrors.AuthFailed);
         if (user.HasNoPassword)
             return Refused(request.Name, AuthRefusalReason.UserWithoutPassword, EtcdErrors.PasswordForNoPasswordUser);
-        // Users that log in with a certificate may have an empty password. etcd accepts a login for them with the name alone.
+        // Users that log in with a certificate may have an empty password. etcd accepts a login for them with the name
+        // alone.
         if (request.Password.Length == 0)
             return Refused(request.Name, AuthRefusalReason.WrongPassword, EtcdErrors.AuthFailed);
         var hash = Encoding.UTF8.GetString(user.PasswordHash.Span);

@@ -3,7 +3,10 @@ using KvStore.Protocol;
 
 namespace KvStore.Api;
 
-/// <summary>Hashes and checks passwords on other threads, a few at a time, so that password guessing does not slow down other calls.</summary>
+/// <summary>
+/// Hashes and checks passwords on other threads, a few at a time, so that password guessing does not slow down other
+/// calls.
+/// </summary>
 internal sealed class PasswordHasher(CallerSecurity security, LoadRefusals refusals) : IDisposable
 {
     /// <summary>bcrypt ignores further bytes. Go's bcrypt refuses longer passwords with this error.</summary>

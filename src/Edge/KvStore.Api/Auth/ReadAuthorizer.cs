@@ -6,8 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Authorizes reads by the auth state of the view that they read. The check comes before the view is opened, and counts only if the auth
-/// state is still current afterwards. So a user who lost a permission never sees data that was written later.
+/// Authorizes reads by the auth state of the view that they read. The check comes before the view is opened, and counts
+/// only if the auth state is still current afterwards. So a user who lost a permission never sees data that was written
+/// later.
 /// </summary>
 internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
 {
@@ -20,12 +21,15 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
             : new ValueTask<ReadAuthorization>(new ReadAuthorization(table, Error: null));
     }
 
-    /// <summary>Whether the auth state of the authorization is still current, so that the data can be returned.</summary>
+    /// <summary>
+    /// Whether the auth state of the authorization is still current, so that the data can be returned.
+    /// </summary>
     public bool IsCurrent(in ReadAuthorization authorization) => node.IsCurrent(authorization.Table);
 
     /// <summary>
-    /// Whether users or roles changed during an authorized read. As in etcd, the caller must then repeat it. If authentication was only now
-    /// enabled, nothing had been authorized yet, so the result is false and the read is authorized now.
+    /// Whether users or roles changed during an authorized read. As in etcd, the caller must then repeat it. If
+    /// authentication was only now enabled, nothing had been authorized yet, so the result is false and the read is
+    /// authorized now.
     /// </summary>
     public bool IsOutdated(in ReadAuthorization authorization) =>
         authorization.Table.IsEnabled && !IsCurrent(authorization);
@@ -67,7 +71,8 @@ internal sealed class ReadAuthorizer(IKvNode node, CallerIdentity identities)
                     : EtcdErrors.MalformedRequest;
         if (refused is not null || identity.Caller.IsNone)
             return refused;
-        // The token was signed by a member that has newer users and roles, so this member cannot authorize the read yet.
+        // The token was signed by a member that has newer users and roles, so this member cannot authorize the read
+        // yet.
         return identity.Caller.Revision == identity.Table.Revision ? null : EtcdErrors.AuthOldRevision;
     }
 }
@@ -82,5 +87,7 @@ internal enum ReadKind
     Txn,
 }
 
-/// <summary>The result of authorizing a read: the auth state that was used, and the error if the read was refused.</summary>
+/// <summary>
+/// The result of authorizing a read: the auth state that was used, and the error if the read was refused.
+/// </summary>
 internal readonly record struct ReadAuthorization(AuthTable Table, EtcdError? Error);

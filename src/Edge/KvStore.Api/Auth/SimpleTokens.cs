@@ -6,13 +6,19 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Tokens that a log entry assigns: random letters, a dot, and the index of the entry. All members keep them in memory. A token expires
-/// when it is not used for its lifetime. If there are too many, the ones that were unused for the longest time are removed first (#22338).
+/// Tokens that a log entry assigns: random letters, a dot, and the index of the entry. All members keep them in memory.
+/// A token expires when it is not used for its lifetime. If there are too many, the ones that were unused for the
+/// longest time are removed first (#22338).
 /// </summary>
-/// <remarks>The Apply lane assigns and revokes tokens, calls look them up, and a timer removes expired ones. A look-up takes no lock.</remarks>
+/// <remarks>
+/// The Apply lane assigns and revokes tokens, calls look them up, and a timer removes expired ones. A look-up takes no
+/// lock.
+/// </remarks>
 public sealed class SimpleTokens : ITokenAssignments, ICallerTokens, IDisposable
 {
-    /// <summary>About 16 MiB. Each token needed a password check of 50 ms processor time, so normal use stays far below.</summary>
+    /// <summary>
+    /// About 16 MiB. Each token needed a password check of 50 ms processor time, so normal use stays far below.
+    /// </summary>
     public const int CountMaxDefault = 65_536;
 
     // A full table drops a sixteenth of its tokens at once, so that the search for the oldest runs seldom.

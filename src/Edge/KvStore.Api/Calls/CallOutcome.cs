@@ -23,7 +23,9 @@ internal static class CallOutcome
 
     public static RpcException ToException(this EtcdError error) => new(error.ToPackageStatus());
 
-    /// <summary>Ends the call with the error, without the cost of an exception. For errors that clients cause in large numbers.</summary>
+    /// <summary>
+    /// Ends the call with the error, without the cost of an exception. For errors that clients cause in large numbers.
+    /// </summary>
     public static EncodedAnswer Refuse(this ServerCallContext context, EtcdError error)
     {
         context.Status = error.ToPackageStatus();

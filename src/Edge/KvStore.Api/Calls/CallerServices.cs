@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api;
 
 /// <summary>
-/// Calls this server's own services on behalf of a caller, with the caller's metadata and certificate. So Lock and Election can do nothing
-/// that the caller may not do. Errors are thrown as <see cref="RpcException"/>.
+/// Calls this server's own services on behalf of a caller, with the caller's metadata and certificate. So Lock and
+/// Election can do nothing that the caller may not do. Errors are thrown as <see cref="RpcException"/>.
 /// </summary>
 internal sealed class CallerServices(GrpcCall call)
 {
@@ -26,8 +26,8 @@ internal sealed class CallerServices(GrpcCall call)
         ChangeAsync(services => new Protocol.Etcd.Lease.LeaseClient(services).LeaseGrantAsync(request));
 
     /// <summary>
-    /// The answers of one watcher, without the confirmation that it was created. Ends when the watcher is cancelled; the last answer says
-    /// why.
+    /// The answers of one watcher, without the confirmation that it was created. Ends when the watcher is cancelled;
+    /// the last answer says why.
     /// </summary>
     public async IAsyncEnumerable<WatchResponse> WatchAsync(WatchCreateRequest request)
     {
@@ -85,8 +85,8 @@ internal sealed class CallerServices(GrpcCall call)
     }
 
     /// <summary>
-    /// etcd's lock and election use its client library, whose errors have a text but no code. So clients get "unknown" with that text. A
-    /// stopping server returns its real code, because the call may be repeated at another member.
+    /// etcd's lock and election use its client library, whose errors have a text but no code. So clients get "unknown"
+    /// with that text. A stopping server returns its real code, because the call may be repeated at another member.
     /// </summary>
     private static RpcException Refusal(in Status status) =>
         new(

@@ -2,13 +2,17 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Api;
 
-/// <summary>A call to one of <see cref="EtcdServices"/>, with the facts that the services note for Top and for the audit trail.</summary>
+/// <summary>
+/// A call to one of <see cref="EtcdServices"/>, with the facts that the services note for Top and for the audit trail.
+/// </summary>
 internal sealed class EtcdCall(CallStart start) : GrpcCall(start)
 {
     /// <summary>The caller's name, once it is identified. Null without authentication or valid credentials.</summary>
     public string? User { get; set; }
 
-    /// <summary>For a transaction: the branches that ran, as in <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.</summary>
+    /// <summary>
+    /// For a transaction: the branches that ran, as in <see cref="TxnBranches.Failed(ReadOnlySpan{byte})"/>.
+    /// </summary>
     public uint FailedBranches { get; set; }
 
     public CallMarks Marks { get; set; }

@@ -7,20 +7,22 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Compares the memory of keys, versions and leases with this member's budget. Members may have different budgets, so this decides only
-/// what enters the log, never how an entry is applied (ADR 0045). Any thread.
+/// Compares the memory of keys, versions and leases with this member's budget. Members may have different budgets, so
+/// this decides only what enters the log, never how an entry is applied (ADR 0045). Any thread.
 /// </summary>
 public sealed class KeyMemory(IKvNode node, MemoryOptions options)
 {
     /// <summary>
-    /// What the deletion of a key holds until its batch is written, measured: its event, its new version, and two rows each in the batch,
-    /// in RocksDB's copy of the batch, and in the memory table.
+    /// What the deletion of a key holds until its batch is written, measured: its event, its new version, and two rows
+    /// each in the batch, in RocksDB's copy of the batch, and in the memory table.
     /// </summary>
     private const int DeletedKeyBytes = 640;
 
     private const int CopiesOfDeletedKey = 7;
 
-    /// <summary>A lease holds 80 bytes and one copy for each key, so this many times its memory covers the two figures above.</summary>
+    /// <summary>
+    /// A lease holds 80 bytes and one copy for each key, so this many times its memory covers the two figures above.
+    /// </summary>
     private const int DeletionPerLeaseByte = 8;
 
     /// <summary>However large the keys are, a deletion may have this part of its limit.</summary>
@@ -43,7 +45,8 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
                 (double)used / options.KeyBytesMax,
                 (double)(used + WholeDeletionBytes(applied)) / options.WholeDeletionBytesMax
             );
-            // An expiry cannot be refused, so the largest lease must always be a deletion that this member would accept.
+            // An expiry cannot be refused, so the largest lease must always be a deletion that this member would
+            // accept.
             double lease = DeletionPerLeaseByte * applied.LargestLeaseBytes;
             return Math.Max(
                 all,

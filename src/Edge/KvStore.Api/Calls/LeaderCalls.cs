@@ -9,8 +9,9 @@ using StatusCode = KvStore.Grpc.StatusCode;
 namespace KvStore.Api;
 
 /// <summary>
-/// Requests that only the leader can answer. If this member leads, it answers them itself; otherwise it forwards them to the leader. It
-/// keeps looking for a leader until the server's time limit. A request that waits for a leader goes to its successor as soon as that is known.
+/// Requests that only the leader can answer. If this member leads, it answers them itself; otherwise it forwards them
+/// to the leader. It keeps looking for a leader until the server's time limit. A request that waits for a leader goes
+/// to its successor as soon as that is known.
 /// </summary>
 internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges changes, ApiOptions options)
 {
@@ -59,14 +60,19 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
         return new Reply { Error = EtcdErrors.Timeout };
     }
 
-    /// <summary>Answers a request that another member has forwarded. If this member is replaced meanwhile, the error is "leader changed".</summary>
+    /// <summary>
+    /// Answers a request that another member has forwarded. If this member is replaced meanwhile, the error is "leader
+    /// changed".
+    /// </summary>
     public ValueTask<Reply> AnswerAsync(Func<ValueTask<Reply>> answer)
     {
         var status = node.Status;
         return status.IsLeader ? UnlessReplacedAsync(answer(), status) : answer();
     }
 
-    /// <summary>Whether another attempt may find the leader. Any other error comes from the leader and is final.</summary>
+    /// <summary>
+    /// Whether another attempt may find the leader. Any other error comes from the leader and is final.
+    /// </summary>
     private static bool IsAboutLeadership(EtcdError? error) =>
         error is not null
         && (
@@ -120,7 +126,8 @@ internal sealed class LeaderCalls(IKvNode node, IPeerCalls peers, LeaderChanges 
         }
         catch (GrpcException refused)
         {
-            // The deadline is this member's, not the client's. Clients repeat a request after etcd's "request timed out".
+            // The deadline is this member's, not the client's. Clients repeat a request after etcd's "request timed
+            // out".
             return new Reply
             {
                 Error = refused.Code == StatusCode.DeadlineExceeded ? EtcdErrors.Timeout : refused.Status.ToError(),

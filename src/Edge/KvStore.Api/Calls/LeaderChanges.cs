@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Ends the wait for a leader's answer as soon as this member knows a later leader. A leader that is frozen, or whose disk hangs, neither
-/// answers nor closes its connections. All waits share one timer, which rests while there are none. Any thread.
+/// Ends the wait for a leader's answer as soon as this member knows a later leader. A leader that is frozen, or whose
+/// disk hangs, neither answers nor closes its connections. All waits share one timer, which rests while there are none.
+/// Any thread.
 /// </summary>
 internal sealed class LeaderChanges : IDisposable
 {
@@ -36,8 +37,8 @@ internal sealed class LeaderChanges : IDisposable
         _node.Status is { HasLeader: true } now && (now.Leader, now.Term) != (asked.Leader, asked.Term);
 
     /// <summary>
-    /// Waits for the answer of the leader of <paramref name="asked"/>. False if its successor is known first. The loss of the leader alone
-    /// does not end the wait: the answer may still come, and there is nobody else to ask.
+    /// Waits for the answer of the leader of <paramref name="asked"/>. False if its successor is known first. The loss
+    /// of the leader alone does not end the wait: the answer may still come, and there is nobody else to ask.
     /// </summary>
     public async ValueTask<bool> WaitUnlessReplacedAsync(Task answer, NodeStatus asked)
     {

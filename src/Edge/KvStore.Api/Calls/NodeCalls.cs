@@ -7,8 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Passes requests from calls to the node and returns the replies. A caller's deadline ends only the waiting, not the request. So unless
-/// the answer is a definite refusal, the request may still take effect (R16).
+/// Passes requests from calls to the node and returns the replies. A caller's deadline ends only the waiting, not the
+/// request. So unless the answer is a definite refusal, the request may still take effect (R16).
 /// </summary>
 public sealed class NodeCalls
 {
@@ -54,7 +54,9 @@ public sealed class NodeCalls
     /// <summary>True while a client waits for the sweep of a compaction.</summary>
     internal bool IsSweepAwaited => Volatile.Read(ref _sweepWaiters) > 0;
 
-    /// <summary>Proposes a request on behalf of the caller. The client's bytes are copied only once on their way into the log.</summary>
+    /// <summary>
+    /// Proposes a request on behalf of the caller. The client's bytes are copied only once on their way into the log.
+    /// </summary>
     public ValueTask<Reply> ProposeAsync(GrpcCall call, CommandKind kind, ReadOnlySpan<byte> request)
     {
         if (!Identity.TryIdentify(call, out var identity))
@@ -62,7 +64,9 @@ public sealed class NodeCalls
         return identity.Error is { } error ? Refused(error) : Propose(call, identity.Caller, kind, request);
     }
 
-    /// <summary>Proposes a request without a caller: one of this member's own, or one that was authorized before.</summary>
+    /// <summary>
+    /// Proposes a request without a caller: one of this member's own, or one that was authorized before.
+    /// </summary>
     /// <param name="call">The call whose deadline ends the waiting; null if no caller waits.</param>
     /// <param name="kind">The kind of command.</param>
     /// <param name="request">The encoded request.</param>
@@ -106,7 +110,10 @@ public sealed class NodeCalls
         return encoded.WrittenSpan;
     }
 
-    /// <summary>Waits for the answer to a request. The deadline of <paramref name="call"/> ends the waiting; null if there is none.</summary>
+    /// <summary>
+    /// Waits for the answer to a request. The deadline of <paramref name="call"/> ends the waiting; null if there is
+    /// none.
+    /// </summary>
     public ValueTask<Reply> AskAsync(GrpcCall? call, NodeRequest request)
     {
         var id = _ids.Next();
@@ -137,7 +144,9 @@ public sealed class NodeCalls
         }
     }
 
-    /// <summary>Merges the store's files to make them as small as possible. The waiting has no time limit of the server.</summary>
+    /// <summary>
+    /// Merges the store's files to make them as small as possible. The waiting has no time limit of the server.
+    /// </summary>
     public async ValueTask<Reply> MergeStoreAsync(GrpcCall call)
     {
         var id = _ids.Next();
@@ -169,7 +178,8 @@ public sealed class NodeCalls
 
     private ValueTask<Reply> Await(GrpcCall? call, RequestId id, ValueTask<Reply> reply, bool mayBeProlonged)
     {
-        // To observe the caller's cancellation costs a registration. A call without a deadline saves it if the server's time limit applies.
+        // To observe the caller's cancellation costs a registration. A call without a deadline saves it if the server's
+        // time limit applies.
         return call is null || (call.Timeout is null && !mayBeProlonged)
             ? reply
             : AwaitUnlessCanceledAsync(call, id, reply);
@@ -193,8 +203,8 @@ public sealed class NodeCalls
     }
 
     /// <summary>
-    /// Chooses the same error as etcd (server.go, parseProposeCtxErr): the leader failed while the request waited, the connection was lost,
-    /// or neither.
+    /// Chooses the same error as etcd (server.go, parseProposeCtxErr): the leader failed while the request waited, the
+    /// connection was lost, or neither.
     /// </summary>
     private EtcdError TimeoutError(long started)
     {
@@ -207,7 +217,10 @@ public sealed class NodeCalls
         return IsConnectedSince(status, waited) ? EtcdErrors.Timeout : EtcdErrors.TimeoutDueToConnectionLost;
     }
 
-    /// <summary>Whether the connection to the leader has lasted that long. On the leader: the connections to a majority of the voters.</summary>
+    /// <summary>
+    /// Whether the connection to the leader has lasted that long. On the leader: the connections to a majority of the
+    /// voters.
+    /// </summary>
     private bool IsConnectedSince(NodeStatus status, TimeSpan waited)
     {
         if (!status.HasLeader)

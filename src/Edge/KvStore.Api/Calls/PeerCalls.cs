@@ -50,7 +50,10 @@ public sealed class PeerCalls
         NonVoterGuard.DiffersMethod,
     ];
 
-    /// <summary>Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the leader.</summary>
+    /// <summary>
+    /// Throws <see cref="GrpcException"/> with etcd's error if this member refuses, for example because it is not the
+    /// leader.
+    /// </summary>
     public async ValueTask<ReadOnlyMemory<byte>> AnswerAsync(
         string method,
         ReadOnlyMemory<byte> request,
@@ -82,14 +85,14 @@ public sealed class PeerCalls
 }
 
 /// <summary>
-/// Calls to other members over the peer connections, for requests that only the leader can answer. The server implements it with the peer
-/// transport; <see cref="PeerCalls.AnswerAsync"/> answers on the other side.
+/// Calls to other members over the peer connections, for requests that only the leader can answer. The server
+/// implements it with the peer transport; <see cref="PeerCalls.AnswerAsync"/> answers on the other side.
 /// </summary>
 public interface IPeerCalls
 {
     /// <summary>
-    /// Sends one request and returns its answer. Throws <see cref="KvStore.Grpc.GrpcException"/> if the member refuses, cannot be reached,
-    /// or takes too long.
+    /// Sends one request and returns its answer. Throws <see cref="KvStore.Grpc.GrpcException"/> if the member refuses,
+    /// cannot be reached, or takes too long.
     /// </summary>
     ValueTask<ReadOnlyMemory<byte>> CallAsync(
         MemberId to,

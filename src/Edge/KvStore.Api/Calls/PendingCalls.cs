@@ -8,8 +8,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// The calls that wait for an answer of the node, by request ID. A call is completed once, by whatever removes it from the table first: the
-/// reply, the caller's cancellation, or the time limit. Prolonged calls have no time limit; a stop of the server ends them.
+/// The calls that wait for an answer of the node, by request ID. A call is completed once, by whatever removes it from
+/// the table first: the reply, the caller's cancellation, or the time limit. Prolonged calls have no time limit; a stop
+/// of the server ends them.
 /// </summary>
 public sealed class PendingCalls : IReplies<Reply>, IDisposable
 {
@@ -39,7 +40,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     }
 
     /// <summary>
-    /// The error for a call whose reply did not come in time, by the time at which the call began. Set once, before the first call.
+    /// The error for a call whose reply did not come in time, by the time at which the call began. Set once, before the
+    /// first call.
     /// </summary>
     public Func<long, EtcdError> TimeoutError { get; set; } = static _ => EtcdErrors.Timeout;
 
@@ -48,13 +50,19 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
 
     public int Count => _stripes.Sum(stripe => stripe.Count);
 
-    /// <summary>Commands whose call ended without a reply of the node: its lane was full, or the time was over.</summary>
+    /// <summary>
+    /// Commands whose call ended without a reply of the node: its lane was full, or the time was over.
+    /// </summary>
     public long FailedCommands => Interlocked.Read(ref _failedCommands);
 
-    /// <summary>Adds the call to the table. Must come before the request is passed to the node, or the reply might be missed.</summary>
+    /// <summary>
+    /// Adds the call to the table. Must come before the request is passed to the node, or the reply might be missed.
+    /// </summary>
     public ValueTask<Reply> Begin(RequestId request) => Begin(request, marked: null, isCommand: false);
 
-    /// <summary>As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="EtcdCall.Marks"/> of a client's call.</summary>
+    /// <summary>
+    /// As <see cref="Begin(RequestId)"/>. The reply also sets the <see cref="EtcdCall.Marks"/> of a client's call.
+    /// </summary>
     internal ValueTask<Reply> Begin(RequestId request, EtcdCall? marked, bool isCommand)
     {
         var now = _options.Time.GetTimestamp();
@@ -82,7 +90,9 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
             Fail(request, EtcdErrors.Stopped);
     }
 
-    /// <summary>Whether a call waits for the reply. If not, the state machine builds no answer (ApplierOptions.IsAwaitedHere).</summary>
+    /// <summary>
+    /// Whether a call waits for the reply. If not, the state machine builds no answer (ApplierOptions.IsAwaitedHere).
+    /// </summary>
     public bool IsAwaited(RequestId request) => StripeOf(request).Contains(request);
 
     /// <summary>For <see cref="ApplierOptions.ResponseBytesFree"/>. A call that has ended needs no response.</summary>
@@ -95,7 +105,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     }
 
     /// <summary>
-    /// Ends all prolonged calls, now and in future, because they would delay the stop of the server. Other calls end at their time limit.
+    /// Ends all prolonged calls, now and in future, because they would delay the stop of the server. Other calls end at
+    /// their time limit.
     /// </summary>
     public void EndProlonged()
     {
@@ -110,7 +121,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
     public void Dispose() => _sweep.Dispose();
 
     /// <summary>
-    /// Ends the calls whose time is over. Runs every <see cref="ApiOptions.SweepInterval"/>, and when the owner calls it. Any thread.
+    /// Ends the calls whose time is over. Runs every <see cref="ApiOptions.SweepInterval"/>, and when the owner calls
+    /// it. Any thread.
     /// </summary>
     public void Expire()
     {
@@ -214,8 +226,8 @@ public sealed class PendingCalls : IReplies<Reply>, IDisposable
 }
 
 /// <summary>
-/// A call that waits for its reply. Only the code that removes a call from the table completes it, so it completes once. Objects are not
-/// reused: one from a pool has left the processor's cache, and costs more than a new one.
+/// A call that waits for its reply. Only the code that removes a call from the table completes it, so it completes
+/// once. Objects are not reused: one from a pool has left the processor's cache, and costs more than a new one.
 /// </summary>
 internal sealed class PendingCall(RequestId request, long started, long deadline) : IValueTaskSource<Reply>
 {

@@ -3,13 +3,15 @@ using KvStore.Node;
 namespace KvStore.Api;
 
 /// <summary>
-/// Passes commands to the node: at once, or in groups while other calls wait for a thread. A group costs about as much as one command in
-/// messages to the other members, in their answers and in everybody's syncs. It leaves when it is full, or when the calls that were waiting
-/// as it began have had their turn. So no timer is needed, and a member with idle processors delays nothing. Any thread.
+/// Passes commands to the node: at once, or in groups while other calls wait for a thread. A group costs about as much
+/// as one command in messages to the other members, in their answers and in everybody's syncs. It leaves when it is
+/// full, or when the calls that were waiting as it began have had their turn. So no timer is needed, and a member with
+/// idle processors delays nothing. Any thread.
 /// </summary>
 /// <remarks>
-/// No command overtakes one that was proposed before it. For example, a client that gives up a lock must not remove its key before it is
-/// written. So one thread at a time sends the closed groups, and no command goes alone while another one is unsent.
+/// No command overtakes one that was proposed before it. For example, a client that gives up a lock must not remove its
+/// key before it is written. So one thread at a time sends the closed groups, and no command goes alone while another
+/// one is unsent.
 /// </remarks>
 /// <param name="node">Gets the commands.</param>
 /// <param name="calls">Gets the refusal if the node is overloaded.</param>
@@ -22,13 +24,19 @@ internal sealed class ProposalGroups(
     Action<IThreadPoolWorkItem> queueLast
 ) : IThreadPoolWorkItem
 {
-    /// <summary>An estimate: fewer work items are probably those of the call's own connection, which bring no further commands.</summary>
+    /// <summary>
+    /// An estimate: fewer work items are probably those of the call's own connection, which bring no further commands.
+    /// </summary>
     public const int WaitingWorkMin = 4;
 
-    /// <summary>With 64, three members needed a tenth more processor time. Larger groups gained nothing (measured).</summary>
+    /// <summary>
+    /// With 64, three members needed a tenth more processor time. Larger groups gained nothing (measured).
+    /// </summary>
     public const int CommandsMax = 128;
 
-    /// <summary>An estimate: above this size, writing the bytes costs more than the messages and syncs that a group saves.</summary>
+    /// <summary>
+    /// An estimate: above this size, writing the bytes costs more than the messages and syncs that a group saves.
+    /// </summary>
     public const int BytesMax = 256 * 1024;
 
     private readonly Lock _lock = new();
@@ -83,7 +91,9 @@ internal sealed class ProposalGroups(
         SendFrom(toSend);
     }
 
-    /// <summary>Returns the group if the caller must send it, and null if the thread that sends an earlier one will.</summary>
+    /// <summary>
+    /// Returns the group if the caller must send it, and null if the thread that sends an earlier one will.
+    /// </summary>
     private Proposal[]? Close()
     {
         _closed.Enqueue([.. _open]);
@@ -117,7 +127,8 @@ internal sealed class ProposalGroups(
         }
         catch (OutOfMemoryException)
         {
-            // A member survives a full heap, so later groups must leave. These calls end at their time limit, with an unknown outcome.
+            // A member survives a full heap, so later groups must leave. These calls end at their time limit, with an
+            // unknown outcome.
         }
     }
 }

@@ -7,8 +7,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Refuses writes that no longer fit into the quota or into memory, and raises the NOSPACE alarm, with which the state machine refuses other writes (M18).
-/// Requests that need no space always pass, including deletions and compactions. A member without a vote raises no alarm: see <see cref="NonVoterGuard"/>.
+/// Refuses writes that no longer fit into the quota or into memory, and raises the NOSPACE alarm, with which the state
+/// machine refuses other writes (M18). Requests that need no space always pass, including deletions and compactions. A
+/// member without a vote raises no alarm: see <see cref="NonVoterGuard"/>.
 /// </summary>
 internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions options)
 {
@@ -24,7 +25,10 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
     public bool Allows(long costBytes) =>
         _quota.Allows(node.Applied.DatabaseBytes, costBytes) && (costBytes == 0 || !Keys.IsFull);
 
-    /// <summary>Raises the alarm if the keys do not fit, because other members may have more memory and go on writing. One thread.</summary>
+    /// <summary>
+    /// Raises the alarm if the keys do not fit, because other members may have more memory and go on writing. One
+    /// thread.
+    /// </summary>
     public void OnTick()
     {
         var isFull = Keys.IsFull && node.Status.IsVoter;
@@ -38,7 +42,10 @@ internal sealed class QuotaGuard(IKvNode node, NodeCalls calls, ApiOptions optio
 
     private bool IsRaised => node.Applied.Alarms.Contains(new Alarm(AlarmKind.NoSpace, node.Status.Self));
 
-    /// <summary>The error for a write that is not allowed. As in etcd, it waits for the alarm, so a client that was refused finds the alarm on.</summary>
+    /// <summary>
+    /// The error for a write that is not allowed. As in etcd, it waits for the alarm, so a client that was refused
+    /// finds the alarm on.
+    /// </summary>
     public async Task<EtcdError> RefuseAsync()
     {
         var self = node.Status.Self.Value;

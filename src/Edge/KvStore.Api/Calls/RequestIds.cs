@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Request IDs for one run of one member. The upper 16 bits come from the member ID, so commands of other members never complete a call
-/// here. The rest counts up from a random start, so commands from before a restart do not either, when they are applied again. Any thread.
+/// Request IDs for one run of one member. The upper 16 bits come from the member ID, so commands of other members never
+/// complete a call here. The rest counts up from a random start, so commands from before a restart do not either, when
+/// they are applied again. Any thread.
 /// </summary>
 public sealed class RequestIds(MemberId member, ulong entropy)
 {

@@ -5,8 +5,9 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>
-/// Converts between the three forms of a status: <see cref="EtcdError"/> of the core, <see cref="GrpcStatus"/> of the transport, and
-/// <see cref="Status"/> of the gRPC packages. Their projects do not know each other, but all their codes have gRPC's numbers.
+/// Converts between the three forms of a status: <see cref="EtcdError"/> of the core, <see cref="GrpcStatus"/> of the
+/// transport, and <see cref="Status"/> of the gRPC packages. Their projects do not know each other, but all their codes
+/// have gRPC's numbers.
 /// </summary>
 internal static class StatusConversion
 {

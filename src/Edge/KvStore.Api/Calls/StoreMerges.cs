@@ -6,7 +6,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Merges the store's files on a thread of its own. One merge answers all calls that waited when it began. Any thread.</summary>
+/// <summary>
+/// Merges the store's files on a thread of its own. One merge answers all calls that waited when it began. Any thread.
+/// </summary>
 internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
 {
     private readonly Lock _lock = new();
@@ -72,8 +74,8 @@ internal sealed class StoreMerges(IKvNode node, PendingCalls calls)
         }
         catch (ObjectDisposedException)
         {
-            // The store was closed during the merge. Either the server is stopping and the caller already has that error, or a received
-            // snapshot replaced the store.
+            // The store was closed during the merge. Either the server is stopping and the caller already has that
+            // error, or a received snapshot replaced the store.
             return null;
         }
         catch (Exception)

@@ -8,7 +8,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>How far each member has replicated the log. Only the leader knows it, so other members ask the leader.</summary>
+/// <summary>
+/// How far each member has replicated the log. Only the leader knows it, so other members ask the leader.
+/// </summary>
 internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls leader)
 {
     public const string Method = "member/progress";
@@ -18,7 +20,8 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
         leader.AskAsync(Method, question: false, Encode, AnswerAsync, cancellationToken);
 
     /// <summary>
-    /// The members that answer the leader at this moment, or the error. If a member does not answer, this takes up to an election timeout.
+    /// The members that answer the leader at this moment, or the error. If a member does not answer, this takes up to
+    /// an election timeout.
     /// </summary>
     public async ValueTask<(IReadOnlySet<MemberId> Members, EtcdError? Error)> CallRollAsync(
         CancellationToken cancellationToken
@@ -39,11 +42,15 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
 
     public ValueTask<Reply> AnswerAsync(ReadOnlyMemory<byte> request) => AnswerAsync(!request.IsEmpty);
 
-    /// <summary>The byte asks for a roll call. Older members ignore it and return the members that they heard from in the last seconds.</summary>
+    /// <summary>
+    /// The byte asks for a roll call. Older members ignore it and return the members that they heard from in the last
+    /// seconds.
+    /// </summary>
     private static byte[] Encode(bool callsRoll) => callsRoll ? [1] : [];
 
     /// <summary>
-    /// Answers as the leader, after a majority has confirmed that this member still leads. On another member the error is "not leader".
+    /// Answers as the leader, after a majority has confirmed that this member still leads. On another member the error
+    /// is "not leader".
     /// </summary>
     private async ValueTask<Reply> AnswerAsync(bool callsRoll)
     {
@@ -54,7 +61,8 @@ internal sealed class ClusterProgress(IKvNode node, NodeCalls calls, LeaderCalls
         if (confirmed.Error is not null)
             return confirmed;
         var status = node.Status;
-        // A removed leader keeps leading until the other members know of the removal. It must not report that removal before they do (RAFT-16).
+        // A removed leader keeps leading until the other members know of the removal. It must not report that removal
+        // before they do (RAFT-16).
         if (!status.IsLeader || status.IsRemoved)
             return new Reply { Error = EtcdErrors.NotLeader };
         var response = new ProgressResponse { LastIndex = status.CommitIndex.Value };

@@ -87,7 +87,9 @@ internal sealed class ClusterService(
     private async ValueTask CheckRootAsync(ServerCallContext context) =>
         (await calls.Identity.CheckRootAsync(GrpcCall.Of(context)).ConfigureAwait(false)).ThrowIfRefused();
 
-    /// <summary>Proposes the change. The reply contains the body of the response, with the member list after the change.</summary>
+    /// <summary>
+    /// Proposes the change. The reply contains the body of the response, with the member list after the change.
+    /// </summary>
     private async ValueTask<Reply> ChangeAsync(
         MembershipRequestKind kind,
         MemberId id,
@@ -105,7 +107,9 @@ internal sealed class ClusterService(
     }
 }
 
-/// <summary>Checks the peer URLs in a request: there must be at least one, and other members must be able to connect to each.</summary>
+/// <summary>
+/// Checks the peer URLs in a request: there must be at least one, and other members must be able to connect to each.
+/// </summary>
 internal static class PeerUrls
 {
     /// <summary>The URLs in etcd's spelling.</summary>

@@ -6,8 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Membership changes that any member can propose. The strict check needs the members that the leader can reach now. The member
-/// that was asked proposes the change itself. So it has applied the change when it answers, even if the leader was removed.
+/// Membership changes that any member can propose. The strict check needs the members that the leader can reach now.
+/// The member that was asked proposes the change itself. So it has applied the change when it answers, even if the
+/// leader was removed.
 /// </summary>
 internal sealed class MembershipProposals(NodeCalls calls, ClusterProgress progress)
 {

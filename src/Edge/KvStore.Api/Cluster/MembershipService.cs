@@ -11,8 +11,9 @@ using static KvStore.Protocol.Memberships.Membership;
 namespace KvStore.Api;
 
 /// <summary>
-/// The Membership service, which etcd does not have (ADR 0015). It adds learners that the leader promotes automatically, also to replace a
-/// voter, and read replicas, and reports their progress. Like changes in the Cluster service, it needs the root role.
+/// The Membership service, which etcd does not have (ADR 0015). It adds learners that the leader promotes
+/// automatically, also to replace a voter, and read replicas, and reports their progress. Like changes in the Cluster
+/// service, it needs the root role.
 /// </summary>
 internal sealed class MembershipService(
     IKvNode node,
@@ -90,11 +91,17 @@ internal sealed class MembershipService(
         return headers.Complete(ProgressResponse.Parser, Revision.Zero, reply.OrThrow().Body);
     }
 
-    /// <summary>The member with exactly these peer URLs. If a member has only some of them, the change is refused when it is applied.</summary>
+    /// <summary>
+    /// The member with exactly these peer URLs. If a member has only some of them, the change is refused when it is
+    /// applied.
+    /// </summary>
     private Member? Owner(IReadOnlyList<string> urls) =>
         node.Status.Members.FirstOrDefault(info => info.PeerUrls.SequenceEqual(urls, StringComparer.Ordinal));
 
-    /// <summary>An older leader would promote a replica. Other replicas never lead, so one that has not started holds nothing up.</summary>
+    /// <summary>
+    /// An older leader would promote a replica. Other replicas never lead, so one that has not started holds nothing
+    /// up.
+    /// </summary>
     private EtcdError? RefusalOfOlderMembers()
     {
         var status = node.Status;
@@ -126,7 +133,9 @@ internal sealed class MembershipService(
         return owner.Replaces.Value == request.Replaces ? null : KvStoreErrors.UrlsOfAnother;
     }
 
-    /// <summary>The change that is still missing; null if the learner exists as requested or is already promoted.</summary>
+    /// <summary>
+    /// The change that is still missing; null if the learner exists as requested or is already promoted.
+    /// </summary>
     private static MembershipRequest? Missing(Member? owner, JoinRequest request, IReadOnlyList<string> urls)
     {
         if (

@@ -7,7 +7,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Promotes a learner. Only the leader knows how far the learner is, so other members ask the leader.</summary>
+/// <summary>
+/// Promotes a learner. Only the leader knows how far the learner is, so other members ask the leader.
+/// </summary>
 internal sealed class PromotionCalls(IKvNode node, NodeCalls calls, LeaderCalls leader)
 {
     public const string Method = "member/promote";

@@ -9,8 +9,9 @@ using static System.FormattableString;
 namespace KvStore.Api;
 
 /// <summary>
-/// What members compare, as tables of named records. A record has the meaning and not the stored bytes, which etcd and KvStore may encode
-/// differently. ADR 0067 lists what is left out because it may differ between sound members. The names and forms are on the wire.
+/// What members compare, as tables of named records. A record has the meaning and not the stored bytes, which etcd and
+/// KvStore may encode differently. ADR 0067 lists what is left out because it may differ between sound members. The
+/// names and forms are on the wire.
 /// </summary>
 internal static class ComparedTables
 {
@@ -64,7 +65,10 @@ internal static class ComparedTables
                 })
         );
 
-    /// <summary>The name of the first record that only one of two pages has, or has with another value. Null if they are the same.</summary>
+    /// <summary>
+    /// The name of the first record that only one of two pages has, or has with another value. Null if they are the
+    /// same.
+    /// </summary>
     public static string? FirstDifference(StateRecords one, StateRecords other)
     {
         var same = one.Records.Zip(other.Records).TakeWhile(static pair => pair.First.Equals(pair.Second)).Count();

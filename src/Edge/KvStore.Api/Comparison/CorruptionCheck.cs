@@ -5,9 +5,9 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Compares the members from time to time. At the start, a member with different keys does not serve. Later, the leader raises the CORRUPT
-/// alarm for a member that differs from a majority. The cluster then refuses writes, and that member also reads, until an operator clears
-/// the alarm (C15).
+/// Compares the members from time to time. At the start, a member with different keys does not serve. Later, the leader
+/// raises the CORRUPT alarm for a member that differs from a majority. The cluster then refuses writes, and that member
+/// also reads, until an operator clears the alarm (C15).
 /// </summary>
 public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberComparison comparison, TimeProvider time)
 {
@@ -18,13 +18,18 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
     /// <summary>Called for a member without a vote that differs. It withdraws, and no alarm is raised.</summary>
     public Action<MemberId, Difference>? OnLearnerDiffers { get; set; }
 
-    /// <summary>Called for each member that an alarm is raised for; with none if members differ and no majority agrees.</summary>
+    /// <summary>
+    /// Called for each member that an alarm is raised for; with none if members differ and no majority agrees.
+    /// </summary>
     public Action<MemberId, Difference>? OnCorrupt { get; set; }
 
     /// <summary>Called after each comparison of the leader, whatever it has found.</summary>
     public Action<CorruptionCheckRun>? OnChecked { get; set; }
 
-    /// <summary>Why this member must not serve: another one has different keys, and no majority agrees with this one. Null if it may.</summary>
+    /// <summary>
+    /// Why this member must not serve: another one has different keys, and no majority agrees with this one. Null if it
+    /// may.
+    /// </summary>
     public async Task<Difference?> CheckSelfAsync(CancellationToken stopping)
     {
         var verdict = await comparison.CompareKeysAsync(Revision.Zero, stopping).ConfigureAwait(false);

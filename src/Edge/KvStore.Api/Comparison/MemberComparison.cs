@@ -10,8 +10,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Compares the members, because the same log entries must produce the same data (ADR 0067). It asks each for its hashes, aligns what may
-/// rightly differ, and finds the record of a real difference. The corruption check and the takeover decide what follows.
+/// Compares the members, because the same log entries must produce the same data (ADR 0067). It asks each for its
+/// hashes, aligns what may rightly differ, and finds the record of a real difference. The corruption check and the
+/// takeover decide what follows.
 /// </summary>
 public sealed class MemberComparison(
     IKvNode node,
@@ -21,25 +22,36 @@ public sealed class MemberComparison(
     TimeProvider time
 )
 {
-    /// <summary>Minimum time to wait for an answer. A starting member waits no longer than this for a peer that is not connected.</summary>
+    /// <summary>
+    /// Minimum time to wait for an answer. A starting member waits no longer than this for a peer that is not
+    /// connected.
+    /// </summary>
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     /// <summary>Only a last limit: this member's own time decides how long the others may take.</summary>
     private static readonly TimeSpan CallTimeMax = TimeSpan.FromHours(1);
 
-    /// <summary>A connected peer may take this many times longer than this member. It also serves calls, perhaps with a slower disk.</summary>
+    /// <summary>
+    /// A connected peer may take this many times longer than this member. It also serves calls, perhaps with a slower
+    /// disk.
+    /// </summary>
     private const int SlownessMax = 4;
 
     public StateAnswers Answers => answers;
 
-    /// <summary>Called with the users whose hashes differed, after all members have taken one. Without users, only the revisions differed.</summary>
+    /// <summary>
+    /// Called with the users whose hashes differed, after all members have taken one. Without users, only the revisions
+    /// differed.
+    /// </summary>
     public Action<IReadOnlyList<string>>? OnAligned { get; set; }
 
     /// <summary>True if a connected member is of a release that does not compare the tables.</summary>
     public bool HasOlderMember =>
         node.Status.Members.Any(member => !Knows(member.Id) && peers.ConnectedFor(member.Id) is not null);
 
-    /// <summary>Compares only the keys, which needs no leader. Members that are behind or have compacted elsewhere are left out.</summary>
+    /// <summary>
+    /// Compares only the keys, which needs no leader. Members that are behind or have compacted elsewhere are left out.
+    /// </summary>
     /// <returns>Null if this member could not hash its own.</returns>
     public async Task<Verdict?> CompareKeysAsync(Revision at, CancellationToken stopping)
     {
@@ -63,9 +75,14 @@ public sealed class MemberComparison(
                 : null;
     }
 
-    /// <summary>Compares the whole state at an entry, and aligns it if all members have answered. Members without a connection are left out.</summary>
+    /// <summary>
+    /// Compares the whole state at an entry, and aligns it if all members have answered. Members without a connection
+    /// are left out.
+    /// </summary>
     /// <param name="mark">The ID of an applied entry; zero to propose one.</param>
-    /// <param name="countsCopies">False after a takeover: a member that has received its store from another one cannot decide.</param>
+    /// <param name="countsCopies">
+    /// False after a takeover: a member that has received its store from another one cannot decide.
+    /// </param>
     /// <param name="stopping">Ends the comparison.</param>
     /// <returns>Null if a proposal failed, or this member could not hash its own state.</returns>
     public async Task<Verdict?> CompareStateAsync(ulong mark, bool countsCopies, CancellationToken stopping)
@@ -96,7 +113,8 @@ public sealed class MemberComparison(
             return verdict;
         if (verdict.NeedsAlignment && !await AlignAsync(verdict, stopping).ConfigureAwait(false))
             return null;
-        // After a takeover, earlier releases took what may differ for a difference without a majority. Other alarms are for the operator to clear.
+        // After a takeover, earlier releases took what may differ for a difference without a majority. Other alarms are
+        // for the operator to clear.
         var clears = node.Applied.IsNamedCorrupt(MemberId.None) && (verdict.NeedsAlignment || !countsCopies);
         return !clears || await SetAlarmAsync(MemberId.None, isRaised: false).ConfigureAwait(false) ? verdict : null;
 
@@ -122,7 +140,9 @@ public sealed class MemberComparison(
         }
     }
 
-    /// <summary>Reads a table of two members up to its first difference. For the keys, that may take longer than the comparison.</summary>
+    /// <summary>
+    /// Reads a table of two members up to its first difference. For the keys, that may take longer than the comparison.
+    /// </summary>
     /// <param name="verdict">The comparison.</param>
     /// <param name="corrupt">One of <see cref="Verdict.Corrupt"/>.</param>
     /// <param name="stopping">Ends the search.</param>
@@ -210,7 +230,9 @@ public sealed class MemberComparison(
         return true;
     }
 
-    /// <summary>Adds the answers of the members that are missing. Their time begins when <paramref name="patience"/> is known.</summary>
+    /// <summary>
+    /// Adds the answers of the members that are missing. Their time begins when <paramref name="patience"/> is known.
+    /// </summary>
     private async Task GatherAsync(
         Dictionary<MemberId, StateHash> states,
         Func<MemberId, CancellationToken, Task<StateHash?>> ask,
@@ -233,7 +255,9 @@ public sealed class MemberComparison(
         stopping.ThrowIfCancellationRequested();
     }
 
-    /// <summary>A peer says what it knows when it connects. A member that has just started may have got its hash before that.</summary>
+    /// <summary>
+    /// A peer says what it knows when it connects. A member that has just started may have got its hash before that.
+    /// </summary>
     private async Task UntilIntroducedAsync(MemberId member, CancellationToken stopping)
     {
         var started = time.GetTimestamp();
@@ -301,7 +325,9 @@ public sealed class MemberComparison(
             : null;
     }
 
-    /// <summary>Asks a member, which may be this one. Null if it is unreachable, too slow, behind, or has compacted further.</summary>
+    /// <summary>
+    /// Asks a member, which may be this one. Null if it is unreachable, too slow, behind, or has compacted further.
+    /// </summary>
     private async Task<T?> CallAsync<T>(
         MemberId member,
         string method,

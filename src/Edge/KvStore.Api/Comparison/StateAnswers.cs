@@ -13,7 +13,10 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
     /// <summary>The keys at a revision. All releases know this call.</summary>
     internal const string KeysMethod = "hashkv";
 
-    /// <summary>The whole state at a mark. The answer is empty if this member does not have it. Earlier releases answer without tables.</summary>
+    /// <summary>
+    /// The whole state at a mark. The answer is empty if this member does not have it. Earlier releases answer without
+    /// tables.
+    /// </summary>
     internal const string StateMethod = "state-hash";
 
     /// <summary>A page of one table. Needs <see cref="Platform.PeerFeatures.ComparedTables"/>.</summary>
@@ -78,10 +81,11 @@ public sealed class StateAnswers(IKvNode node, NodeCalls calls, Histogram hashTi
             _last is { } known && known.Item1 == mark.Id ? known : Tuple.Create(mark.Id, HashAsync(mark));
         if ((await last.Item2.ConfigureAwait(false))?.Clone() is not { } state)
             return null;
-        // The store is marked as a copy before it is replaced, and that is read after the hash. So no hash of a copy lacks it.
+        // The store is marked as a copy before it is replaced, and that is read after the hash. So no hash of a copy
+        // lacks it.
         state.Copied = IsCopy();
-        // An earlier release asks with its own state, and compares the whole answer. Its hash of the tables covers what may rightly differ,
-        // so it gets that one back, and compares only the keys.
+        // An earlier release asks with its own state, and compares the whole answer. Its hash of the tables covers what
+        // may rightly differ, so it gets that one back, and compares only the keys.
         return question.Revision == 0
             ? state
             : new StateHash(question)

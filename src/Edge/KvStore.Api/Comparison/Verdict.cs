@@ -5,8 +5,9 @@ using KvStore.Protocol.Commands;
 namespace KvStore.Api;
 
 /// <summary>
-/// The vote of one comparison: which members have the same state, and whether they are a majority of the voters. The leader counts like any
-/// other. Learners do not count, because they have copied a leader's data. If a member has sent no tables, only the keys are compared.
+/// The vote of one comparison: which members have the same state, and whether they are a majority of the voters. The
+/// leader counts like any other. Learners do not count, because they have copied a leader's data. If a member has sent
+/// no tables, only the keys are compared.
 /// </summary>
 public sealed class Verdict
 {
@@ -18,7 +19,8 @@ public sealed class Verdict
         (_status, States) = (status, states);
         var hasTables = states.Values.All(static state => state.TableHashes.Count > 0);
         IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
-        // The revision decides how entries are applied, so it may differ only if it can be aligned now. With other passwords too, a change was missed.
+        // The revision decides how entries are applied, so it may differ only if it can be aligned now. With other
+        // passwords too, a change was missed.
         if (hasTables)
             _tables.AddRange(
                 !IsComplete || Differs(ComparedTables.Passwords)
@@ -43,13 +45,17 @@ public sealed class Verdict
 
     public MemberId[]? Majority { get; }
 
-    /// <summary>The members that differ from the majority. If members differ and no majority agrees, this is member 0.</summary>
+    /// <summary>
+    /// The members that differ from the majority. If members differ and no majority agrees, this is member 0.
+    /// </summary>
     public MemberId[] Corrupt =>
         Groups.Count == 1 ? []
         : Majority is null ? [MemberId.None]
         : [.. States.Keys.Except(Majority)];
 
-    /// <summary>False if only members without a vote differ. That is no reason to stop a voter, with or without a majority.</summary>
+    /// <summary>
+    /// False if only members without a vote differ. That is no reason to stop a voter, with or without a majority.
+    /// </summary>
     public bool DoVotersDiffer =>
         Groups.Count(group => _status.Members.Any(member => !member.IsLearner && group.Contains(member.Id))) > 1;
 
@@ -63,7 +69,10 @@ public sealed class Verdict
     /// <summary>True if only the hashes of passwords differ, or only the revisions of authentication.</summary>
     public bool NeedsAlignment { get; }
 
-    /// <summary>True if only the revisions of authentication differ. A change of the users can overtake their alignment, so compare again.</summary>
+    /// <summary>
+    /// True if only the revisions of authentication differ. A change of the users can overtake their alignment, so
+    /// compare again.
+    /// </summary>
     public bool NeedsOneRevision { get; }
 
     public Revision Revision => new(States[_status.Self].Revision);

@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Api;
 
 /// <summary>
-/// Decides which HTTP headers become metadata of the call, and under which names. These are grpc-gateway's rules for the headers that etcd
-/// uses.
+/// Decides which HTTP headers become metadata of the call, and under which names. These are grpc-gateway's rules for
+/// the headers that etcd uses.
 /// </summary>
 internal static class GatewayHeaders
 {
@@ -29,7 +29,9 @@ internal static class GatewayHeaders
         return metadata;
     }
 
-    /// <summary>The caller's deadline in the form of `grpc-timeout`; null if there is none. In etcd's gateway, zero means none.</summary>
+    /// <summary>
+    /// The caller's deadline in the form of `grpc-timeout`; null if there is none. In etcd's gateway, zero means none.
+    /// </summary>
     public static string? Timeout(IHeaderDictionary headers)
     {
         if (headers.GrpcTimeout.Count == 0 || headers.GrpcTimeout[0] is not { Length: > 0 } value)

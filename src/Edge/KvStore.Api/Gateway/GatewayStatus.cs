@@ -25,7 +25,9 @@ internal static class GatewayStatus
         };
 }
 
-/// <summary>An invalid request that never became a call: its JSON, a header or its size is wrong. The client gets this status.</summary>
+/// <summary>
+/// An invalid request that never became a call: its JSON, a header or its size is wrong. The client gets this status.
+/// </summary>
 internal sealed class GatewayException(StatusCode code, string message) : Exception(message)
 {
     public GrpcStatus Status { get; } = new(code, message);

@@ -13,13 +13,16 @@ using StatusCode = KvStore.Grpc.StatusCode;
 namespace KvStore.Api;
 
 /// <summary>
-/// etcd's services as JSON over HTTP. Each request becomes a gRPC call in memory, so the same limits, checks, errors and counters apply.
-/// Callers are identified by their headers alone; their TLS certificate is not passed on (CVE-2018-16886).
+/// etcd's services as JSON over HTTP. Each request becomes a gRPC call in memory, so the same limits, checks, errors
+/// and counters apply. Callers are identified by their headers alone; their TLS certificate is not passed on
+/// (CVE-2018-16886).
 /// </summary>
 /// <param name="middleware">The middleware that answers gRPC on the same port.</param>
 public sealed class JsonGateway(GrpcMiddleware middleware)
 {
-    /// <summary>base64 needs a third more space than the bytes; the rest allows for names, blanks and escapes.</summary>
+    /// <summary>
+    /// base64 needs a third more space than the bytes; the rest allows for names, blanks and escapes.
+    /// </summary>
     private const int BodyBytesPerMessageByte = 2;
 
     /// <summary>The pipes and tasks between a stream and its call in memory.</summary>
@@ -120,8 +123,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     }
 
     /// <summary>
-    /// As in grpc-gateway, the POST of an HTML form can name another method in a header. The body then holds the form's fields, not a JSON
-    /// message.
+    /// As in grpc-gateway, the POST of an HTML form can name another method in a header. The body then holds the form's
+    /// fields, not a JSON message.
     /// </summary>
     private static bool TryReplaceMethod(HttpRequest request, out string method)
     {
@@ -138,8 +141,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     }
 
     /// <summary>
-    /// A method for the gateway's calls: requests are already encoded, and answers become JSON while they are read. Kept and reused,
-    /// because the package remembers each method object.
+    /// A method for the gateway's calls: requests are already encoded, and answers become JSON while they are read.
+    /// Kept and reused, because the package remembers each method object.
     /// </summary>
     private static Method<Request, ByteWriter> JsonMethod(MethodDescriptor method) =>
         _methods.GetOrAdd(method, static method => new(
@@ -189,7 +192,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
         }
         catch (RpcException refused)
         {
-            // With an exception, it is not the status of the service: its response could not be converted, usually for lack of memory.
+            // With an exception, it is not the status of the service: its response could not be converted, usually for
+            // lack of memory.
             var isLost = refused.Status.DebugException is not null && channel.MayHaveEffect;
             await WriteErrorAsync(http, isLost ? GrpcCall.OutcomeUnknown : refused.Status.ToStatus())
                 .ConfigureAwait(false);
@@ -238,8 +242,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     }
 
     /// <summary>
-    /// Sends the request that was read before, or all requests in the body. As in etcd, an invalid request ends only the sending; the
-    /// stream continues without it.
+    /// Sends the request that was read before, or all requests in the body. As in etcd, an invalid request ends only
+    /// the sending; the stream continues without it.
     /// </summary>
     private static async Task SendAsync(
         IClientStreamWriter<Request> requests,
@@ -283,12 +287,13 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     }
 
     /// <summary>
-    /// Sends a whole line in one write, so that it is one chunk of HTTP/1.1. Some clients take each chunk for a message (Python's etcd3gw).
-    /// Returns false when the client accepts no more.
+    /// Sends a whole line in one write, so that it is one chunk of HTTP/1.1. Some clients take each chunk for a message
+    /// (Python's etcd3gw). Returns false when the client accepts no more.
     /// </summary>
     private static async ValueTask<bool> TrySendAsync(HttpContext http, ByteWriter line)
     {
-        // Until the client has read it, the line is also in the connection's buffers, and the next message in the call's.
+        // Until the client has read it, the line is also in the connection's buffers, and the next message in the
+        // call's.
         var (memory, bytes) = (ConnectionMemory.Of(http), 3L * line.WrittenCount);
         memory?.Add(bytes);
         try

@@ -7,14 +7,16 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Reads the JSON objects of a request body one after another: one for a unary call, any number for a stream. It finds only the end of each
-/// object; <see cref="JsonRequest"/> checks the content. As in etcd, text after the last object that is read is ignored.
+/// Reads the JSON objects of a request body one after another: one for a unary call, any number for a stream. It finds
+/// only the end of each object; <see cref="JsonRequest"/> checks the content. As in etcd, text after the last object
+/// that is read is ignored.
 /// </summary>
 internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposable
 {
     private const string Truncated = "unexpected EOF";
 
-    // How much of the first object was already searched, so that a long object is not searched again from the start with each piece.
+    // How much of the first object was already searched, so that a long object is not searched again from the start
+    // with each piece.
     private long _scanned;
     private int _depth;
     private bool _isInString;
@@ -112,7 +114,8 @@ internal sealed class JsonObjectReader(PipeReader body, int bytesMax) : IDisposa
             reader.TryPeek(out var mark);
             if (mark == (byte)'\\')
             {
-                // Skip both characters of an escape. If the second one is missing, continue here when more data has arrived.
+                // Skip both characters of an escape. If the second one is missing, continue here when more data has
+                // arrived.
                 if (reader.Remaining < 2)
                     return false;
                 reader.Advance(2);

@@ -10,20 +10,23 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Encodes a JSON object as a protobuf message, without creating a message object. The rules are those of Go's protojson with unknown
-/// fields discarded: each field once, one field of a oneof, null means absent, and unknown enum names are ignored.
+/// Encodes a JSON object as a protobuf message, without creating a message object. The rules are those of Go's
+/// protojson with unknown fields discarded: each field once, one field of a oneof, null means absent, and unknown enum
+/// names are ignored.
 /// </summary>
 internal static class JsonRequest
 {
     /// <summary>
-    /// Maximum nesting of messages: two levels for each nested transaction that the member accepts, and some spare. Go allows ten thousand.
-    /// Here each level costs stack space and a copy of its content.
+    /// Maximum nesting of messages: two levels for each nested transaction that the member accepts, and some spare. Go
+    /// allows ten thousand. Here each level costs stack space and a copy of its content.
     /// </summary>
     internal const int DepthMax = (2 * RequestValidator.NestedTxnsMax) + 8;
 
     private static readonly JsonReaderOptions Options = new() { MaxDepth = 4 * DepthMax };
 
-    /// <summary>The encoded message. Throws <see cref="GatewayException"/> with InvalidArgument if the JSON is invalid.</summary>
+    /// <summary>
+    /// The encoded message. Throws <see cref="GatewayException"/> with InvalidArgument if the JSON is invalid.
+    /// </summary>
     public static ReadOnlyMemory<byte> Encode(MessageDescriptor type, ReadOnlySpan<byte> json)
     {
         // Invalid UTF-8 is an error anywhere in the text, but the reader does not check the values that it skips.

@@ -9,8 +9,8 @@ using KvStore.Grpc;
 namespace KvStore.Api;
 
 /// <summary>
-/// Writes answers and errors as JSON in the form of etcd's gateway: original proto names, no default values, 64-bit numbers as strings,
-/// bytes in base64, enums by name, and no blanks.
+/// Writes answers and errors as JSON in the form of etcd's gateway: original proto names, no default values, 64-bit
+/// numbers as strings, bytes in base64, enums by name, and no blanks.
 /// </summary>
 internal static class JsonResponse
 {
@@ -54,8 +54,8 @@ internal static class JsonResponse
     }
 
     /// <summary>
-    /// Nested transactions can exceed the generated parser's limit of 100 levels. Only a parser for streams has an adjustable limit, which
-    /// costs some copies.
+    /// Nested transactions can exceed the generated parser's limit of 100 levels. Only a parser for streams has an
+    /// adjustable limit, which costs some copies.
     /// </summary>
     private static IMessage ReadDeep(MessageDescriptor type, in ReadOnlySequence<byte> message)
     {

@@ -7,7 +7,10 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Api;
 
-/// <summary>Reads values that JSON can write in several forms: numbers, and bytes as base64. Accepts the same forms as Go's protojson.</summary>
+/// <summary>
+/// Reads values that JSON can write in several forms: numbers, and bytes as base64. Accepts the same forms as Go's
+/// protojson.
+/// </summary>
 internal static partial class JsonScalars
 {
     /// <summary>More digits than any 64-bit number needs, with an exponent and zeros.</summary>
@@ -29,7 +32,10 @@ internal static partial class JsonScalars
             && value <= max;
     }
 
-    /// <summary>Accepts the standard and the URL alphabet, padded or not. Line ends between the characters are skipped, as in Go's decoder.</summary>
+    /// <summary>
+    /// Accepts the standard and the URL alphabet, padded or not. Line ends between the characters are skipped, as in
+    /// Go's decoder.
+    /// </summary>
     public static bool TryBytes(string text, out byte[] bytes)
     {
         bytes = [];
@@ -83,7 +89,10 @@ internal static partial class JsonScalars
         return body;
     }
 
-    /// <summary>A number at the start of a string. As in Go, text after the number is ignored unless it could be part of the number.</summary>
+    /// <summary>
+    /// A number at the start of a string. As in Go, text after the number is ignored unless it could be part of the
+    /// number.
+    /// </summary>
     private static bool TryQuoted(string text, out BigInteger value)
     {
         value = default;

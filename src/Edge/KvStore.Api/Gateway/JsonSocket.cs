@@ -10,13 +10,15 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Api;
 
 /// <summary>
-/// A gateway request over a WebSocket, as in the proxy in front of etcd's gateway. Each message of the client is one JSON value of a POST,
-/// and each line of the answer is one message. The token may be the second subprotocol, after "Bearer", because web pages cannot set
-/// headers.
+/// A gateway request over a WebSocket, as in the proxy in front of etcd's gateway. Each message of the client is one
+/// JSON value of a POST, and each line of the answer is one message. The token may be the second subprotocol, after
+/// "Bearer", because web pages cannot set headers.
 /// </summary>
 internal static class JsonSocket
 {
-    /// <summary>The server hashes this text with the client's key, which proves that it supports WebSockets (RFC 6455, 1.3).</summary>
+    /// <summary>
+    /// The server hashes this text with the client's key, which proves that it supports WebSockets (RFC 6455, 1.3).
+    /// </summary>
     private const string KeySuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
     private const string Version = "13";
@@ -56,8 +58,8 @@ internal static class JsonSocket
         }
         finally
         {
-            // The receiver uses the pipe and the objects that are disposed here. So wait for it first, also when the answer failed because
-            // the client disconnected.
+            // The receiver uses the pipe and the objects that are disposed here. So wait for it first, also when the
+            // answer failed because the client disconnected.
             await requests.Reader.CompleteAsync().ConfigureAwait(false);
             await ended.CancelAsync().ConfigureAwait(false);
             await receiving.ConfigureAwait(false);
@@ -124,8 +126,8 @@ internal static class JsonSocket
     }
 
     /// <summary>
-    /// Reads the client's messages. The call ends when the client closes the socket or disconnects; a WebSocket cannot end only one
-    /// direction.
+    /// Reads the client's messages. The call ends when the client closes the socket or disconnects; a WebSocket cannot
+    /// end only one direction.
     /// </summary>
     private static async Task ReceiveAsync(WebSocket socket, PipeWriter requests, CancellationTokenSource ended)
     {
@@ -184,7 +186,10 @@ internal static class JsonSocket
     }
 }
 
-/// <summary>Sends each line as one text message, without its line end. Text without a line end is sent when the stream is completed.</summary>
+/// <summary>
+/// Sends each line as one text message, without its line end. Text without a line end is sent when the stream is
+/// completed.
+/// </summary>
 internal sealed class SocketLines(WebSocket socket) : Stream
 {
     private readonly ByteWriter _line = new();

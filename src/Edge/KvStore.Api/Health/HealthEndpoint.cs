@@ -11,7 +11,9 @@ public sealed class HealthEndpoint
     // etcd sends this type for its JSON, too.
     private const string PlainText = "text/plain; charset=utf-8";
 
-    /// <summary>The only check that etcd does not have. While it passes it is not listed, so that the list is etcd's.</summary>
+    /// <summary>
+    /// The only check that etcd does not have. While it passes it is not listed, so that the list is etcd's.
+    /// </summary>
     private const string Progress = "progress";
 
     /// <summary>The checks of /livez.</summary>
@@ -135,13 +137,16 @@ public sealed class HealthEndpoint
         return null;
     }
 
-    /// <summary>A probe waits for an election. It fails as soon as a new probe would, not only at the time limit of its read.</summary>
+    /// <summary>
+    /// A probe waits for an election. It fails as soon as a new probe would, not only at the time limit of its read.
+    /// </summary>
     private async ValueTask<HealthFailure?> CheckClusterAsync()
     {
         if (_obstacles.Current is { } obstacle)
             return new HealthFailure(HealthCause.Stall, obstacle);
         var reply = await AskLeaderAsync().ConfigureAwait(false);
-        // The leader was lost during the read, so the probe waits for the next one. Only once, because leaders may keep changing.
+        // The leader was lost during the read, so the probe waits for the next one. Only once, because leaders may keep
+        // changing.
         if (reply?.Error == EtcdErrors.LeaderChanged)
             reply = await AskLeaderAsync().ConfigureAwait(false);
         return reply is { } answered

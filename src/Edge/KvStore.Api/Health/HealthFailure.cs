@@ -2,7 +2,9 @@ namespace KvStore.Api;
 
 /// <summary>Why /health fails.</summary>
 /// <param name="Cause">The check that failed.</param>
-/// <param name="Detail">The name of the alarm, the cause of the stall, or the error of the read. Empty if there is no leader.</param>
+/// <param name="Detail">
+/// The name of the alarm, the cause of the stall, or the error of the read. Empty if there is no leader.
+/// </param>
 public sealed record HealthFailure(HealthCause Cause, string Detail)
 {
     internal static HealthFailure NoLeader { get; } = new(HealthCause.NoLeader, "");

@@ -7,7 +7,10 @@ using static KvStore.Protocol.Health.HealthCheckResponse.Types;
 
 namespace KvStore.Api;
 
-/// <summary>grpc.health.v1: reports whether this member can complete writes, so that clients that balance by it choose another one.</summary>
+/// <summary>
+/// grpc.health.v1: reports whether this member can complete writes, so that clients that balance by it choose another
+/// one.
+/// </summary>
 /// <param name="hasService">Whether a service of that name exists; the empty name stands for the whole server.</param>
 /// <param name="node">Knows the alarms.</param>
 /// <param name="leaders">Knows whether there is a leader.</param>

@@ -5,14 +5,15 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>
-/// Ends or refuses calls of clients that require a leader (metadata hasleader). A new call is refused when the next leader is overdue. An
-/// open stream ends after three election timeouts without a leader, as in etcd's stream interceptor. All streams share one timer.
-/// A member that hangs does the same if it knows a sound one; for renewals see <see cref="IsLeftBehind"/>.
+/// Ends or refuses calls of clients that require a leader (metadata hasleader). A new call is refused when the next
+/// leader is overdue. An open stream ends after three election timeouts without a leader, as in etcd's stream
+/// interceptor. All streams share one timer. A member that hangs does the same if it knows a sound one; for renewals
+/// see <see cref="IsLeftBehind"/>.
 /// </summary>
 /// <remarks>
-/// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls during that time. This member notices
-/// at once, so it must hold new calls for as long, until the next leader takes them. Otherwise etcd's clients would get "no leader" during
-/// each election, and many would end their watches.
+/// An etcd follower notices a dead leader only after one to two election timeouts, and accepts calls during that time.
+/// This member notices at once, so it must hold new calls for as long, until the next leader takes them. Otherwise
+/// etcd's clients would get "no leader" during each election, and many would end their watches.
 /// </remarks>
 public sealed class LeaderMonitor : IDisposable
 {
@@ -36,7 +37,9 @@ public sealed class LeaderMonitor : IDisposable
         _options = options;
     }
 
-    /// <summary>True if there is a leader, or if the last one was lost so recently that the next one is not overdue.</summary>
+    /// <summary>
+    /// True if there is a leader, or if the last one was lost so recently that the next one is not overdue.
+    /// </summary>
     public bool HasLeaderSoon
     {
         get
@@ -46,12 +49,15 @@ public sealed class LeaderMonitor : IDisposable
         }
     }
 
-    /// <summary>True if a lane has stood still for as long as an election may take, and another member would serve better.</summary>
+    /// <summary>
+    /// True if a lane has stood still for as long as an election may take, and another member would serve better.
+    /// </summary>
     private bool Hangs => _node.Stall is { IsHang: true, SendsClientsAway: true } stall && stall.Duration >= _overdue;
 
     /// <summary>
-    /// True if this member hangs while the others go on. Only then does it send renewals away. It can usually still answer them or pass
-    /// them on, and if all members refused them, leases would end while the leader's clock runs (N-11).
+    /// True if this member hangs while the others go on. Only then does it send renewals away. It can usually still
+    /// answer them or pass them on, and if all members refused them, leases would end while the leader's clock runs
+    /// (N-11).
     /// </summary>
     private bool IsLeftBehind =>
         Hangs
@@ -74,7 +80,10 @@ public sealed class LeaderMonitor : IDisposable
     /// <summary>Whether a new call that requires a leader is accepted.</summary>
     internal bool Admits(GrpcCall call) => HasLeaderSoon && !(call.Method.Path == KeepAlivePath ? IsLeftBehind : Hangs);
 
-    /// <summary>The token of a stream. It is cancelled with the call, when the member withdraws, and when the leader is lost if the client requires one.</summary>
+    /// <summary>
+    /// The token of a stream. It is cancelled with the call, when the member withdraws, and when the leader is lost if
+    /// the client requires one.
+    /// </summary>
     internal CancellationTokenSource Link(GrpcCall call, out CancellationToken leaderLost)
     {
         leaderLost =
@@ -88,7 +97,9 @@ public sealed class LeaderMonitor : IDisposable
             ? new(GrpcCode.Unavailable, KvStoreErrors.WithdrawnPrefix + withdrawal.Reason)
             : EtcdErrors.NoLeader;
 
-    /// <summary>Waits for the task. False if the next leader is overdue first, which is checked once per tick.</summary>
+    /// <summary>
+    /// Waits for the task. False if the next leader is overdue first, which is checked once per tick.
+    /// </summary>
     internal async ValueTask<bool> WaitUnlessOverdueAsync(Task task)
     {
         using var ticks = new PeriodicTimer(_options.TickInterval, _options.Time);

@@ -6,15 +6,20 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Lets a member without a vote withdraw where a voter would raise an alarm for the whole cluster: if the keys do not fit into its memory,
-/// or if its data differs (ADR 0071).
+/// Lets a member without a vote withdraw where a voter would raise an alarm for the whole cluster: if the keys do not
+/// fit into its memory, or if its data differs (ADR 0071).
 /// </summary>
 public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
 {
-    /// <summary>A call between members, without content. Needs <see cref="Platform.PeerFeatures.ReadReplicas"/>.</summary>
+    /// <summary>
+    /// A call between members, without content. Needs <see cref="Platform.PeerFeatures.ReadReplicas"/>.
+    /// </summary>
     public const string DiffersMethod = "state/differs";
 
-    /// <summary>Above its share, the index takes the heap that the member needs for its work. Up to here, it waits for a compaction.</summary>
+    /// <summary>
+    /// Above its share, the index takes the heap that the member needs for its work. Up to here, it waits for a
+    /// compaction.
+    /// </summary>
     private const double FillMax = 1.25;
 
     private static readonly Withdrawal _differs = new(
@@ -33,7 +38,10 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     private volatile bool _hasOtherData;
     private Withdrawal? _shown;
 
-    /// <summary>Called whenever the leader says that this member's data differs. Keep that for the next start, and set <see cref="HasOtherData"/> then.</summary>
+    /// <summary>
+    /// Called whenever the leader says that this member's data differs. Keep that for the next start, and set
+    /// <see cref="HasOtherData"/> then.
+    /// </summary>
     public Action? OnOtherData { get; set; }
 
     /// <summary>Called with null when the member serves again.</summary>

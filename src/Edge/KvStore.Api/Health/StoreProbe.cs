@@ -7,14 +7,17 @@ using KvStore.Primitives;
 namespace KvStore.Api;
 
 /// <summary>
-/// Reads one stored pair for the health checks, a different one each time. The key index and recently read pairs are in memory, so reading
-/// them would not show that the files are lost. Any thread.
+/// Reads one stored pair for the health checks, a different one each time. The key index and recently read pairs are in
+/// memory, so reading them would not show that the files are lost. Any thread.
 /// </summary>
 internal sealed class StoreProbe
 {
     public const string NoAnswer = "the store does not answer";
 
-    /// <summary>Neighbouring keys often share a block, which is read from the file as a whole. Skipping some keys reaches another block.</summary>
+    /// <summary>
+    /// Neighbouring keys often share a block, which is read from the file as a whole. Skipping some keys reaches
+    /// another block.
+    /// </summary>
     private const int KeysPassedMax = 100;
 
     /// <summary>A longer read means that the disk hangs. Later checks then fail at once.</summary>

@@ -3,8 +3,8 @@ using KvStore.Node;
 namespace KvStore.Api;
 
 /// <summary>
-/// Says why this member completes no write, although it has a leader and no alarm, which etcd's checks already show. The health checks
-/// and the status all ask here. It reads only memory, so it answers while a disk hangs. Any thread.
+/// Says why this member completes no write, although it has a leader and no alarm, which etcd's checks already show.
+/// The health checks and the status all ask here. It reads only memory, so it answers while a disk hangs. Any thread.
 /// </summary>
 internal sealed class WriteObstacles(IKvNode node, ApiOptions options)
 {

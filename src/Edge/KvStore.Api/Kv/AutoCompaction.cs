@@ -7,7 +7,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Runs automatic compactions (--auto-compaction-retention). The leader proposes each as an ordinary compaction, which all members apply.
+/// Runs automatic compactions (--auto-compaction-retention). The leader proposes each as an ordinary compaction, which
+/// all members apply.
 /// </summary>
 public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions options)
 {
@@ -61,8 +62,8 @@ public sealed class AutoCompaction(IKvNode node, NodeCalls calls, ApiOptions opt
 }
 
 /// <summary>
-/// Decides when to compact and up to which revision, by etcd's rules. The caller asks once per <see cref="Interval"/>, with the current
-/// time and revision.
+/// Decides when to compact and up to which revision, by etcd's rules. The caller asks once per <see cref="Interval"/>,
+/// with the current time and revision.
 /// </summary>
 public abstract class CompactionSchedule
 {
@@ -70,8 +71,8 @@ public abstract class CompactionSchedule
     public abstract TimeSpan Interval { get; }
 
     /// <summary>
-    /// Keeps what was written within <paramref name="period"/>. Notes the revision ten times per period, or per hour if the period is
-    /// longer, and compacts to the oldest note.
+    /// Keeps what was written within <paramref name="period"/>. Notes the revision ten times per period, or per hour if
+    /// the period is longer, and compacts to the oldest note.
     /// </summary>
     public static CompactionSchedule ByTime(TimeSpan period, TimeSpan now) => new TimeSchedule(period, now);
 
@@ -81,10 +82,14 @@ public abstract class CompactionSchedule
     /// <summary>The revision to compact to now; null if no compaction is due.</summary>
     /// <param name="now">The time on a monotonic clock.</param>
     /// <param name="current">The current revision of the store.</param>
-    /// <param name="isLeader">Only the leader compacts. The other members also note revisions, to be ready when they become leader.</param>
+    /// <param name="isLeader">
+    /// Only the leader compacts. The other members also note revisions, to be ready when they become leader.
+    /// </param>
     public abstract Revision? Due(TimeSpan now, Revision current, bool isLeader);
 
-    /// <summary>To be called when the store is compacted to the revision, by this compaction or an earlier one.</summary>
+    /// <summary>
+    /// To be called when the store is compacted to the revision, by this compaction or an earlier one.
+    /// </summary>
     public abstract void Done(Revision revision, TimeSpan now);
 
     private sealed class TimeSchedule : CompactionSchedule

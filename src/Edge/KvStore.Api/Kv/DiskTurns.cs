@@ -3,8 +3,9 @@ using KvStore.Grpc.Server;
 namespace KvStore.Api;
 
 /// <summary>
-/// Limits the reads of clients that may wait for the disk at the same time. Each blocks a thread of the pool, so without a limit, a store
-/// that hangs would stop all calls, the health checks and the peers. Further reads wait without a thread. Any thread.
+/// Limits the reads of clients that may wait for the disk at the same time. Each blocks a thread of the pool, so
+/// without a limit, a store that hangs would stop all calls, the health checks and the peers. Further reads wait
+/// without a thread. Any thread.
 /// </summary>
 internal sealed class DiskTurns(ApiOptions options)
 {
@@ -27,7 +28,9 @@ internal sealed class DiskTurns(ApiOptions options)
         }
     }
 
-    /// <summary>Takes a turn. False if none is free within the server's time limit, or if the call ends first.</summary>
+    /// <summary>
+    /// Takes a turn. False if none is free within the server's time limit, or if the call ends first.
+    /// </summary>
     public async ValueTask<bool> TakeAsync(GrpcCall call)
     {
         LinkedListNode<TaskCompletionSource> place;

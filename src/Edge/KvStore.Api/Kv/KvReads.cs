@@ -9,8 +9,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Answers ranges and read-only transactions (ADR 0063). A small response is built at once. Any other is first measured from the index,
-/// and then waits for its memory: for one piece if it can be sent while it is read, otherwise for all of it.
+/// Answers ranges and read-only transactions (ADR 0063). A small response is built at once. Any other is first measured
+/// from the index, and then waits for its memory: for one piece if it can be sent while it is read, otherwise for all
+/// of it.
 /// </summary>
 internal sealed class KvReads(
     IKvNode node,
@@ -146,7 +147,9 @@ internal sealed class KvReads(
         };
     }
 
-    /// <summary>No view is held while the call waits for memory. If the keys grow much meanwhile, it waits again for more.</summary>
+    /// <summary>
+    /// No view is held while the call waits for memory. If the keys grow much meanwhile, it waits again for more.
+    /// </summary>
     private async ValueTask<Read> BuildLargeAsync(GrpcCall call, ReadKind kind, ReadOnlyMemory<byte> request)
     {
         // The JSON gateway needs several copies.
@@ -233,7 +236,9 @@ internal sealed class KvReads(
         }
     }
 
-    /// <summary>Closes the view before the answer is sent, so that a slow client does not keep old data in the store.</summary>
+    /// <summary>
+    /// Closes the view before the answer is sent, so that a slow client does not keep old data in the store.
+    /// </summary>
     private Read Build(ReadKind kind, ReadOnlySpan<byte> request, int bytesMax, bool mayUseDisk)
     {
         using var view = node.OpenView();

@@ -8,7 +8,10 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>The KV service. Writes go into the log with the bytes that the client sent. Answers use the bytes that the state machine wrote.</summary>
+/// <summary>
+/// The KV service. Writes go into the log with the bytes that the client sent. Answers use the bytes that the state
+/// machine wrote.
+/// </summary>
 internal sealed class KvService(
     IKvNode node,
     NodeCalls calls,

@@ -6,8 +6,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// A response in key order that is read while it is sent. The client gets one message as usual, and the member holds one piece of it.
-/// The first piece is the <see cref="EncodedAnswer.Body"/>.
+/// A response in key order that is read while it is sent. The client gets one message as usual, and the member holds
+/// one piece of it. The first piece is the <see cref="EncodedAnswer.Body"/>.
 /// </summary>
 internal sealed class LargeRange(
     RangePieces pieces,
@@ -18,7 +18,9 @@ internal sealed class LargeRange(
 {
     private readonly ByteWriter _piece = bodies.Rent();
 
-    /// <summary>Reads the first piece. Until the message has begun, clients of all languages understand an error.</summary>
+    /// <summary>
+    /// Reads the first piece. Until the message has begun, clients of all languages understand an error.
+    /// </summary>
     public async ValueTask<EtcdError?> BeginAsync()
     {
         var error = await readPiece(_piece).ConfigureAwait(false);

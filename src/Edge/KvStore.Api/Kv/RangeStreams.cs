@@ -39,7 +39,9 @@ internal sealed class RangeStreams(
         await WriteStreamAsync(call, authorization, request.Bytes, stream!, responses).ConfigureAwait(false);
     }
 
-    /// <summary>The size of the largest chunk. A chunk ends with the pair that takes it above twice the target.</summary>
+    /// <summary>
+    /// The size of the largest chunk. A chunk ends with the pair that takes it above twice the target.
+    /// </summary>
     private long ChunkBytesOf(ReadOnlySpan<byte> request)
     {
         var read = RangeFields.TryRead(request, out var range);
@@ -50,8 +52,8 @@ internal sealed class RangeStreams(
     }
 
     /// <summary>
-    /// Reads the next chunk while the previous one is sent, because both take about as long. A client that stops reading holds two chunks
-    /// in memory.
+    /// Reads the next chunk while the previous one is sent, because both take about as long. A client that stops
+    /// reading holds two chunks in memory.
     /// </summary>
     private async ValueTask WriteStreamAsync(
         GrpcCall call,
@@ -70,7 +72,8 @@ internal sealed class RangeStreams(
                 chunk.Clear();
                 var refused = await reads.ReadInTurnAsync(call, () => NextChunk(stream, chunk)).ConfigureAwait(false);
                 await sending.ConfigureAwait(false);
-                // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or roles changed.
+                // The stream lasts as long as the client keeps reading, so each chunk is authorized again if users or
+                // roles changed.
                 (
                     refused
                     ?? await reads
@@ -100,7 +103,9 @@ internal sealed class RangeStreams(
         return stream.Next(view, chunk);
     }
 
-    /// <summary>Encodes the start of a RangeStreamResponse. The chunk is its field 1; only the last response has a header.</summary>
+    /// <summary>
+    /// Encodes the start of a RangeStreamResponse. The chunk is its field 1; only the last response has a header.
+    /// </summary>
     private ReadOnlyMemory<byte> ChunkHead(RangeStream stream, ByteWriter chunk)
     {
         var header = stream.IsFinished ? headers.Encoded(stream.HeaderRevision) : default;

@@ -7,9 +7,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// The view from which a <see cref="LargeRange"/> is read, however slow its client is. An old view keeps old nodes of the index and delays
-/// the sweep, so it is exchanged for a new one each second. When a compaction has passed the range's revision, only the old view can
-/// read on, and it is kept for a limited time. Any thread.
+/// The view from which a <see cref="LargeRange"/> is read, however slow its client is. An old view keeps old nodes of
+/// the index and delays the sweep, so it is exchanged for a new one each second. When a compaction has passed the
+/// range's revision, only the old view can read on, and it is kept for a limited time. Any thread.
 /// </summary>
 internal sealed class RangeView : IDisposable
 {

@@ -11,8 +11,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Lease renewals and queries of the remaining time. Only the leader knows the time, so other members ask the leader. A former leader never
-/// answers these requests itself (L3, L6).
+/// Lease renewals and queries of the remaining time. Only the leader knows the time, so other members ask the leader. A
+/// former leader never answers these requests itself (L3, L6).
 /// </summary>
 internal sealed class LeaderLeases
 {
@@ -36,8 +36,8 @@ internal sealed class LeaderLeases
     public long Renewals => Interlocked.Read(ref _renewals);
 
     /// <summary>
-    /// Renews leases together with those of other streams, and appends their TTLs. It stops at the first lease that must be renewed alone,
-    /// with <see cref="KeepAliveAsync"/>. Throws if no leader answers in time.
+    /// Renews leases together with those of other streams, and appends their TTLs. It stops at the first lease that
+    /// must be renewed alone, with <see cref="KeepAliveAsync"/>. Throws if no leader answers in time.
     /// </summary>
     public async ValueTask KeepAliveTogetherAsync(
         List<LeaseId> leases,
@@ -82,7 +82,9 @@ internal sealed class LeaderLeases
             cancellationToken
         );
 
-    /// <summary>Answers as the leader if the caller is authorized. On another member the error is "not leader".</summary>
+    /// <summary>
+    /// Answers as the leader if the caller is authorized. On another member the error is "not leader".
+    /// </summary>
     public ValueTask<Reply> AnswerAsync(string method, ReadOnlyMemory<byte> request)
     {
         if (method == KeepAlivesMethod)
@@ -101,7 +103,10 @@ internal sealed class LeaderLeases
             new NodeRequest.TimeToLive(new LeaseId(question.Lease), question.Keys, CallerOf(question))
         );
 
-    /// <summary>No TTLs if the group was refused, for example by a leader of an earlier release. Each renewal then gets its own answer.</summary>
+    /// <summary>
+    /// No TTLs if the group was refused, for example by a leader of an earlier release. Each renewal then gets its own
+    /// answer.
+    /// </summary>
     private async Task<IReadOnlyList<long>> AskAsync(NodeRequest.KeepAlives group)
     {
         var reply = await _leader

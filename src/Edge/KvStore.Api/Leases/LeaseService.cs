@@ -10,7 +10,9 @@ using static KvStore.Protocol.Etcd.Lease;
 
 namespace KvStore.Api;
 
-/// <summary>The Lease service. Only the leader knows the remaining time of a lease (<see cref="LeaderLeases"/>).</summary>
+/// <summary>
+/// The Lease service. Only the leader knows the remaining time of a lease (<see cref="LeaderLeases"/>).
+/// </summary>
 internal sealed class LeaseService(
     IKvNode node,
     NodeCalls calls,
@@ -21,12 +23,17 @@ internal sealed class LeaseService(
     ApiOptions options
 ) : LeaseBase
 {
-    /// <summary>How many renewals of one stream are answered together. Enough that the question to the leader is a small part of their cost.</summary>
+    /// <summary>
+    /// How many renewals of one stream are answered together. Enough that the question to the leader is a small part of
+    /// their cost.
+    /// </summary>
     private const int RenewalsAtOnceMax = 128;
 
     private readonly long _ttlSecondsMin = LeaseRules.TtlSecondsMin(options.ElectionTicks, options.TickInterval);
 
-    /// <summary>Binds LeaseKeepAlive, whose messages stay encoded because clients send it for as long as a lease lives.</summary>
+    /// <summary>
+    /// Binds LeaseKeepAlive, whose messages stay encoded because clients send it for as long as a lease lives.
+    /// </summary>
     public ServerServiceDefinition BindKeepAlive()
     {
         var service = RpcReflection.Descriptor.Services.Single(service => service.Name == "Lease");
@@ -98,7 +105,9 @@ internal sealed class LeaseService(
         return headers.Complete(LeaseLeasesResponse.Parser, view.Current, reply.Body);
     }
 
-    /// <summary>A list of leases or keys for which there is no memory is dropped, and built again when its turn has come.</summary>
+    /// <summary>
+    /// A list of leases or keys for which there is no memory is dropped, and built again when its turn has come.
+    /// </summary>
     private async ValueTask<Reply> AskWithinBudgetAsync(GrpcCall call, Func<ValueTask<Reply>> ask)
     {
         while (true)
@@ -174,7 +183,9 @@ internal sealed class LeaseService(
         }
     }
 
-    /// <summary>Read before the renewal: the lease still protects everything that the client reads at this revision.</summary>
+    /// <summary>
+    /// Read before the renewal: the lease still protects everything that the client reads at this revision.
+    /// </summary>
     private ReadOnlyMemory<byte> CurrentHeader()
     {
         var header = new byte[ResponseHeaders.BytesMax];
@@ -189,7 +200,9 @@ internal sealed class LeaseService(
         return body.WrittenMemory;
     }
 
-    /// <summary>Reads a LeaseKeepAliveRequest without creating a message object, because there is one per renewal.</summary>
+    /// <summary>
+    /// Reads a LeaseKeepAliveRequest without creating a message object, because there is one per renewal.
+    /// </summary>
     private static bool TryReadLease(ReadOnlySpan<byte> request, out LeaseId lease)
     {
         lease = default;

@@ -5,11 +5,12 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Collects the renewals that come while the leader answers earlier ones, and asks for them together. So they share the call to the leader
-/// and its round of heartbeats. A renewal that finds no group under way is sent at once. Any thread.
+/// Collects the renewals that come while the leader answers earlier ones, and asks for them together. So they share the
+/// call to the leader and its round of heartbeats. A renewal that finds no group under way is sent at once. Any thread.
 /// </summary>
 /// <remarks>
-/// A renewal never joins a group that was already sent: the leader must confirm its leadership after the request arrived (L3).
+/// A renewal never joins a group that was already sent: the leader must confirm its leadership after the request
+/// arrived (L3).
 /// </remarks>
 /// <param name="ask">Asks the leader, and returns a TTL for each renewal.</param>
 /// <param name="options">The clock, and the longest wait for an earlier group.</param>
@@ -48,7 +49,8 @@ internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyL
 
     private async Task SendAsync(Group group, Task earlier)
     {
-        // The earlier group may be lost, or wait for a leader that hangs. Renewals must not use up their time behind it.
+        // The earlier group may be lost, or wait for a leader that hangs. Renewals must not use up their time behind
+        // it.
         if (!earlier.IsCompleted)
             await earlier
                 .WaitAsync(options.TickInterval, options.Time)
@@ -68,7 +70,9 @@ internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyL
     {
         public List<NodeRequest.KeepAlive> Renewals { get; } = [];
 
-        /// <summary>The streams continue on the thread of the pool that got the answer. Each only writes a few bytes.</summary>
+        /// <summary>
+        /// The streams continue on the thread of the pool that got the answer. Each only writes a few bytes.
+        /// </summary>
         public TaskCompletionSource<IReadOnlyList<long>> Answer { get; } = new();
     }
 }

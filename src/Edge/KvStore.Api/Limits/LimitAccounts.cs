@@ -5,21 +5,25 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// This member's own state of each limit: a token bucket for each rate, and its refusals. It is kept by prefix, so it outlives
-/// changes of the table. Any thread.
+/// This member's own state of each limit: a token bucket for each rate, and its refusals. It is kept by prefix, so it
+/// outlives changes of the table. Any thread.
 /// </summary>
 internal sealed class LimitAccounts(TimeProvider time)
 {
     /// <summary>
-    /// The time between the answers to refused writes of one limit. A single refusal does not wait. Even steps keep the callers of
-    /// a loop from coming back together, which would delay other tenants.
+    /// The time between the answers to refused writes of one limit. A single refusal does not wait. Even steps keep the
+    /// callers of a loop from coming back together, which would delay other tenants.
     /// </summary>
     public static readonly TimeSpan RefusalInterval = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>The maximum pause of a refusal. It is well below the usual time limits of clients and of a stopping server.</summary>
+    /// <summary>
+    /// The maximum pause of a refusal. It is well below the usual time limits of clients and of a stopping server.
+    /// </summary>
     public static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a prefix counts as full after a refusal. Longer than a pause, so that a loop keeps it full.</summary>
+    /// <summary>
+    /// How long a prefix counts as full after a refusal. Longer than a pause, so that a loop keeps it full.
+    /// </summary>
     private static readonly TimeSpan FullFor = 5 * PauseMax;
 
     private readonly Lock _lock = new();
@@ -45,7 +49,9 @@ internal sealed class LimitAccounts(TimeProvider time)
         }
     }
 
-    /// <summary>Takes tokens from all buckets or from none. Returns the error of a rate that has too few, or null.</summary>
+    /// <summary>
+    /// Takes tokens from all buckets or from none. Returns the error of a rate that has too few, or null.
+    /// </summary>
     public EtcdError? Take(Dictionary<PrefixLimit, PutCost> puts)
     {
         lock (_lock)
@@ -132,7 +138,10 @@ internal sealed class LimitAccounts(TimeProvider time)
         private double _tokens = double.PositiveInfinity;
         private TimeSpan _filled;
 
-        /// <summary>A full bucket admits a write that is larger than the bucket. Later writes are refused until the debt is paid.</summary>
+        /// <summary>
+        /// A full bucket admits a write that is larger than the bucket. Later writes are refused until the debt is
+        /// paid.
+        /// </summary>
         public bool Admits(long cost, long perSecond, TimeSpan now)
         {
             if (perSecond == 0)

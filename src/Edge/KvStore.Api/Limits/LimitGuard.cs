@@ -6,8 +6,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Checks the rates of limited prefixes before a write is proposed. The state machine decides about keys and bytes. This class makes
-/// a loop of refused writes cheap: it keeps them out of the log, and delays their responses. Any thread.
+/// Checks the rates of limited prefixes before a write is proposed. The state machine decides about keys and bytes.
+/// This class makes a loop of refused writes cheap: it keeps them out of the log, and delays their responses. Any
+/// thread.
 /// </summary>
 internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts accounts, ApiOptions options)
 {
@@ -16,7 +17,9 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
 
     private long _pausedBytes;
 
-    /// <summary>The puts of a request, by the limits that they fall under. Null if no limit applies; nothing is allocated then.</summary>
+    /// <summary>
+    /// The puts of a request, by the limits that they fall under. Null if no limit applies; nothing is allocated then.
+    /// </summary>
     public Dictionary<PrefixLimit, PutCost>? LimitedPutsOf(CommandKind kind, ReadOnlySpan<byte> request)
     {
         var limits = node.Limits;
@@ -33,7 +36,8 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     )
     {
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
-        // A caller without permission neither learns a figure nor uses up the rate. The state machine refuses its write.
+        // A caller without permission neither learns a figure nor uses up the rate. The state machine refuses its
+        // write.
         if (identity.Error is not null || !IsPermitted(identity.Access, kind, request.Span))
             return identity.Error;
         if (
@@ -45,7 +49,8 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
     }
 
     /// <summary>
-    /// Counts and delays a refusal by a limit, also one of the state machine. Afterwards only <see cref="GrpcCall.Request"/> has the request.
+    /// Counts and delays a refusal by a limit, also one of the state machine. Afterwards only
+    /// <see cref="GrpcCall.Request"/> has the request.
     /// </summary>
     public ValueTask DelayRefusalAsync(GrpcCall call, EtcdError error, Dictionary<PrefixLimit, PutCost> puts) =>
         PauseAsync(call, Count(error, puts), CallBytes + (long)call.Request.Length);
@@ -56,8 +61,8 @@ internal sealed class LimitGuard(IKvNode node, NodeCalls calls, LimitAccounts ac
             : TxnFields.TryRead(request, out var txn) && access.Check(txn, leases: null) is null;
 
     /// <summary>
-    /// This member may not yet have applied a delete that made space. So it refuses a write only by a state that is confirmed as
-    /// for a linearizable read. If users or limits have changed meanwhile, the state machine decides.
+    /// This member may not yet have applied a delete that made space. So it refuses a write only by a state that is
+    /// confirmed as for a linearizable read. If users or limits have changed meanwhile, the state machine decides.
     /// </summary>
     private async ValueTask<EtcdError?> ConfirmedSizeRefusalAsync(
         GrpcCall call,

@@ -3,7 +3,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>The metrics of limits by prefix. All have the same labels, so that a query can divide use by limit.</summary>
+/// <summary>
+/// The metrics of limits by prefix. All have the same labels, so that a query can divide use by limit.
+/// </summary>
 internal sealed class LimitMetrics(IKvNode node, LimitAccounts accounts)
 {
     private const string Maximum = "kvstore_limit_max";

@@ -9,9 +9,9 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// The Limits service, which etcd does not have (ADR 0036). A release without limits stops at their commands, even at refused ones
-/// . So a command is proposed only if the cluster already has a limit, or if every member answers that it supports them.
-/// The same holds for byte rates, which came in a later release and have a command of their own.
+/// The Limits service, which etcd does not have (ADR 0036). A release without limits stops at their commands, even at
+/// refused ones. So a command is proposed only if the cluster already has a limit, or if every member answers
+/// that it supports them. The same holds for byte rates, which came in a later release and have a command of their own.
 /// </summary>
 internal sealed class LimitService(IKvNode node, NodeCalls calls, IPeerCalls peers, ResponseHeaders headers)
     : Limits.LimitsBase

@@ -6,7 +6,10 @@ namespace KvStore.Api;
 /// <summary>Counts the puts of a request, and their bytes, for each limit that they fall under.</summary>
 internal readonly struct LimitedPuts(LimitTable limits, IKvNode node)
 {
-    /// <summary>Null if no limit applies; nothing is allocated then. The request must have passed <see cref="RequestValidator"/>.</summary>
+    /// <summary>
+    /// Null if no limit applies; nothing is allocated then. The request must have passed
+    /// <see cref="RequestValidator"/>.
+    /// </summary>
     public Dictionary<PrefixLimit, PutCost>? Of(CommandKind kind, ReadOnlySpan<byte> request)
     {
         Dictionary<PrefixLimit, PutCost>? puts = null;
@@ -36,7 +39,10 @@ internal readonly struct LimitedPuts(LimitTable limits, IKvNode node)
         return Math.Max(put.Key.Length, view.Measure(put.Key, default).Bytes);
     }
 
-    /// <summary>The branch is chosen only when the transaction is applied. So the larger branch counts, for each limit and each rate.</summary>
+    /// <summary>
+    /// The branch is chosen only when the transaction is applied. So the larger branch counts, for each limit and each
+    /// rate.
+    /// </summary>
     private void AddTxn(ReadOnlySpan<byte> request, ref Dictionary<PrefixLimit, PutCost>? puts)
     {
         if (!TxnFields.TryRead(request, out var txn))

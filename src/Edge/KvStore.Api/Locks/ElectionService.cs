@@ -9,7 +9,9 @@ using static KvStore.Protocol.Election.Election;
 
 namespace KvStore.Api;
 
-/// <summary>The Election service. The leader is the first entry of a <see cref="LockQueue"/>; its value is the proposal.</summary>
+/// <summary>
+/// The Election service. The leader is the first entry of a <see cref="LockQueue"/>; its value is the proposal.
+/// </summary>
 internal sealed class ElectionService : ElectionBase
 {
     private static readonly Status MissingLeader = new(StatusCode.Unknown, "\"leader\" field must be provided");

@@ -9,9 +9,9 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Api;
 
 /// <summary>
-/// The queue behind locks and elections, with the same keys as etcd's clients. Each participant puts one key, `name/lease`, with its lease.
-/// The key with the lowest creation revision is first; each other one waits until the earlier keys are deleted. Clients that write these
-/// keys themselves take part, too.
+/// The queue behind locks and elections, with the same keys as etcd's clients. Each participant puts one key,
+/// `name/lease`, with its lease. The key with the lowest creation revision is first; each other one waits until the
+/// earlier keys are deleted. Clients that write these keys themselves take part, too.
 /// </summary>
 internal sealed class LockQueue(CallerServices services, ByteString name)
 {
@@ -67,8 +67,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     }
 
     /// <summary>
-    /// Waits until the entry is first, then checks that it still exists, because its lease may have expired (L12). Returns null if the
-    /// entry is lost. If the waiting fails, the entry is removed, as in etcd's clients.
+    /// Waits until the entry is first, then checks that it still exists, because its lease may have expired (L12).
+    /// Returns null if the entry is lost. If the waiting fails, the entry is removed, as in etcd's clients.
     /// </summary>
     public async ValueTask<ResponseHeader?> UntilFirstAsync(QueueEntry entry)
     {
@@ -90,7 +90,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
         catch (Exception failed)
             when (failed is OperationCanceledException or RpcException { StatusCode: not StatusCode.Unavailable })
         {
-            // If the server itself is stopping, the lease keeps the entry, so that the caller can continue at another member.
+            // If the server itself is stopping, the lease keeps the entry, so that the caller can continue at another
+            // member.
             await LeaveAsync(entry.Key, entry.CreatedAt).ConfigureAwait(false);
             throw;
         }
@@ -197,7 +198,8 @@ internal sealed class LockQueue(CallerServices services, ByteString name)
     }
 
     /// <summary>
-    /// Waits until a key is deleted. Also returns if the watch falls behind a compaction, because the caller then reads the queue again.
+    /// Waits until a key is deleted. Also returns if the watch falls behind a compaction, because the caller then reads
+    /// the queue again.
     /// </summary>
     private async ValueTask UntilDeletedAsync(ByteString key, long from)
     {

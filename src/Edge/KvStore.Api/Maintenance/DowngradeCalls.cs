@@ -9,8 +9,8 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Downgrade: allows replacing the members by those of the previous minor version. The leader then lowers the cluster version. Both
-/// versions store the same data.
+/// Downgrade: allows replacing the members by those of the previous minor version. The leader then lowers the cluster
+/// version. Both versions store the same data.
 /// </summary>
 internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHeaders headers)
 {
@@ -62,7 +62,9 @@ internal sealed class DowngradeCalls(IKvNode node, NodeCalls calls, ResponseHead
             ? null
             : await ProposeAsync(call, new Downgrade()).ConfigureAwait(false);
 
-    /// <summary>Proposes the change, then waits until the member's status shows it, so that the caller's next request sees it.</summary>
+    /// <summary>
+    /// Proposes the change, then waits until the member's status shows it, so that the caller's next request sees it.
+    /// </summary>
     private async ValueTask<EtcdError?> ProposeAsync(GrpcCall call, Downgrade downgrade) =>
         (
             await calls

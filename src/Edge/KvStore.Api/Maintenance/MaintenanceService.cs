@@ -72,7 +72,8 @@ internal sealed class MaintenanceService(
 
     public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
-        // Raising an alarm stops all writes, so it needs the root role. Listing alarms shows only what Status also shows.
+        // Raising an alarm stops all writes, so it needs the root role. Listing alarms shows only what Status also
+        // shows.
         var call = GrpcCall.Of(context);
         var identity = await calls.Identity.IdentifyAsync(call).ConfigureAwait(false);
         var refused =
@@ -92,7 +93,9 @@ internal sealed class MaintenanceService(
         return headers.Complete(AlarmResponse.Parser, reply.Revision, reply.Body);
     }
 
-    /// <summary>Hashes this member's key space. etcd hashes its database file, which only bbolt can reproduce.</summary>
+    /// <summary>
+    /// Hashes this member's key space. etcd hashes its database file, which only bbolt can reproduce.
+    /// </summary>
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
         var hashed = await HashAsync(Revision.Zero, measures.Hash, context).ConfigureAwait(false);
@@ -102,7 +105,9 @@ internal sealed class MaintenanceService(
     public override Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context) =>
         HashAsync(new Revision(request.Revision), measures.HashOfRevision, context);
 
-    /// <summary>Removes compacted data, then frees the files' space. Unlike in etcd, other calls are answered meanwhile.</summary>
+    /// <summary>
+    /// Removes compacted data, then frees the files' space. Unlike in etcd, other calls are answered meanwhile.
+    /// </summary>
     public override async Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context)
     {
         var call = GrpcCall.Of(context);

@@ -9,8 +9,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Api;
 
 /// <summary>
-/// Snapshot: sends the member's data as an etcd database file, read from a copy of the store. A slow client holds only the copy's files on
-/// disk and one piece in memory. Copies are limited, so a further caller waits, and a slow client then loses its call.
+/// Snapshot: sends the member's data as an etcd database file, read from a copy of the store. A slow client holds only
+/// the copy's files on disk and one piece in memory. Copies are limited, so a further caller waits, and a slow client
+/// then loses its call.
 /// </summary>
 internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasures measures, ApiOptions options)
 {
@@ -33,7 +34,8 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         try
         {
             (await calls.AskAsync(call, new NodeRequest.CopyStore(copy)).ConfigureAwait(false)).OrThrow();
-            // Null if the server stops or the client disconnects. The call must then fail, or an incomplete snapshot would look complete.
+            // Null if the server stops or the client disconnects. The call must then fail, or an incomplete snapshot
+            // would look complete.
             var image = await LayOutAsync(copy.Store!, call.CancellationToken).ConfigureAwait(false)
                 ?? throw new OperationCanceledException();
             options.Audit?.OnRead(call, Revision.Zero);
@@ -52,7 +54,10 @@ internal sealed class SnapshotStream(IKvNode node, NodeCalls calls, ServiceMeasu
         }
     }
 
-    /// <summary>Reads the whole store, on a thread of its own. The pool has only one thread for each core, and other calls need them.</summary>
+    /// <summary>
+    /// Reads the whole store, on a thread of its own. The pool has only one thread for each core, and other calls need
+    /// them.
+    /// </summary>
     private static Task<SnapshotImage?> LayOutAsync(IOrderedStore store, CancellationToken ending) =>
         Task.Factory.StartNew(
             () => SnapshotImage.Of(store, () => !ending.IsCancellationRequested),

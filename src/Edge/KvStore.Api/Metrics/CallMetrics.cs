@@ -5,7 +5,9 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Api;
 
-/// <summary>Measures the calls of clients: the versions that clients report, and the duration of calls. Any thread.</summary>
+/// <summary>
+/// Measures the calls of clients: the versions that clients report, and the duration of calls. Any thread.
+/// </summary>
 /// <param name="table">The methods.</param>
 /// <param name="measuresTime">True for --metrics extensive.</param>
 public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
@@ -14,8 +16,8 @@ public sealed class CallMetrics(GrpcServiceTable table, bool measuresTime)
     private const string Unknown = "unknown";
 
     /// <summary>
-    /// Maximum number of client versions with a series of their own, because clients can report any text. etcd has had fewer versions so
-    /// far.
+    /// Maximum number of client versions with a series of their own, because clients can report any text. etcd has had
+    /// fewer versions so far.
     /// </summary>
     private const int VersionsMax = 64;
 

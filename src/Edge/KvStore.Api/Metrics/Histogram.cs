@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace KvStore.Api;
 
-/// <summary>A Prometheus histogram, mostly of seconds, with etcd's buckets. Any thread can write to it without a lock.</summary>
+/// <summary>
+/// A Prometheus histogram, mostly of seconds, with etcd's buckets. Any thread can write to it without a lock.
+/// </summary>
 public sealed class Histogram
 {
     private readonly string _name;
@@ -14,8 +16,12 @@ public sealed class Histogram
     private long _sumTicks;
 
     /// <param name="name">Name of the metric family.</param>
-    /// <param name="bounds">Upper bounds of the buckets, in the unit of the values. One more bucket counts the values above.</param>
-    /// <param name="labels">Labels of all samples, in the form that <see cref="PrometheusText.Sample"/> accepts.</param>
+    /// <param name="bounds">
+    /// Upper bounds of the buckets, in the unit of the values. One more bucket counts the values above.
+    /// </param>
+    /// <param name="labels">
+    /// Labels of all samples, in the form that <see cref="PrometheusText.Sample"/> accepts.
+    /// </param>
     public Histogram(string name, double[] bounds, string labels = "")
     {
         _name = name;

@@ -6,7 +6,8 @@ namespace KvStore.Api;
 /// <summary>Counts the calls that are refused for load, by cause. Any thread.</summary>
 /// <param name="time">The clock for <paramref name="onRefused"/>.</param>
 /// <param name="onRefused">
-/// Gets a cause and its count, as often as <see cref="LogThrottle"/> allows. Each cause has its own limit, so a new one is told at once.
+///  Gets a cause and its count, as often as <see cref="LogThrottle"/> allows. Each cause has its own limit, so a new
+///  one is told at once.
 /// </param>
 public sealed class LoadRefusals(TimeProvider time, Action<Overload, long>? onRefused)
 {

@@ -9,7 +9,10 @@ namespace KvStore.Api;
 /// <summary>The metrics of the member and its calls. The server adds its own metrics.</summary>
 public sealed class MemberMetrics
 {
-    /// <summary>RocksDB reports its size under a lock, which a thread may hold that waits for the disk. A scrape then gets the last size.</summary>
+    /// <summary>
+    /// RocksDB reports its size under a lock, which a thread may hold that waits for the disk. A scrape then gets the
+    /// last size.
+    /// </summary>
     private static readonly TimeSpan SizeTimeMax = TimeSpan.FromSeconds(1);
 
     private readonly BackgroundRead<StrongBox<long>> _fileBytes;

@@ -2,7 +2,9 @@ using static KvStore.Api.MetricKind;
 
 namespace KvStore.Api;
 
-/// <summary>All metric families of this server. <see cref="PrometheusText"/> cannot write a family that is missing here.</summary>
+/// <summary>
+/// All metric families of this server. <see cref="PrometheusText"/> cannot write a family that is missing here.
+/// </summary>
 public static class MetricTable
 {
     // csharpier-ignore - a table: one row for each metric
@@ -198,7 +200,9 @@ public static class MetricTable
 /// <summary>One metric family of /metrics.</summary>
 /// <param name="Name">etcd's name if etcd has the same metric.</param>
 /// <param name="Kind">etcd's type, even if it is unusual: some of its gauges are named `_total`.</param>
-/// <param name="Help">The help line for people who read /metrics. It must not begin with a digit, or a search for "NAME 1" would match it.</param>
+/// <param name="Help">
+/// The help line for people who read /metrics. It must not begin with a digit, or a search for "NAME 1" would match it.
+/// </param>
 public sealed record Metric(string Name, MetricKind Kind, string Help);
 
 /// <summary>Prometheus' types of metrics.</summary>

@@ -4,7 +4,8 @@ using System.Text;
 namespace KvStore.Api;
 
 /// <summary>
-/// Writes Prometheus' text format, one metric family after another. Each must be in <see cref="MetricTable"/>. For one use by one thread.
+/// Writes Prometheus' text format, one metric family after another. Each must be in <see cref="MetricTable"/>. For one
+/// use by one thread.
 /// </summary>
 public sealed class PrometheusText
 {
@@ -20,7 +21,9 @@ public sealed class PrometheusText
     }
 
     /// <param name="name">Name of the sample: that of its family, perhaps with a suffix of its type.</param>
-    /// <param name="labels">The text between the braces, with values escaped by <see cref="Label"/>. Empty for no labels.</param>
+    /// <param name="labels">
+    /// The text between the braces, with values escaped by <see cref="Label"/>. Empty for no labels.
+    /// </param>
     /// <param name="value">The current value.</param>
     public PrometheusText Sample(string name, string labels, double value)
     {

@@ -60,7 +60,9 @@ internal sealed class ServiceMeasures(LoadRefusals refusals)
         Defragment.Observe(took);
     }
 
-    /// <summary>Counts a failed promotion of a learner. As in etcd, asking a member that is not the leader does not count.</summary>
+    /// <summary>
+    /// Counts a failed promotion of a learner. As in etcd, asking a member that is not the leader does not count.
+    /// </summary>
     public void OnPromotionRefused(EtcdError error)
     {
         if (error != EtcdErrors.NotLeader)

@@ -8,7 +8,9 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace KvStore.Api;
 
-/// <summary>Records each finished call for the Top service. It allocates only for a call that is among the slowest. Any thread.</summary>
+/// <summary>
+/// Records each finished call for the Top service. It allocates only for a call that is among the slowest. Any thread.
+/// </summary>
 internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, ApiOptions options)
 {
     private const int AddressBytesMax = 16;
@@ -50,7 +52,10 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
         Slowest.Add(now, now - call.Arrived, slow);
     }
 
-    /// <summary>Records a request to create a watcher. The end of its call would be too late, because a stream may last for days.</summary>
+    /// <summary>
+    /// Records a request to create a watcher. The end of its call would be too late, because a stream may last for
+    /// days.
+    /// </summary>
     public void OnNewWatcher(GrpcCall call, ReadOnlySpan<byte> client, ReadOnlySpan<byte> key)
     {
         Span<byte> user = stackalloc byte[TopOptions.NameBytesMax];
@@ -107,7 +112,9 @@ internal sealed class CallRecorder(StageClock stages, CallerIdentity identity, A
             _ => OpKind.None,
         };
 
-    /// <summary>Such calls would hide those that are slow: they wait for clients or for nested calls, or are delayed by a limit.</summary>
+    /// <summary>
+    /// Such calls would hide those that are slow: they wait for clients or for nested calls, or are delayed by a limit.
+    /// </summary>
     private static bool WaitsByDesign(GrpcCall call, GrpcStatus status) =>
         call.Method.Shape != RpcShape.Unary
         || call.Method.Service is "v3lockpb.Lock" or "v3electionpb.Election"

@@ -3,7 +3,9 @@ using KvStore.StateMachine;
 
 namespace KvStore.Api;
 
-/// <summary>Adds the reads and writes of one call to the buffer. The request may be malformed, because refused calls count too.</summary>
+/// <summary>
+/// Adds the reads and writes of one call to the buffer. The request may be malformed, because refused calls count too.
+/// </summary>
 internal ref struct CallUses(
     UseBuffer buffer,
     long time,
@@ -75,7 +77,10 @@ internal ref struct CallUses(
         }
     }
 
-    /// <summary>A failed transaction counts once, and its branch is unknown. Puts come first, because limits and the quota refuse only them.</summary>
+    /// <summary>
+    /// A failed transaction counts once, and its branch is unknown. Puts come first, because limits and the quota
+    /// refuse only them.
+    /// </summary>
     private bool TryAddFirst(TxnFields txn, int nesting, bool onlyPuts) =>
         TryAddFirst(txn.Success, nesting + 1, onlyPuts) || TryAddFirst(txn.Failure, nesting + 1, onlyPuts);
 

@@ -5,8 +5,9 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Api;
 
 /// <summary>
-/// Counts uses by name, for a bounded number of names. If there are more, it keeps at least the names with more than 1/(n+1) of the uses
-/// (the algorithm of Misra and Gries). Their counts are then too low, so the caller must count all uses a second time.
+/// Counts uses by name, for a bounded number of names. If there are more, it keeps at least the names with more than
+/// 1/(n+1) of the uses (the algorithm of Misra and Gries). Their counts are then too low, so the caller must count all
+/// uses a second time.
 /// </summary>
 internal sealed class NameTally(int namesMax)
 {

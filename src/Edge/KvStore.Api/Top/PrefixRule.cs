@@ -1,14 +1,17 @@
 namespace KvStore.Api;
 
 /// <summary>
-/// Gives each key below a prefix the name of its row: the key up to a number of delimiters after the prefix. A delimiter directly after
-/// the prefix does not count, so that /a/b and a/b have the same depth. A key with fewer delimiters is a row of its own.
+/// Gives each key below a prefix the name of its row: the key up to a number of delimiters after the prefix. A
+/// delimiter directly after the prefix does not count, so that /a/b and a/b have the same depth. A key with fewer
+/// delimiters is a row of its own.
 /// </summary>
 internal sealed class PrefixRule(byte[] prefix, byte[] delimiter, int depth)
 {
     public ReadOnlySpan<byte> Prefix => prefix;
 
-    /// <summary>The length of the name for a key that begins with <see cref="Prefix"/>. A name is its own name.</summary>
+    /// <summary>
+    /// The length of the name for a key that begins with <see cref="Prefix"/>. A name is its own name.
+    /// </summary>
     public int NameLength(ReadOnlySpan<byte> key, out bool isKey)
     {
         key = key[..Math.Min(key.Length, TopOptions.NameBytesMax)];

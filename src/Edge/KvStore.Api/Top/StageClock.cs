@@ -3,7 +3,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Api;
 
 /// <summary>
-/// Divides the time of a call into stages. It reads the clock once for each batch, each sync and each reply. Any thread.
+/// Divides the time of a call into stages. It reads the clock once for each batch, each sync and each reply. Any
+/// thread.
 /// </summary>
 public sealed class StageClock(TimeProvider time)
 {
@@ -48,7 +49,8 @@ public sealed class StageClock(TimeProvider time)
     internal CallMarks OnReplied(CallMarks earlier, long asked, bool isCommand)
     {
         var (now, batch) = (time.GetTimestamp(), Volatile.Read(ref _batchBegan));
-        // Everything before a command is its preparation. A login first reads, and then checks the password for a long time.
+        // Everything before a command is its preparation. A login first reads, and then checks the password for a long
+        // time.
         return new CallMarks(
             isCommand || earlier.Asked == 0 ? asked : earlier.Asked,
             !isCommand ? 0

@@ -2,7 +2,10 @@ using KvStore.Mvcc;
 
 namespace KvStore.Api;
 
-/// <summary>Finds and measures the rows of a <see cref="PrefixRule"/> in the index. A row costs O(log n), however many keys it has.</summary>
+/// <summary>
+/// Finds and measures the rows of a <see cref="PrefixRule"/> in the index. A row costs O(log n), however many keys it
+/// has.
+/// </summary>
 internal sealed class StoredPrefixes(MvccReader index, PrefixRule rule)
 {
     /// <summary>Probes at equal distances hit every row that has a thousandth of the keys or bytes.</summary>
@@ -10,7 +13,9 @@ internal sealed class StoredPrefixes(MvccReader index, PrefixRule rule)
 
     public RangeSize Total { get; } = SizeBelow(index, rule.Prefix);
 
-    /// <summary>The names of all rows. If there are more than <paramref name="rowsMax"/>, only the names that the probes hit.</summary>
+    /// <summary>
+    /// The names of all rows. If there are more than <paramref name="rowsMax"/>, only the names that the probes hit.
+    /// </summary>
     public HashSet<ReadOnlyMemory<byte>> Names(int rowsMax, out bool isTruncated)
     {
         var names = new HashSet<ReadOnlyMemory<byte>>(NameComparer.Instance);

@@ -6,7 +6,9 @@ using KvStore.Protocol.Tops;
 
 namespace KvStore.Api;
 
-/// <summary>Makes the rows of one report from the recorded uses, the watchers and the index. For one use by one thread.</summary>
+/// <summary>
+/// Makes the rows of one report from the recorded uses, the watchers and the index. For one use by one thread.
+/// </summary>
 internal sealed class TopCount(PrefixRule rule, int rowsMax)
 {
     private readonly NameTally _prefixes = new(rowsMax);

@@ -15,10 +15,16 @@ public sealed record TopOptions
     /// <summary>Longer times are for metrics.</summary>
     public const int WindowSecondsMax = 300;
 
-    /// <summary>--top-buffer-bytes: memory for the latest calls. The default holds two seconds of a fully loaded small machine. 0: off.</summary>
+    /// <summary>
+    /// --top-buffer-bytes: memory for the latest calls. The default holds two seconds of a fully loaded small machine.
+    /// 0: off.
+    /// </summary>
     public int BufferBytes { get; init; } = 8 << 20;
 
-    /// <summary>Names that a report looks up in the index, and names of each kind that it counts. Keeps a report to tens of milliseconds.</summary>
+    /// <summary>
+    /// Names that a report looks up in the index, and names of each kind that it counts. Keeps a report to tens of
+    /// milliseconds.
+    /// </summary>
     public int RowsMax { get; init; } = 16_000;
 
     /// <summary>--metrics-prefix-depth. 0: the metrics name no prefixes.</summary>

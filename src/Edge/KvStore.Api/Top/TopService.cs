@@ -6,8 +6,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Api;
 
 /// <summary>
-/// The Top service, which etcd does not have (ADR 0034). It needs the root role, because it names keys and users. It does not need a
-/// leader, because operators use it when the cluster is in trouble.
+/// The Top service, which etcd does not have (ADR 0034). It needs the root role, because it names keys and users. It
+/// does not need a leader, because operators use it when the cluster is in trouble.
 /// </summary>
 internal sealed class TopService(
     IKvNode node,
@@ -19,7 +19,9 @@ internal sealed class TopService(
 {
     public const string Path = "/kvstore.top.Top/Report";
 
-    /// <summary>Reports are made one after another, which limits their memory and their share of the processors.</summary>
+    /// <summary>
+    /// Reports are made one after another, which limits their memory and their share of the processors.
+    /// </summary>
     private readonly SemaphoreSlim _turn = new(1);
     private readonly WatchLaneSender _watchLane = new(node, options);
 

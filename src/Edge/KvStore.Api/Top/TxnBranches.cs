@@ -7,7 +7,9 @@ namespace KvStore.Api;
 /// <summary>Reads from a transaction's answer which branches ran.</summary>
 internal static class TxnBranches
 {
-    /// <summary>One bit for each of the first 32 transactions that ran, the outermost first: 1 if its comparisons failed.</summary>
+    /// <summary>
+    /// One bit for each of the first 32 transactions that ran, the outermost first: 1 if its comparisons failed.
+    /// </summary>
     public static uint Failed(ReadOnlySpan<byte> response)
     {
         uint next = 1;

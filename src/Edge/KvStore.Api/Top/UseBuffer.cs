@@ -3,10 +3,12 @@ using System.Runtime.InteropServices;
 namespace KvStore.Api;
 
 /// <summary>
-/// The latest uses of keys, in bounded memory (ADR 0034). Each processor appends to a block of its own. When the memory is used up, the
-/// oldest block is reused. So the buffer has every use since some moment. Any thread.
+/// The latest uses of keys, in bounded memory (ADR 0034). Each processor appends to a block of its own. When the memory
+/// is used up, the oldest block is reused. So the buffer has every use since some moment. Any thread.
 /// </summary>
-/// <remarks>A record is a <see cref="UseHead"/>, then the bytes of the client's address, of the user's name and of the key.</remarks>
+/// <remarks>
+/// A record is a <see cref="UseHead"/>, then the bytes of the client's address, of the user's name and of the key.
+/// </remarks>
 internal sealed class UseBuffer
 {
     /// <summary>About 300 records, so the shared lock is rarely taken.</summary>
@@ -63,7 +65,9 @@ internal sealed class UseBuffer
         }
     }
 
-    /// <summary>Returns blocks of records, which stay unchanged until <see cref="EndRead"/>. They may also have older records.</summary>
+    /// <summary>
+    /// Returns blocks of records, which stay unchanged until <see cref="EndRead"/>. They may also have older records.
+    /// </summary>
     /// <param name="from">The earliest time that is needed. Raised to the time from which no record is missing.</param>
     public List<ReadOnlyMemory<byte>> BeginRead(ref long from)
     {

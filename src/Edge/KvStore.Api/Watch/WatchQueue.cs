@@ -4,9 +4,10 @@ using KvStore.Node;
 namespace KvStore.Api;
 
 /// <summary>
-/// The frames of one watch stream, written by the Watch lane and read by the connection's writer. Each side has its own list, and the lists
-/// are swapped. So frames pass under one lock for each message of the lane, not one for each frame. The lane's credit bounds the number of
-/// events. The reader of requests waits while the queue is long, which bounds the other frames.
+/// The frames of one watch stream, written by the Watch lane and read by the connection's writer. Each side has its own
+/// list, and the lists are swapped. So frames pass under one lock for each message of the lane, not one for each frame.
+/// The lane's credit bounds the number of events. The reader of requests waits while the queue is long, which bounds
+/// the other frames.
 /// </summary>
 internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
 {
@@ -101,8 +102,8 @@ internal sealed class WatchQueue : IWatchStreamSink, IValueTaskSource
     }
 
     /// <summary>
-    /// Ends the call if the queue is still open. The stream closes the queue before its call ends, because the server then reuses the
-    /// call's objects.
+    /// Ends the call if the queue is still open. The stream closes the queue before its call ends, because the server
+    /// then reuses the call's objects.
     /// </summary>
     public void GiveUp()
     {

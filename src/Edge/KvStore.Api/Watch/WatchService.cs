@@ -66,8 +66,8 @@ internal sealed class WatchService(
     }
 
     /// <summary>
-    /// Runs until the writing ends, or reading or writing fails. The end of the requests alone does not end the stream. Waits for both
-    /// tasks, because they use the call's objects.
+    /// Runs until the writing ends, or reading or writing fails. The end of the requests alone does not end the stream.
+    /// Waits for both tasks, because they use the call's objects.
     /// </summary>
     private static async Task RunAsync(Task reading, Task writing, WatchQueue queue, CancellationTokenSource ending)
     {
@@ -124,8 +124,9 @@ internal sealed class WatchService(
         };
 
     /// <summary>
-    /// As in etcd, a watch is authorized only when it is created, for the range in the request. A range end of one zero byte means all
-    /// later keys, and needs permission for them (GHSA-xg4h-6gfc-h4m8). The error is sent on the stream, in Go's format.
+    /// As in etcd, a watch is authorized only when it is created, for the range in the request. A range end of one zero
+    /// byte means all later keys, and needs permission for them (GHSA-xg4h-6gfc-h4m8). The error is sent on the stream,
+    /// in Go's format.
     /// </summary>
     private async ValueTask<string?> RefusalAsync(GrpcCall call, WatchCreateRequest request)
     {

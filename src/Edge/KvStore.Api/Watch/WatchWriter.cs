@@ -6,8 +6,8 @@ using KvStore.Protocol;
 namespace KvStore.Api;
 
 /// <summary>
-/// Writes the frames of one stream and returns their credit when the connection has accepted them. So the client's flow-control window
-/// limits how much the lane sends.
+/// Writes the frames of one stream and returns their credit when the connection has accepted them. So the client's
+/// flow-control window limits how much the lane sends.
 /// </summary>
 internal sealed class WatchWriter(
     IKvNode node,
@@ -22,8 +22,8 @@ internal sealed class WatchWriter(
 )
 {
     /// <summary>
-    /// A larger frame is flushed before the next one is written. Its pieces are not copied, and other streams of the connection can send in
-    /// between (W9).
+    /// A larger frame is flushed before the next one is written. Its pieces are not copied, and other streams of the
+    /// connection can send in between (W9).
     /// </summary>
     private const int LargeFrameBytes = 16 * 1024;
 
@@ -32,8 +32,8 @@ internal sealed class WatchWriter(
     private readonly byte[] _header = new byte[ResponseHeaders.BytesMax + WatchFrame.IdBytesMax];
     private readonly EncodedAnswer _answer = new();
 
-    // What the answer and the header's bytes stand for. The watchers of a stream often get the same content one after the other, and
-    // usually the same revision.
+    // What the answer and the header's bytes stand for. The watchers of a stream often get the same content one after
+    // the other, and usually the same revision.
     private WatchContent? _content;
     private int _headerBytes;
     private bool _followsAnswer;
@@ -59,14 +59,17 @@ internal sealed class WatchWriter(
                 continue;
             sent.Measure(measures, options.Time.GetElapsedTime(started));
             await call.FlushAsync().ConfigureAwait(false);
-            // The lane stops counting these events, so an idle stream must not keep them. The next header may also have another term.
+            // The lane stops counting these events, so an idle stream must not keep them. The next header may also have
+            // another term.
             (_content, _answer.Body, _answer.Rest) = (null, default, default);
             if (!queue.TryKeepCredit(sent.Credit))
                 await lane.PostAsync(WatchMessage.Credit(stream, sent.Credit), cancellationToken).ConfigureAwait(false);
         }
     }
 
-    /// <summary>Writes a frame that is not simply appended: an answer to a request, the frame after one, or a large one.</summary>
+    /// <summary>
+    /// Writes a frame that is not simply appended: an answer to a request, the frame after one, or a large one.
+    /// </summary>
     private async Task WriteApartAsync(WatchFrame frame, CancellationToken cancellationToken)
     {
         // Some clients expect the answer to a request alone in its HTTP/2 frame (Erlang's eetcd).
@@ -102,8 +105,8 @@ internal sealed class WatchWriter(
 }
 
 /// <summary>
-/// The frames of one turn of a stream's writer. Their time is measured together, because reading the clock for each frame costs as much as
-/// writing it.
+/// The frames of one turn of a stream's writer. Their time is measured together, because reading the clock for each
+/// frame costs as much as writing it.
 /// </summary>
 internal struct SentFrames
 {

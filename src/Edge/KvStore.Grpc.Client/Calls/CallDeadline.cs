@@ -1,6 +1,8 @@
 namespace KvStore.Grpc.Client;
 
-/// <summary>Ends a call when the caller cancels it or its timeout passes, and tells which of the two happened.</summary>
+/// <summary>
+/// Ends a call when the caller cancels it or its timeout passes, and tells which of the two happened.
+/// </summary>
 internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, CancellationToken caller) : IDisposable
 {
     private readonly long _started = time.GetTimestamp();
@@ -8,7 +10,9 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
     private CancellationTokenSource? _timer;
     private CancellationTokenSource? _either;
 
-    /// <summary>Ends the call and its waits. The timer is made at the first use, which must not be concurrent.</summary>
+    /// <summary>
+    /// Ends the call and its waits. The timer is made at the first use, which must not be concurrent.
+    /// </summary>
     public CancellationToken Token
     {
         get
@@ -28,8 +32,8 @@ internal sealed class CallDeadline(TimeSpan? timeout, TimeProvider time, Cancell
         HasLimit && !IsCanceled && (_timer is { IsCancellationRequested: true } || Left <= TimeSpan.Zero);
 
     /// <summary>
-    /// The deadline as the package needs it for its header. Its timer is not enough: if the system's clock is set back during the call,
-    /// it waits that much longer (R18).
+    /// The deadline as the package needs it for its header. Its timer is not enough: if the system's clock is set back
+    /// during the call, it waits that much longer (R18).
     /// </summary>
     public DateTime? Utc => HasLimit ? DateTime.UtcNow + Left : null;
 

@@ -5,22 +5,29 @@ using PackageCode = Grpc.Core.StatusCode;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Turns failures of calls into the errors of etcd's client. The package has other texts, but keeps the exception that caused the failure.
+/// Turns failures of calls into the errors of etcd's client. The package has other texts, but keeps the exception that
+/// caused the failure.
 /// </summary>
 internal static class CallErrors
 {
     private const string Unreadable =
         "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data";
 
-    /// <summary>The package's text for an answer that ended before its status. It has the same code as a cancelled call.</summary>
+    /// <summary>
+    /// The package's text for an answer that ended before its status. It has the same code as a cancelled call.
+    /// </summary>
     private const string NoStatus = "No grpc-status found on response.";
 
-    /// <summary>The package's text for an answer far above the limit. It has the same code as a refusal of the server.</summary>
+    /// <summary>
+    /// The package's text for an answer far above the limit. It has the same code as a refusal of the server.
+    /// </summary>
     private const string Oversize = "Received message exceeds the maximum configured message size.";
 
     /// <param name="failure">The exception.</param>
     /// <param name="deadline">The deadline of the call.</param>
-    /// <param name="before">Why the previous attempt failed. If the deadline passes between attempts, this is the useful reason.</param>
+    /// <param name="before">
+    /// Why the previous attempt failed. If the deadline passes between attempts, this is the useful reason.
+    /// </param>
     public static GrpcException Translate(Exception failure, CallDeadline deadline, GrpcException? before = null) =>
         ((failure as RpcException)?.Status.DebugException ?? failure) switch
         {

@@ -5,8 +5,8 @@ using Grpc.Core;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// An encoded message to send, or one that has arrived. A received message is in shared memory, which is released when the message is
-/// disposed. Dispose it only once, because the object is used for the next message.
+/// An encoded message to send, or one that has arrived. A received message is in shared memory, which is released when
+/// the message is disposed. Dispose it only once, because the object is used for the next message.
 /// </summary>
 internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
 {
@@ -24,7 +24,10 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
 
     public int Length => _typed?.CalculateSize() ?? Bytes.Length;
 
-    /// <summary>Encodes the request now. Needed before any wait, because the caller may change its message once the call has returned a task.</summary>
+    /// <summary>
+    /// Encodes the request now. Needed before any wait, because the caller may change its message once the call has
+    /// returned a task.
+    /// </summary>
     public void Encode()
     {
         if (_typed is not null)
@@ -32,8 +35,8 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
     }
 
     /// <summary>
-    /// Encodes and decodes the messages of one channel. It checks the length itself, because the package's own error does not contain the
-    /// length, as that of etcd's client does.
+    /// Encodes and decodes the messages of one channel. It checks the length itself, because the package's own error
+    /// does not contain the length, as that of etcd's client does.
     /// </summary>
     public static Marshaller<EncodedMessage> Marshaller(int receiveBytesMax) =>
         Marshallers.Create(

@@ -2,10 +2,16 @@ using System.Net;
 
 namespace KvStore.Grpc.Client;
 
-/// <summary>Checks the HTTP answer to a call before the package reads it, because the errors of etcd's client differ from the package's.</summary>
+/// <summary>
+/// Checks the HTTP answer to a call before the package reads it, because the errors of etcd's client differ from the
+/// package's.
+/// </summary>
 internal static class GrpcAnswer
 {
-    /// <summary>Returns the answer if it is gRPC, or has at least a gRPC status. Otherwise disposes it and throws <see cref="GrpcException"/>.</summary>
+    /// <summary>
+    /// Returns the answer if it is gRPC, or has at least a gRPC status. Otherwise disposes it and throws
+    /// <see cref="GrpcException"/>.
+    /// </summary>
     public static HttpResponseMessage Checked(HttpResponseMessage response)
     {
         var type = response.Content.Headers.NonValidated.TryGetValues("Content-Type", out var values)

@@ -10,7 +10,10 @@ internal static class PackageOptions
 {
     private const int OversizeBytesMax = 16 * 1024 * 1024;
 
-    /// <summary>Makes a channel of the package. It is never disposed, because that would end its calls, and it holds no other resources.</summary>
+    /// <summary>
+    /// Makes a channel of the package. It is never disposed, because that would end its calls, and it holds no other
+    /// resources.
+    /// </summary>
     public static CallInvoker Invoker(Uri address, HttpMessageHandler handler, GrpcChannelOptions options) =>
         PackageChannel
             .ForAddress(
@@ -18,7 +21,8 @@ internal static class PackageOptions
                 new()
                 {
                     HttpHandler = handler,
-                    // Messages that are slightly too large are received, so that the error can contain the length, as in etcd's client.
+                    // Messages that are slightly too large are received, so that the error can contain the length, as
+                    // in etcd's client.
                     MaxReceiveMessageSize = (int)
                         Math.Min(int.MaxValue, (long)options.ReceiveBytesMax + OversizeBytesMax),
                     MaxSendMessageSize = null,

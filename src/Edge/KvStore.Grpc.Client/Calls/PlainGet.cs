@@ -4,8 +4,8 @@ using System.Net.Http.Headers;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Reads an HTTP path of a server as text, such as its metrics or health. Uses HTTP/1.1, because servers treat all HTTP/2 requests without
-/// TLS as gRPC.
+/// Reads an HTTP path of a server as text, such as its metrics or health. Uses HTTP/1.1, because servers treat all
+/// HTTP/2 requests without TLS as gRPC.
 /// </summary>
 internal static class PlainGet
 {

@@ -3,11 +3,13 @@ using System.Buffers;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// The body of a stream's answer. The package reads three times for each message, and each read of .NET's own body takes a lock and runs
-/// an asynchronous method. This stream reads all messages that have arrived at once. One reader at a time.
+/// The body of a stream's answer. The package reads three times for each message, and each read of .NET's own body
+/// takes a lock and runs an asynchronous method. This stream reads all messages that have arrived at once. One reader
+/// at a time.
 /// </summary>
 /// <remarks>
-/// Unlike <see cref="BufferedStream"/>, it holds memory only while it has unread bytes, because a client may have thousands of idle watches.
+/// Unlike <see cref="BufferedStream"/>, it holds memory only while it has unread bytes, because a client may have
+/// thousands of idle watches.
 /// </remarks>
 internal sealed class ReadAheadStream(Stream body, OpenCall? call = null) : Stream
 {
@@ -34,7 +36,9 @@ internal sealed class ReadAheadStream(Stream body, OpenCall? call = null) : Stre
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Returns the same answer, whose body is now read ahead. The call ends when the body is disposed.</summary>
+    /// <summary>
+    /// Returns the same answer, whose body is now read ahead. The call ends when the body is disposed.
+    /// </summary>
     public static HttpResponseMessage WrapBodyOf(HttpResponseMessage response, OpenCall? call)
     {
         var content = new StreamContent(new ReadAheadStream(response.Content.ReadAsStream(), call));

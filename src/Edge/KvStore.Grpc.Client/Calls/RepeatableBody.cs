@@ -3,12 +3,14 @@ using System.Net;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// A request body that can be sent twice. When a stopping server refuses a request, .NET sends it again, but the package writes its
-/// messages only once. So they are kept until the answer begins.
+/// A request body that can be sent twice. When a stopping server refuses a request, .NET sends it again, but the
+/// package writes its messages only once. So they are kept until the answer begins.
 /// </summary>
 internal sealed class RepeatableBody : HttpContent
 {
-    /// <summary>More than servers accept in one request. A longer body is not kept, so it cannot be sent again.</summary>
+    /// <summary>
+    /// More than servers accept in one request. A longer body is not kept, so it cannot be sent again.
+    /// </summary>
     private const int KeptBytesMax = 4 * 1024 * 1024;
 
     private readonly HttpContent _messages;

@@ -4,8 +4,8 @@ using Grpc.Core;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// A call with a stream of encoded messages in both directions. One reader and one writer at a time, on any threads. Disposing ends the
-/// call. If it was still open, the server sees a cancellation.
+/// A call with a stream of encoded messages in both directions. One reader and one writer at a time, on any threads.
+/// Disposing ends the call. If it was still open, the server sees a cancellation.
 /// </summary>
 public sealed class StreamCall : IDisposable
 {
@@ -17,7 +17,8 @@ public sealed class StreamCall : IDisposable
     // If a caller stops waiting for a read, the next read continues it, so that no message is lost.
     private Task<bool>? _reading;
 
-    // The last write. The package accepts one message at a time, and a write may continue after its caller stopped waiting.
+    // The last write. The package accepts one message at a time, and a write may continue after its caller stopped
+    // waiting.
     private Task _writing = Task.CompletedTask;
     private EncodedMessage? _current;
     private bool _ended;
@@ -64,7 +65,9 @@ public sealed class StreamCall : IDisposable
         await _call.RequestStream.CompleteAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Reads the next message. False if the server ended the call with OK; for another status it throws.</summary>
+    /// <summary>
+    /// Reads the next message. False if the server ended the call with OK; for another status it throws.
+    /// </summary>
     public ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken = default)
     {
         if (_ended)
@@ -94,7 +97,9 @@ public sealed class StreamCall : IDisposable
             );
     }
 
-    /// <summary>Sends the only request. Do not wait for it: if it fails, the reader gets the status with the reason.</summary>
+    /// <summary>
+    /// Sends the only request. Do not wait for it: if it fails, the reader gets the status with the reason.
+    /// </summary>
     internal async Task PostAsync(ReadOnlyMemory<byte> message)
     {
         var writing = WriteAsync(message);

@@ -16,7 +16,9 @@ internal static class TransportErrors
     /// <param name="failure">The exception.</param>
     /// <param name="deadline">The deadline of the call.</param>
     /// <param name="endpoint">The endpoint of the call.</param>
-    /// <param name="before">Why the previous attempt failed. If the deadline passes between attempts, this is the useful reason.</param>
+    /// <param name="before">
+    /// Why the previous attempt failed. If the deadline passes between attempts, this is the useful reason.
+    /// </param>
     public static GrpcException Translate(
         Exception failure,
         CallDeadline deadline,
@@ -32,7 +34,8 @@ internal static class TransportErrors
         if (deadline.IsCanceled)
             return new GrpcException(new GrpcStatus(StatusCode.Canceled, GrpcTexts.Canceled), inner: failure);
 
-        // .NET has one exception for a reset stream, a GOAWAY and a ping without an answer. None is a status of the server.
+        // .NET has one exception for a reset stream, a GOAWAY and a ping without an answer. None is a status of the
+        // server.
         var neverSent = failure is HttpRequestException request && NeverSent(request);
         return new GrpcException(
             new GrpcStatus(StatusCode.Unavailable, Describe(Reason(failure), endpoint, neverSent)),
@@ -63,7 +66,8 @@ internal static class TransportErrors
         {
             { InnerException: { } inner } => Reason(inner),
             SocketException socket => SocketReason(socket.SocketErrorCode),
-            // The handler closed the connection. That happens when the server ends it, for example because it requires another certificate.
+            // The handler closed the connection. That happens when the server ends it, for example because it requires
+            // another certificate.
             ObjectDisposedException => "use of closed network connection",
             _ => failure.Message,
         };

@@ -3,7 +3,9 @@ using Google.Protobuf;
 
 namespace KvStore.Grpc.Client;
 
-/// <summary>A call with a stream of messages in both directions. One reader and one writer at a time. Disposing ends the call.</summary>
+/// <summary>
+/// A call with a stream of messages in both directions. One reader and one writer at a time. Disposing ends the call.
+/// </summary>
 public sealed class DuplexCall<TRequest, TResponse>(StreamCall stream, MessageParser<TResponse> parser) : IDisposable
     where TRequest : IMessage<TRequest>
     where TResponse : IMessage<TResponse>
@@ -19,7 +21,9 @@ public sealed class DuplexCall<TRequest, TResponse>(StreamCall stream, MessagePa
     /// <summary>Ends the requests. Responses continue.</summary>
     public Task CompleteAsync() => stream.CompleteAsync();
 
-    /// <summary>Reads the next message. False if the server ended the call with OK; for another status it throws.</summary>
+    /// <summary>
+    /// Reads the next message. False if the server ended the call with OK; for another status it throws.
+    /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken = default)
     {
@@ -38,7 +42,9 @@ public sealed class ServerStreamingCall<TResponse>(StreamCall stream, MessagePar
 {
     private readonly Func<ReadOnlyMemory<byte>, TResponse> _read = answer => parser.ParseFrom(answer.Span);
 
-    /// <summary>Reads the next message. False if the server ended the call with OK; for another status it throws.</summary>
+    /// <summary>
+    /// Reads the next message. False if the server ended the call with OK; for another status it throws.
+    /// </summary>
     public async ValueTask<bool> MoveNextAsync(CancellationToken cancellationToken = default)
     {
         if (!await stream.MoveNextAsync(cancellationToken).ConfigureAwait(false))

@@ -3,12 +3,15 @@ using Grpc.Core;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Sends one request and repeats it according to its <see cref="RepeatRule"/>. The package's own rules apply per method, but whether a
-/// transaction may be repeated depends on its content.
+/// Sends one request and repeats it according to its <see cref="RepeatRule"/>. The package's own rules apply per
+/// method, but whether a transaction may be repeated depends on its content.
 /// </summary>
 internal static class UnaryCall
 {
-    /// <summary>The whole call is one asynchronous method, because each further one allocates. <paramref name="read"/> gets shared memory.</summary>
+    /// <summary>
+    /// The whole call is one asynchronous method, because each further one allocates. <paramref name="read"/> gets
+    /// shared memory.
+    /// </summary>
     public static async Task<T> RunAsync<TState, T>(
         GrpcChannel channel,
         string path,
@@ -54,7 +57,8 @@ internal static class UnaryCall
                 )
             {
                 before = NotConnected(failure, deadline, before);
-                attempt = (attempt + channel.Pool.Count - 1) / channel.Pool.Count * channel.Pool.Count; // every endpoint was tried
+                // every endpoint was tried
+                attempt = (attempt + channel.Pool.Count - 1) / channel.Pool.Count * channel.Pool.Count;
             }
 
             if (!MayRepeat(before, call.Repeat, attempt, channel))
@@ -110,7 +114,8 @@ internal static class UnaryCall
 
     private static async Task PauseAsync(GrpcChannelOptions channel, CallDeadline deadline, GrpcException failure)
     {
-        // Up to a tenth shorter or longer, so that clients that failed together do not all come back at the same moment.
+        // Up to a tenth shorter or longer, so that clients that failed together do not all come back at the same
+        // moment.
         var pause = channel.RepeatPause * (0.9 + 0.2 * Random.Shared.NextDouble());
         try
         {

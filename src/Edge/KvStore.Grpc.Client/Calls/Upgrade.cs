@@ -56,7 +56,9 @@ internal static class Upgrade
         return request;
     }
 
-    /// <summary>The status in a member's refusal, which has gRPC's headers. The package reads them only from HTTP/2 answers.</summary>
+    /// <summary>
+    /// The status in a member's refusal, which has gRPC's headers. The package reads them only from HTTP/2 answers.
+    /// </summary>
     private static GrpcStatus? RefusalIn(HttpResponseMessage response)
     {
         var headers = response.Headers.NonValidated;

@@ -4,12 +4,14 @@ using System.Net.Sockets;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Connects to the first address of a host that answers (RFC 8305). A name often has an address of a family that a firewall drops. .NET tries
-/// one address after the other, and would spend the whole time limit on that one.
+/// Connects to the first address of a host that answers (RFC 8305). A name often has an address of a family that a
+/// firewall drops. .NET tries one address after the other, and would spend the whole time limit on that one.
 /// </summary>
 internal static class AddressRace
 {
-    /// <summary>If an address takes longer than this to connect, the next one is tried in parallel (section 5).</summary>
+    /// <summary>
+    /// If an address takes longer than this to connect, the next one is tried in parallel (section 5).
+    /// </summary>
     private static readonly TimeSpan _headStart = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Throws the failure of the first address if none can be reached.</summary>

@@ -3,8 +3,9 @@ using System.Net.Security;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// A TLS connection. With TLS 1.3, the client finishes the handshake before the server checks the client's certificate. Only the server's
-/// first bytes (<see cref="SentPreface"/>) show that it accepted the client. One reader and one writer at a time.
+/// A TLS connection. With TLS 1.3, the client finishes the handshake before the server checks the client's certificate.
+/// Only the server's first bytes (<see cref="SentPreface"/>) show that it accepted the client. One reader and one
+/// writer at a time.
 /// </summary>
 internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInnerStreamOpen: false)
 {
@@ -12,8 +13,8 @@ internal sealed class DialedTlsStream(Stream clear) : SslStream(clear, leaveInne
     private ReadOnlyMemory<byte> _heard;
 
     /// <summary>
-    /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws <see cref="IOException"/> if the server
-    /// closes the connection instead.
+    /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws
+    /// <see cref="IOException"/> if the server closes the connection instead.
     /// </summary>
     public async Task MeetAsync(CancellationToken cancellationToken)
     {

@@ -4,8 +4,9 @@ using System.Net.Sockets;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Connects to one server and waits for its first frame, which shows that the server is running and accepts us. A TCP connection alone does
-/// not show that, because the kernel accepts connections even for a suspended process. Thread-safe.
+/// Connects to one server and waits for its first frame, which shows that the server is running and accepts us. A TCP
+/// connection alone does not show that, because the kernel accepts connections even for a suspended process.
+/// Thread-safe.
 /// </summary>
 internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
 {
@@ -15,8 +16,8 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     private volatile bool _doubtsScheme = options.ChecksScheme;
 
     /// <summary>
-    /// Makes a connection, within the channel's time limit. Throws <see cref="SocketException"/> or <see cref="IOException"/>.
-    /// No part of a request was sent by then.
+    /// Makes a connection, within the channel's time limit. Throws <see cref="SocketException"/> or
+    /// <see cref="IOException"/>. No part of a request was sent by then.
     /// </summary>
     public async Task<Dialed> DialAsync(Version http, CancellationToken cancellationToken)
     {
@@ -94,7 +95,8 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     private Task<Socket> ConnectSocketAsync(CancellationToken cancellationToken) =>
         AddressRace.ConnectAsync(name.ToDial(), OpenSocket, options.Time, cancellationToken);
 
-    // Uses the same settings as HttpClient, and the kernel's keep-alive probes, because HTTP/2 pings do not work on an upgraded connection.
+    // Uses the same settings as HttpClient, and the kernel's keep-alive probes, because HTTP/2 pings do not work on an
+    // upgraded connection.
     private Socket OpenSocket()
     {
         var isTcp = name.SocketPath is null;
@@ -117,12 +119,14 @@ internal sealed class Dialer(EndpointName name, GrpcChannelOptions options)
     }
 }
 
-/// <summary>A new connection: the stream for calls, and the stream of raw bytes below it. Without TLS they are the same.</summary>
+/// <summary>
+/// A new connection: the stream for calls, and the stream of raw bytes below it. Without TLS they are the same.
+/// </summary>
 internal sealed record Dialed(Stream Stream, DialedStream Bytes);
 
 /// <summary>
-/// The raw bytes of a connection, with the state whether it is still open. Without TLS it also waits for the server's first bytes
-/// (<see cref="SentPreface"/>). One reader and one writer at a time; <see cref="IsOpen"/> from any thread.
+/// The raw bytes of a connection, with the state whether it is still open. Without TLS it also waits for the server's
+/// first bytes (<see cref="SentPreface"/>). One reader and one writer at a time; <see cref="IsOpen"/> from any thread.
 /// </summary>
 internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSocket: true)
 {
@@ -132,15 +136,20 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
     private volatile bool _isClosed;
     private volatile int _reads;
 
-    /// <summary>False after it is disposed. The HTTP handler disposes it when the server closes the connection.</summary>
+    /// <summary>
+    /// False after it is disposed. The HTTP handler disposes it when the server closes the connection.
+    /// </summary>
     public bool IsOpen => !_isClosed;
 
-    /// <summary>Changes when bytes have arrived: the HTTP handler always has one read pending, and begins the next when that ends.</summary>
+    /// <summary>
+    /// Changes when bytes have arrived: the HTTP handler always has one read pending, and begins the next when that
+    /// ends.
+    /// </summary>
     public int Reads => _reads;
 
     /// <summary>
-    /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws <see cref="EndOfStreamException"/> if
-    /// the server closes the connection instead.
+    /// Sends the HTTP/2 preface and waits for the server's first byte, which stays readable. Throws
+    /// <see cref="EndOfStreamException"/> if the server closes the connection instead.
     /// </summary>
     public async Task MeetAsync(CancellationToken cancellationToken)
     {
@@ -151,7 +160,10 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
             throw new EndOfStreamException(NoPreface);
     }
 
-    /// <summary>After <see cref="MeetAsync"/>: whether the answer is HTTP/2. Its first byte is then the highest of a frame's length, which is 0.</summary>
+    /// <summary>
+    /// After <see cref="MeetAsync"/>: whether the answer is HTTP/2. Its first byte is then the highest of a frame's
+    /// length, which is 0.
+    /// </summary>
     public bool BeginsWithFrame()
     {
         Span<byte> first = stackalloc byte[1];
@@ -169,7 +181,9 @@ internal sealed class DialedStream(Socket socket) : NetworkStream(socket, ownsSo
         return base.ReadAsync(buffer, cancellationToken);
     }
 
-    /// <summary>Resets the connection, and drops the bytes that are not sent yet. The pending read fails, and with it all calls.</summary>
+    /// <summary>
+    /// Resets the connection, and drops the bytes that are not sent yet. The pending read fails, and with it all calls.
+    /// </summary>
     public void Abort()
     {
         _isClosed = true;

@@ -4,22 +4,27 @@ using Grpc.Core;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// One server and the connection to it. A call gets an endpoint only when it is connected and the server has answered. Meanwhile calls can
-/// use other servers. Thread-safe.
+/// One server and the connection to it. A call gets an endpoint only when it is connected and the server has answered.
+/// Meanwhile calls can use other servers. Thread-safe.
 /// </summary>
 internal sealed class Endpoint : IDisposable
 {
-    // After a failed attempt, other endpoints are preferred for this long. The first pause is short, because most failures are restarts.
+    // After a failed attempt, other endpoints are preferred for this long. The first pause is short, because most
+    // failures are restarts.
     private const int PauseMillisFirst = 50;
     private const int PauseMillisMax = 5_000;
 
-    /// <summary>The first back-off after a TLS failure. Each attempt costs the server a handshake and a line in its log.</summary>
+    /// <summary>
+    /// The first back-off after a TLS failure. Each attempt costs the server a handshake and a line in its log.
+    /// </summary>
     private const int TlsPauseMillisFirst = 250;
 
     /// <summary>The longest back-off after a TLS failure that may be only an outage.</summary>
     private const int HandshakePauseMillisMax = 1_000;
 
-    /// <summary>How long a new connection may stay unused, because servers close connections on which only the preface arrives.</summary>
+    /// <summary>
+    /// How long a new connection may stay unused, because servers close connections on which only the preface arrives.
+    /// </summary>
     private static readonly TimeSpan _waitMax = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
@@ -88,8 +93,9 @@ internal sealed class Endpoint : IDisposable
             : _longCalls ??= PackageOptions.Invoker(Name.Address, new UnaryHandler(this, isShort: false), _options);
 
     /// <summary>
-    /// Completes when there is a connection. Throws <see cref="GrpcException"/> if none can be made (nothing was sent), or
-    /// <see cref="ObjectDisposedException"/>. All callers wait for the same attempt, which continues if they stop waiting.
+    /// Completes when there is a connection. Throws <see cref="GrpcException"/> if none can be made (nothing was sent),
+    /// or <see cref="ObjectDisposedException"/>. All callers wait for the same attempt, which continues if they stop
+    /// waiting.
     /// </summary>
     public Task ConnectAsync()
     {
@@ -190,7 +196,9 @@ internal sealed class Endpoint : IDisposable
             ResponseHeaderEncodingSelector = static (_, _) => System.Text.Encoding.Latin1,
         };
 
-    /// <summary>The handler accepts at least one second, and at most as many milliseconds as fit into 31 bits.</summary>
+    /// <summary>
+    /// The handler accepts at least one second, and at most as many milliseconds as fit into 31 bits.
+    /// </summary>
     private static TimeSpan PingTime(TimeSpan time) =>
         TimeSpan.FromMilliseconds(Math.Clamp(LongTimes.Pause(time).TotalMilliseconds, 1_000, int.MaxValue));
 

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// An endpoint as users write it, parsed: where to connect, whether to use TLS, and the value of `:authority`. The text is for logs and errors, so parsing
-/// replaces the user part of a URL by `***`.
+/// An endpoint as users write it, parsed: where to connect, whether to use TLS, and the value of `:authority`. The text
+/// is for logs and errors, so parsing replaces the user part of a URL by `***`.
 /// </summary>
 public sealed record EndpointName(string Text, string Host, int Port, bool IsTls, string? SocketPath)
 {
@@ -17,8 +17,8 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     private const string PartsOfUrls = "/?#@";
 
     /// <summary>
-    /// The address in requests. For a socket it has a placeholder host, because a path is not valid there. The zone of an IPv6 address is
-    /// removed, because it names an interface of this machine.
+    /// The address in requests. For a socket it has a placeholder host, because a path is not valid there. The zone of
+    /// an IPv6 address is removed, because it names an interface of this machine.
     /// </summary>
     public Uri Address { get; } =
         SocketPath is null
@@ -32,7 +32,9 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     /// <summary>Why it is impossible to connect; null for all endpoints from <see cref="Parse"/>.</summary>
     public string? Problem { get; private init; }
 
-    /// <exception cref="ArgumentException">The host, port or scheme is invalid. The message is for users, so it has no parameter name.</exception>
+    /// <exception cref="ArgumentException">
+    /// The host, port or scheme is invalid. The message is for users, so it has no parameter name.
+    /// </exception>
     public static EndpointName Parse(string text)
     {
         if (OfMember(text) is { SocketPath: not null } socket)
@@ -62,8 +64,8 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     }
 
     /// <summary>
-    /// Reads a member's URL from the store or from a peer. An invalid URL is accepted but has a <see cref="Problem"/>. Connecting to it
-    /// then fails like connecting to a stopped server.
+    /// Reads a member's URL from the store or from a peer. An invalid URL is accepted but has a <see cref="Problem"/>.
+    /// Connecting to it then fails like connecting to a stopped server.
     /// </summary>
     public static EndpointName OfMember(string url)
     {
@@ -88,8 +90,8 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
     }
 
     /// <summary>
-    /// The address to connect to. As in Go, 0.0.0.0 and [::] mean this machine. Listeners use them and some members advertise them, but
-    /// .NET refuses to connect to them.
+    /// The address to connect to. As in Go, 0.0.0.0 and [::] mean this machine. Listeners use them and some members
+    /// advertise them, but .NET refuses to connect to them.
     /// </summary>
     internal EndPoint ToDial()
     {
@@ -130,7 +132,9 @@ public sealed record EndpointName(string Text, string Host, int Port, bool IsTls
             );
     }
 
-    /// <summary>A URL may be invalid because its password contains a slash, so then everything before the last `@` is hidden.</summary>
+    /// <summary>
+    /// A URL may be invalid because its password contains a slash, so then everything before the last `@` is hidden.
+    /// </summary>
     private static string Redacted(string text, bool isValid)
     {
         var start = text.IndexOf("://", StringComparison.Ordinal) is >= 0 and var schemeEnd ? schemeEnd + 3 : 0;

@@ -3,7 +3,10 @@ namespace KvStore.Grpc.Client;
 /// <summary>The endpoints of a channel, used in turn. Thread-safe.</summary>
 internal sealed class EndpointPool : IDisposable
 {
-    /// <summary>If an endpoint takes longer than this to connect, the next one is tried in parallel (RFC 8305 section 5: 250 ms).</summary>
+    /// <summary>
+    /// If an endpoint takes longer than this to connect, the next one is tried in parallel (RFC 8305 section 5: 250
+    /// ms).
+    /// </summary>
     private static readonly TimeSpan _headStart = TimeSpan.FromMilliseconds(250);
 
     private readonly Endpoint[] _endpoints;
@@ -27,7 +30,10 @@ internal sealed class EndpointPool : IDisposable
 
     public int Count => _endpoints.Length;
 
-    /// <summary>The next endpoint that is not silent, and not paused after a failed connection. If all are paused, simply the next one.</summary>
+    /// <summary>
+    /// The next endpoint that is not silent, and not paused after a failed connection. If all are paused, simply the
+    /// next one.
+    /// </summary>
     public Endpoint Next()
     {
         var start = Interlocked.Increment(ref _turn);
@@ -42,9 +48,9 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// The next endpoint that is connected. Endpoints without a connection start connecting, to be ready for their next turn. Only if none
-    /// is connected does the caller wait, for the first to connect. Throws <see cref="GrpcException"/> if no endpoint can be reached;
-    /// nothing was sent then.
+    /// The next endpoint that is connected. Endpoints without a connection start connecting, to be ready for their next
+    /// turn. Only if none is connected does the caller wait, for the first to connect. Throws
+    /// <see cref="GrpcException"/> if no endpoint can be reached; nothing was sent then.
     /// </summary>
     public ValueTask<Endpoint> NextAsync(CancellationToken cancellationToken)
     {

@@ -1,8 +1,8 @@
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Sends the package's streams to the endpoints in turn. Failures are thrown as <see cref="GrpcException"/> with the texts of etcd's
-/// client; the package passes them on as the cause of its own exception.
+/// Sends the package's streams to the endpoints in turn. Failures are thrown as <see cref="GrpcException"/> with the
+/// texts of etcd's client; the package passes them on as the cause of its own exception.
 /// </summary>
 internal sealed class EndpointsHandler(EndpointPool pool) : HttpMessageHandler
 {

@@ -4,12 +4,15 @@ using System.Security.Authentication;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Finds out whether a server uses TLS. After a wrong scheme, servers just close the connection, as a port forwarder does while its server is
-/// starting. Only an answer to the other scheme proves that the configuration is wrong. A probe sends no request and no certificate.
+/// Finds out whether a server uses TLS. After a wrong scheme, servers just close the connection, as a port forwarder
+/// does while its server is starting. Only an answer to the other scheme proves that the configuration is wrong. A
+/// probe sends no request and no certificate.
 /// </summary>
 internal static class SchemeProbe
 {
-    /// <summary>The failure if the server answers to the scheme that the endpoint does not have; otherwise null.</summary>
+    /// <summary>
+    /// The failure if the server answers to the scheme that the endpoint does not have; otherwise null.
+    /// </summary>
     public static async Task<DialException?> RunAsync(
         DialedStream connection,
         EndpointName name,

@@ -1,8 +1,8 @@
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Sends the client's HTTP/2 preface (RFC 9113 section 3.4) before the HTTP handler does. The server answers with its settings, which shows
-/// that it accepts us before a call depends on it. The handler's own preface is then left out.
+/// Sends the client's HTTP/2 preface (RFC 9113 section 3.4) before the HTTP handler does. The server answers with its
+/// settings, which shows that it accepts us before a call depends on it. The handler's own preface is then left out.
 /// </summary>
 internal struct SentPreface
 {

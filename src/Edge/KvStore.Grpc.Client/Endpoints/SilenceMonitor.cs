@@ -5,12 +5,13 @@ namespace KvStore.Grpc.Client;
 /// <code>
 /// quiet ──half of the limit──► probe sent ──a sixth──► suspect: new calls avoid it, all endpoints are probed ──a third──► closed
 /// </code>
-/// Any byte from the server ends this. The connection is closed only if its server answers on a second connection, or accepts none while
-/// another server answers. Otherwise the calls have nowhere to go, or the cause is a busy server or this process.
+/// Any byte from the server ends this. The connection is closed only if its server answers on a second connection, or
+/// accepts none while another server answers. Otherwise the calls have nowhere to go, or the cause is a busy server or
+/// this process.
 /// </summary>
 /// <remarks>
-/// It counts steps instead of measuring time, so a pause of this process is one step. The steps are in real time, like the HTTP handler's
-/// pings: a test that moves its clock must not lose its connections.
+/// It counts steps instead of measuring time, so a pause of this process is one step. The steps are in real time, like
+/// the HTTP handler's pings: a test that moves its clock must not lose its connections.
 /// </remarks>
 internal sealed class SilenceMonitor(
     Endpoint endpoint,
@@ -92,7 +93,8 @@ internal sealed class SilenceMonitor(
             .ToList();
         try
         {
-            // The first probe is not sent while all streams of its connection are in use. A server that accepts a connection is alive, but slow.
+            // The first probe is not sent while all streams of its connection are in use. A server that accepts a
+            // connection is alive, but slow.
             bool IsProven() =>
                 (first.IsSent && probes[0].IsAnswered)
                 || (!probes[0].IsSent && probes.Exists(static probe => probe.IsAnswered));

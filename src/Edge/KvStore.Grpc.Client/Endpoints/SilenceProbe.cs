@@ -3,8 +3,9 @@ using System.Net;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// A call of gRPC's health service, which makes a server send something. It needs no user and no leader, and its status does not matter.
-/// Pings cannot do this, because servers disconnect clients that ping more often than every 5 s. Disposing cancels the call.
+/// A call of gRPC's health service, which makes a server send something. It needs no user and no leader, and its status
+/// does not matter. Pings cannot do this, because servers disconnect clients that ping more often than every 5 s.
+/// Disposing cancels the call.
 /// </summary>
 internal sealed class SilenceProbe : IDisposable
 {
@@ -15,7 +16,9 @@ internal sealed class SilenceProbe : IDisposable
 
     public SilenceProbe(Endpoint endpoint) => _sending = SendAsync(endpoint, _ending.Token);
 
-    /// <summary>True once the call has a stream: the HTTP handler asks for the body only after it has written the headers.</summary>
+    /// <summary>
+    /// True once the call has a stream: the HTTP handler asks for the body only after it has written the headers.
+    /// </summary>
     public bool IsSent => _isSent;
 
     /// <summary>True after any answer, also a refusal.</summary>

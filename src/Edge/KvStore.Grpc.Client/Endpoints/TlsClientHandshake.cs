@@ -8,13 +8,16 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc.Client;
 
 /// <summary>
-/// Runs the TLS handshake on a connection, with our own CAs and certificate, which are read again when their files change. The HTTP
-/// handler's own TLS would keep the first certificate for ever, or send it without its intermediates. One instance per endpoint;
-/// thread-safe.
+/// Runs the TLS handshake on a connection, with our own CAs and certificate, which are read again when their files
+/// change. The HTTP handler's own TLS would keep the first certificate for ever, or send it without its intermediates.
+/// One instance per endpoint; thread-safe.
 /// </summary>
 internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions options)
 {
-    /// <summary>All endpoints with the same options share their files. So a new endpoint has certificates even while the files hang.</summary>
+    /// <summary>
+    /// All endpoints with the same options share their files. So a new endpoint has certificates even while the files
+    /// hang.
+    /// </summary>
     private static readonly ConditionalWeakTable<TlsClientOptions, TlsMaterialSource> Sources = [];
 
     private readonly TlsMaterialSource _source = Sources.GetValue(options, static tls => new TlsMaterialSource(
@@ -69,7 +72,8 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
             );
             if (material.OwnContext is null)
             {
-                // .NET calls this before the handshake, and again with the server's certificate if the server asks for ours.
+                // .NET calls this before the handshake, and again with the server's certificate if the server asks for
+                // ours.
                 parameters.LocalCertificateSelectionCallback = (_, _, _, server, issuers) =>
                 {
                     lacksCertificate |= server is not null || issuers.Length > 0;

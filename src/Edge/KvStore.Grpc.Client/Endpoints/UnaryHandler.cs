@@ -8,8 +8,9 @@ namespace KvStore.Grpc.Client;
 internal sealed class UnaryHandler(Endpoint endpoint, bool isShort) : HttpMessageHandler
 {
     /// <summary>
-    /// One HTTP/2 frame. A short request is copied to an array, which .NET sends in one write with the headers, instead of up to three. .NET
-    /// reads the answer only after the whole array is sent, so a long request is streamed: the server may refuse it early.
+    /// One HTTP/2 frame. A short request is copied to an array, which .NET sends in one write with the headers, instead
+    /// of up to three. .NET reads the answer only after the whole array is sent, so a long request is streamed: the
+    /// server may refuse it early.
     /// </summary>
     public const int ShortBytesMax = 16_000;
 

@@ -6,21 +6,31 @@ namespace KvStore.Grpc.Server;
 internal static class AnswerTurns
 {
     /// <summary>
-    /// Half of the web server's buffer for an answer. A large answer is written in pieces of this size, so that other streams of the
-    /// connection (a watch) can send in between (W9).
+    /// Half of the web server's buffer for an answer. A large answer is written in pieces of this size, so that other
+    /// streams of the connection (a watch) can send in between (W9).
     /// </summary>
     public const int Bytes = 32 * 1024;
 
-    /// <summary>A turn costs several thread switches and a system call. Turns of this size take 2 ms on a network of 1 Gbit/s.</summary>
+    /// <summary>
+    /// A turn costs several thread switches and a system call. Turns of this size take 2 ms on a network of 1 Gbit/s.
+    /// </summary>
     private const int BytesMax = 256 * 1024;
 
-    /// <summary>A turn is at most this part of its answer, so that the copies on their way add little to the memory of the answer.</summary>
+    /// <summary>
+    /// A turn is at most this part of its answer, so that the copies on their way add little to the memory of the
+    /// answer.
+    /// </summary>
     private const int TurnsMin = 8;
 
-    /// <summary>A client that takes a turn within this time gets larger ones. Slow clients keep small turns, so that their progress is seen.</summary>
+    /// <summary>
+    /// A client that takes a turn within this time gets larger ones. Slow clients keep small turns, so that their
+    /// progress is seen.
+    /// </summary>
     private static readonly TimeSpan QuickTurn = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.</summary>
+    /// <summary>
+    /// The size of the next turn of <paramref name="answer"/>, after one of <paramref name="bytes"/> took so long.
+    /// </summary>
     public static int Next(int bytes, TimeSpan took, EncodedAnswer? answer)
     {
         var bytesMax = answer is PiecewiseAnswer pieces

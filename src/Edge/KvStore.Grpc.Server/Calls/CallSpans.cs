@@ -4,12 +4,13 @@ using System.Net;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Creates a tracing span for each call. If the `traceparent` header names the caller's span, it becomes the parent (W3C Trace Context).
-/// Without a listener for <see cref="SourceName"/>, this costs almost nothing.
+/// Creates a tracing span for each call. If the `traceparent` header names the caller's span, it becomes the parent
+/// (W3C Trace Context). Without a listener for <see cref="SourceName"/>, this costs almost nothing.
 /// </summary>
 /// <remarks>
-/// The attributes are those of etcd 3.7, by OpenTelemetry's RPC conventions of 2026. The attributes of older conventions are also set if
-/// they have other names (`rpc.system`, `rpc.service`, `rpc.grpc.status_code`), because dashboards for etcd 3.5 use them.
+/// The attributes are those of etcd 3.7, by OpenTelemetry's RPC conventions of 2026. The attributes of older
+/// conventions are also set if they have other names (`rpc.system`, `rpc.service`, `rpc.grpc.status_code`), because
+/// dashboards for etcd 3.5 use them.
 /// </remarks>
 public static class CallSpans
 {
@@ -76,7 +77,9 @@ public static class CallSpans
             _ => $"CODE({(int)code})",
         };
 
-    /// <summary>By the conventions, an error that the caller caused does not mark the server's span as failed.</summary>
+    /// <summary>
+    /// By the conventions, an error that the caller caused does not mark the server's span as failed.
+    /// </summary>
     private static bool IsServersFault(StatusCode code) =>
         code
             is StatusCode.Unknown

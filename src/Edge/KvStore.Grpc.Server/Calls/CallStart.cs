@@ -2,7 +2,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>The facts of a call whose headers are valid. An application passes them on to the constructor of <see cref="GrpcCall"/>.</summary>
+/// <summary>
+/// The facts of a call whose headers are valid. An application passes them on to the constructor of
+/// <see cref="GrpcCall"/>.
+/// </summary>
 public readonly struct CallStart
 {
     internal GrpcMiddleware Middleware { get; init; }

@@ -11,17 +11,20 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Data that this server keeps for each call besides the package's <see cref="ServerCallContext"/>: its deadline, its caller, and the
-/// memory of its answer. Valid until the handler's task completes. Expensive parts (token, timer, certificate) are created on first use, so
-/// a unary call that is answered at once does not pay for them.
+/// Data that this server keeps for each call besides the package's <see cref="ServerCallContext"/>: its deadline, its
+/// caller, and the memory of its answer. Valid until the handler's task completes. Expensive parts (token, timer,
+/// certificate) are created on first use, so a unary call that is answered at once does not pay for them.
 /// </summary>
 /// <remarks>
-/// It replaces the request's lifetime feature. So the package's token is also cancelled at the deadline and, for streams, when the server
-/// stops. An application adds its own data in a derived class (<see cref="GrpcServiceTable.NewCall"/>).
+/// It replaces the request's lifetime feature. So the package's token is also cancelled at the deadline and, for
+/// streams, when the server stops. An application adds its own data in a derived class
+/// (<see cref="GrpcServiceTable.NewCall"/>).
 /// </remarks>
 public class GrpcCall : IHttpRequestLifetimeFeature
 {
-    /// <summary>An answer up to this size fits into the buffer of its connection, so it never waits for memory.</summary>
+    /// <summary>
+    /// An answer up to this size fits into the buffer of its connection, so it never waits for memory.
+    /// </summary>
     public const int SmallAnswerBytes = AnswerTurns.Bytes;
 
     private readonly GrpcMiddleware _middleware;
@@ -57,10 +60,15 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 
     public RpcMethod Method => Entry.Method;
 
-    /// <summary>True if a service makes this call to answer another one. As in etcd, it does not count as a client's call.</summary>
+    /// <summary>
+    /// True if a service makes this call to answer another one. As in etcd, it does not count as a client's call.
+    /// </summary>
     public bool IsNested { get; }
 
-    /// <summary>The encoded request of a unary call, once it is read. Valid until <see cref="GrpcMiddlewareOptions.OnFinished"/> returns.</summary>
+    /// <summary>
+    /// The encoded request of a unary call, once it is read. Valid until <see cref="GrpcMiddlewareOptions.OnFinished"/>
+    /// returns.
+    /// </summary>
     public ReadOnlySpan<byte> Request => _request is null ? default : _request.Message.Span;
 
     /// <summary>True if the next message of a stream has arrived, so that reading it neither waits nor fails.</summary>
@@ -86,22 +94,28 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         }
     }
 
-    /// <summary>The duration of the call for logs and metrics, without the time in <see cref="DelayAnswerAsync"/>.</summary>
+    /// <summary>
+    /// The duration of the call for logs and metrics, without the time in <see cref="DelayAnswerAsync"/>.
+    /// </summary>
     public TimeSpan Elapsed => _middleware.Options.Time.GetElapsedTime(_arrived);
 
     /// <summary>The timestamp at which the call began, plus the time in <see cref="DelayAnswerAsync"/>.</summary>
     public long Arrived => _arrived;
 
     /// <summary>
-    /// Set this before the request is passed on to change something. From then on, an unexpected failure ends the call with
-    /// <see cref="OutcomeUnknown"/>, because clients take any other code for a refusal.
+    /// Set this before the request is passed on to change something. From then on, an unexpected failure ends the call
+    /// with <see cref="OutcomeUnknown"/>, because clients take any other code for a refusal.
     /// </summary>
     public bool MayHaveEffect { get; set; }
 
-    /// <summary>The largest answer to a command that there is memory for now. Any thread, while the handler waits.</summary>
+    /// <summary>
+    /// The largest answer to a command that there is memory for now. Any thread, while the handler waits.
+    /// </summary>
     public long CommandAnswerBytesFree => _middleware.Options.Answers.CommandBytesFree / MemoryOf(1);
 
-    /// <summary>Cancelled when the caller disconnects, at the deadline and, for streams, when the server stops.</summary>
+    /// <summary>
+    /// Cancelled when the caller disconnects, at the deadline and, for streams, when the server stops.
+    /// </summary>
     public CancellationToken CancellationToken =>
         (_clock ??= new CallClock(_middleware.Options, RemainingTime, StopsWithServer, Aborted)).Token;
 
@@ -122,10 +136,15 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     /// <summary>The underlying HTTP request, for everything that this type does not offer.</summary>
     public HttpContext Http => _http;
 
-    /// <summary>The request that the client sent. It differs from <see cref="Http"/> for a call through a <see cref="LocalChannel"/>.</summary>
+    /// <summary>
+    /// The request that the client sent. It differs from <see cref="Http"/> for a call through a
+    /// <see cref="LocalChannel"/>.
+    /// </summary>
     public HttpContext Origin => LocalExchange?.Origin ?? _http;
 
-    /// <summary>The certificate of the client's connection, for logs. Only <see cref="PeerCertificate"/> may identify a user.</summary>
+    /// <summary>
+    /// The certificate of the client's connection, for logs. Only <see cref="PeerCertificate"/> may identify a user.
+    /// </summary>
     public X509Certificate2? OriginCertificate => Origin.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
 
     internal MethodEntry Entry { get; }
@@ -145,8 +164,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     private bool StopsWithServer => Entry.Method.Shape != RpcShape.Unary && !Entry.OutlivesServer;
 
     /// <summary>
-    /// The first value of a header, with one character per byte (see <see cref="MetadataText"/>); null if missing. The name must be in
-    /// lower case.
+    /// The first value of a header, with one character per byte (see <see cref="MetadataText"/>); null if missing. The
+    /// name must be in lower case.
     /// </summary>
     public string? Header(string name) =>
         Headers.TryGetValue(name, out var values) && values.Count > 0 ? values[0] : null;
@@ -176,15 +195,17 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         _middleware.Options.OnUnhandledException?.Invoke(this, exception);
         if (MayHaveEffect)
             return OutcomeUnknown;
-        // The heap is limited, by the container or the process's options. Only this call fails; its client can ask for less data.
+        // The heap is limited, by the container or the process's options. Only this call fails; its client can ask for
+        // less data.
         return exception is OutOfMemoryException
             ? new GrpcStatus(StatusCode.ResourceExhausted, GrpcTexts.OutOfMemory)
             : new GrpcStatus(StatusCode.Internal, GrpcTexts.InternalError);
     }
 
     /// <summary>
-    /// Whether there is memory to hold an answer of this size until the client has read it (see <see cref="AnswerBudget"/>). Always true
-    /// for a small answer. If false, the handler must drop the answer, wait in <see cref="UntilAnswerFitsAsync"/>, and build it again.
+    /// Whether there is memory to hold an answer of this size until the client has read it (see
+    /// <see cref="AnswerBudget"/>). Always true for a small answer. If false, the handler must drop the answer, wait in
+    /// <see cref="UntilAnswerFitsAsync"/>, and build it again.
     /// </summary>
     public bool CanHoldAnswer(long bytes)
     {
@@ -196,7 +217,10 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         return true;
     }
 
-    /// <summary>Waits until there is memory for an answer of this size. False if that takes longer than <paramref name="limit"/>.</summary>
+    /// <summary>
+    /// Waits until there is memory for an answer of this size. False if that takes longer than
+    /// <paramref name="limit"/>.
+    /// </summary>
     public async ValueTask<bool> UntilAnswerFitsAsync(long bytes, TimeSpan limit)
     {
         Answer ??= await _middleware
@@ -221,15 +245,17 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>
-    /// Await this before a command whose answer may be large. After the command its answer must be sent, so it counts even if it exceeds
-    /// the budget. False if the budget stays used up for <paramref name="limit"/>.
+    /// Await this before a command whose answer may be large. After the command its answer must be sent, so it counts
+    /// even if it exceeds the budget. False if the budget stays used up for <paramref name="limit"/>.
     /// </summary>
     public ValueTask<bool> UntilCommandFitsAsync(TimeSpan limit) =>
         _middleware.Options.Answers.IsUsedUp
             ? UntilAnswerFitsAsync(AnswerTurns.Bytes, limit)
             : ValueTask.FromResult(true);
 
-    /// <summary>Counts the answer to a command as soon as it exists, if it is large. Any thread, while the handler waits.</summary>
+    /// <summary>
+    /// Counts the answer to a command as soon as it exists, if it is large. Any thread, while the handler waits.
+    /// </summary>
     public void HoldCommandAnswer(long bytes)
     {
         if (bytes > AnswerTurns.Bytes)
@@ -237,21 +263,22 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     }
 
     /// <summary>
-    /// Returns an action that ends the call in any case, even while the handler waits for the client. Do not run it after the handler has
-    /// returned, because the web server reuses a request's objects for the next one.
+    /// Returns an action that ends the call in any case, even while the handler waits for the client. Do not run it
+    /// after the handler has returned, because the web server reuses a request's objects for the next one.
     /// </summary>
     public Action GiveUp() => LocalExchange is { } local ? local.GiveUp : _http.Abort;
 
     /// <summary>
-    /// Waits on purpose, as the last step of a unary call. The request no longer fills the connection's flow-control window.
-    /// <see cref="Request"/> stays valid, but the handler's <see cref="EncodedRequest"/> does not.
+    /// Waits on purpose, as the last step of a unary call. The request no longer fills the connection's flow-control
+    /// window. <see cref="Request"/> stays valid, but the handler's <see cref="EncodedRequest"/> does not.
     /// </summary>
     public async Task DelayAnswerAsync(TimeSpan delay, TimeProvider time)
     {
         _request!.Detach();
         var begun = _middleware.Options.Time.GetTimestamp();
         await Task.Delay(delay, time, CancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        // A field for the delay would make every call larger. The deadline does not move, because its timer already runs.
+        // A field for the delay would make every call larger. The deadline does not move, because its timer already
+        // runs.
         _arrived += _middleware.Options.Time.GetTimestamp() - begun;
     }
 
@@ -268,8 +295,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     void IHttpRequestLifetimeFeature.Abort() => _connection!.Abort();
 
     /// <summary>
-    /// Sends a message in an HTTP/2 frame of its own, as Go's server always does. Some clients expect only one answer in a frame (Erlang's
-    /// eetcd).
+    /// Sends a message in an HTTP/2 frame of its own, as Go's server always does. Some clients expect only one answer
+    /// in a frame (Erlang's eetcd).
     /// </summary>
     public async Task WriteFrameAsync<T>(IAsyncStreamWriter<T> responses, T message)
     {
@@ -277,13 +304,15 @@ public class GrpcCall : IHttpRequestLifetimeFeature
         await responses.WriteAsync(message).ConfigureAwait(false);
     }
 
-    /// <summary>Await this before each message that needs an HTTP/2 frame of its own, also before the first one.</summary>
+    /// <summary>
+    /// Await this before each message that needs an HTTP/2 frame of its own, also before the first one.
+    /// </summary>
     public ValueTask BeginFrameAsync(CancellationToken cancellationToken) =>
         _response!.BeginFrameAsync(cancellationToken);
 
     /// <summary>
-    /// Sends messages that were written with <see cref="WriteFlags.BufferHint"/>. Waits if the client reads more slowly than the server
-    /// sends.
+    /// Sends messages that were written with <see cref="WriteFlags.BufferHint"/>. Waits if the client reads more slowly
+    /// than the server sends.
     /// </summary>
     public ValueTask<FlushResult> FlushAsync() => _response!.FlushAsync(CancellationToken.None);
 
@@ -294,7 +323,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             _http.Response.ContentType = _contentType;
     }
 
-    /// <summary>Without a message, the status is sent in the headers ("Trailers-Only"). Otherwise it follows the messages.</summary>
+    /// <summary>
+    /// Without a message, the status is sent in the headers ("Trailers-Only"). Otherwise it follows the messages.
+    /// </summary>
     internal IHeaderDictionary StatusHeaders()
     {
         var response = _http.Response;
@@ -308,8 +339,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
     internal HeldAnswer? Answer { get; private set; }
 
     /// <summary>
-    /// Counts a large answer that was not counted before it was written. That is the answer to a command, which must be sent because the
-    /// command is already executed.
+    /// Counts a large answer that was not counted before it was written. That is the answer to a command, which must be
+    /// sent because the command is already executed.
     /// </summary>
     internal void OnLargeAnswer(long bytes)
     {
@@ -319,7 +350,9 @@ public class GrpcCall : IHttpRequestLifetimeFeature
             _middleware.Options.Answers.Resize(Answer, MemoryOf(bytes));
     }
 
-    /// <summary>Lets Grpc.AspNetCore run the method. From here on, this type provides the request's lifetime and its bodies.</summary>
+    /// <summary>
+    /// Lets Grpc.AspNetCore run the method. From here on, this type provides the request's lifetime and its bodies.
+    /// </summary>
     internal Task RunMethodAsync()
     {
         var features = _http.Features;
@@ -379,8 +412,8 @@ public class GrpcCall : IHttpRequestLifetimeFeature
 }
 
 /// <summary>
-/// The cancellation token of one call, cancelled by the caller, at the deadline or when the server stops. Created only if the handler uses
-/// the token. The middleware disposes it after the call.
+/// The cancellation token of one call, cancelled by the caller, at the deadline or when the server stops. Created only
+/// if the handler uses the token. The middleware disposes it after the call.
 /// </summary>
 internal sealed class CallClock : IDisposable
 {
@@ -404,7 +437,8 @@ internal sealed class CallClock : IDisposable
             return;
         }
 
-        // Never disposed: without a wait handle it holds no resources, and it may be cancelled after the end of the call.
+        // Never disposed: without a wait handle it holds no resources, and it may be cancelled after the end of the
+        // call.
         _joined = new CancellationTokenSource();
         Token = _joined.Token;
         _aborted = aborted.UnsafeRegister(Cancel, _joined);
@@ -420,7 +454,8 @@ internal sealed class CallClock : IDisposable
     }
 
     /// <summary>
-    /// Whether the deadline's timer has fired. Timers are less precise than the clock, so it may fire a moment before the deadline.
+    /// Whether the deadline's timer has fired. Timers are less precise than the clock, so it may fire a moment before
+    /// the deadline.
     /// </summary>
     public bool IsTimeOver => Volatile.Read(ref _isTimeOver);
 

@@ -5,7 +5,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Decompresses request messages. As in etcd, only gzip is supported, and answers are not compressed.</summary>
+/// <summary>
+/// Decompresses request messages. As in etcd, only gzip is supported, and answers are not compressed.
+/// </summary>
 internal static class GzipMessage
 {
     /// <summary>The name in `grpc-encoding`.</summary>
@@ -17,8 +19,9 @@ internal static class GzipMessage
     private const int BufferBytesMin = 4 * 1024;
 
     /// <summary>
-    /// Decompresses a message into an array of the shared pool, which the caller must return. The first <paramref name="free"/> bytes are
-    /// left free for the caller. Stops with an error as soon as the message exceeds <paramref name="bytesMax"/>.
+    /// Decompresses a message into an array of the shared pool, which the caller must return. The first
+    /// <paramref name="free"/> bytes are left free for the caller. Stops with an error as soon as the message exceeds
+    /// <paramref name="bytesMax"/>.
     /// </summary>
     public static byte[] Decompress(in ReadOnlySequence<byte> message, int free, int bytesMax, out int length)
     {
@@ -36,7 +39,8 @@ internal static class GzipMessage
                     buffer = Larger(buffer);
             }
 
-            // .NET treats incomplete data as the end, so compare the length with the one in the trailer (RFC 1952, section 2.3.1).
+            // .NET treats incomplete data as the end, so compare the length with the one in the trailer (RFC 1952,
+            // section 2.3.1).
             return LengthIn(message) == length ? buffer : throw new InvalidDataException("unexpected EOF");
         }
         catch (InvalidDataException broken)

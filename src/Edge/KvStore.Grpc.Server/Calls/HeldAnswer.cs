@@ -4,13 +4,18 @@ namespace KvStore.Grpc.Server;
 
 /// <summary>The call that holds a part of an <see cref="AnswerBudget"/>.</summary>
 /// <param name="GiveUp">Ends the call. Must be quick, and may be called more than once.</param>
-/// <param name="Connection">Calls with the same text have one share. Null: the call keeps its place in the queue, and only a stall ends it.</param>
+/// <param name="Connection">
+/// Calls with the same text have one share. Null: the call keeps its place in the queue, and only a stall ends it.
+/// </param>
 internal readonly record struct Holder(Action GiveUp, string? Connection)
 {
     public static Holder Of(HttpContext http) => new(new UnreadAnswer(http).GiveUp, http.Connection.Id);
 }
 
-/// <summary>A large answer that is being sent, counted by <see cref="AnswerBudget"/>. Its call reports the progress; any thread reads it.</summary>
+/// <summary>
+/// A large answer that is being sent, counted by <see cref="AnswerBudget"/>. Its call reports the progress; any thread
+/// reads it.
+/// </summary>
 internal sealed class HeldAnswer(Holder holder, TimeProvider time)
 {
     private const long NotWaiting = long.MinValue;
@@ -20,7 +25,9 @@ internal sealed class HeldAnswer(Holder holder, TimeProvider time)
 
     public Holder Holder => holder;
 
-    /// <summary>Its share of the budget. Read and changed under the budget's lock, as is <see cref="IsGivenUp"/>.</summary>
+    /// <summary>
+    /// Its share of the budget. Read and changed under the budget's lock, as is <see cref="IsGivenUp"/>.
+    /// </summary>
     public long Bytes { get; set; }
 
     public bool IsGivenUp { get; private set; }
@@ -35,7 +42,10 @@ internal sealed class HeldAnswer(Holder holder, TimeProvider time)
     /// <summary>Called when the answer starts to wait for the client.</summary>
     public void OnOffered() => Volatile.Write(ref _waitsSince, time.GetTimestamp());
 
-    /// <summary>Called when the client has read what was sent. It may take <paramref name="allowed"/> for that without being slow.</summary>
+    /// <summary>
+    /// Called when the client has read what was sent. It may take <paramref name="allowed"/> for that without being
+    /// slow.
+    /// </summary>
     public void OnTaken(TimeSpan allowed = default)
     {
         var lag = Lag - allowed;

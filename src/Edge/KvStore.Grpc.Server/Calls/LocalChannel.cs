@@ -8,15 +8,15 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Calls this process's own services in memory, with Grpc.Net.Client. The call passes the same middleware as any other, with its checks,
-/// but no socket and no TLS. It has a certificate only if that of another caller is passed on. Disposing the channel ends the
-/// call and waits until the handler has returned.
+/// Calls this process's own services in memory, with Grpc.Net.Client. The call passes the same middleware as any other,
+/// with its checks, but no socket and no TLS. It has a certificate only if that of another caller is passed on.
+/// Disposing the channel ends the call and waits until the handler has returned.
 /// </summary>
 public sealed class LocalChannel : IAsyncDisposable
 {
     /// <summary>
-    /// Shared by all calls, because creating a channel of the package costs more than a call. The address is not used; the handler takes
-    /// all requests.
+    /// Shared by all calls, because creating a channel of the package costs more than a call. The address is not used;
+    /// the handler takes all requests.
     /// </summary>
     private static readonly CallInvoker _invoker = GrpcChannel
         .ForAddress("http://local", new GrpcChannelOptions { HttpHandler = new Switch(), MaxReceiveMessageSize = null })
@@ -46,7 +46,10 @@ public sealed class LocalChannel : IAsyncDisposable
         _handler = new Handler(middleware, headers, new LocalExchange(origin, cancellationToken), origin, identity);
     }
 
-    /// <summary>For a generated client, or for a call without one. Get it right before the call, in the same asynchronous method.</summary>
+    /// <summary>
+    /// For a generated client, or for a call without one. Get it right before the call, in the same asynchronous
+    /// method.
+    /// </summary>
     public CallInvoker Invoker
     {
         get
@@ -57,8 +60,8 @@ public sealed class LocalChannel : IAsyncDisposable
     }
 
     /// <summary>
-    /// Opens a channel for a client that connected with another protocol than gRPC. The client's TLS certificate is not passed on; only the
-    /// headers identify the caller (CVE-2018-16886).
+    /// Opens a channel for a client that connected with another protocol than gRPC. The client's TLS certificate is not
+    /// passed on; only the headers identify the caller (CVE-2018-16886).
     /// </summary>
     /// <param name="middleware">The middleware that answers the call.</param>
     /// <param name="metadata">Headers with names in lower case. Headers of the transport are not sent.</param>
@@ -76,7 +79,10 @@ public sealed class LocalChannel : IAsyncDisposable
         return channel;
     }
 
-    /// <summary>Opens a channel for a call on behalf of the caller of <paramref name="outer"/>, with its metadata and certificate.</summary>
+    /// <summary>
+    /// Opens a channel for a call on behalf of the caller of <paramref name="outer"/>, with its metadata and
+    /// certificate.
+    /// </summary>
     public static LocalChannel Open(GrpcCall outer, CancellationToken cancellationToken)
     {
         var channel = new LocalChannel(

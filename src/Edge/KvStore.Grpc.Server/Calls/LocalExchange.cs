@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The in-memory HTTP/2 stream of a <see cref="LocalChannel"/>: two pipes for the bodies, and the request features that the middleware
-/// needs. The pipes are as small as a connection's window, so a slow side also slows down the other.
+/// The in-memory HTTP/2 stream of a <see cref="LocalChannel"/>: two pipes for the bodies, and the request features that
+/// the middleware needs. The pipes are as small as a connection's window, so a slow side also slows down the other.
 /// </summary>
 internal sealed class LocalExchange
     : HttpResponseFeature,
@@ -16,8 +16,8 @@ internal sealed class LocalExchange
         IHttpRequestLifetimeFeature
 {
     /// <summary>
-    /// Memory for a large answer as a multiple of its size. The caller collects it from the pipe and converts it into text, in a buffer
-    /// that grows by doubling.
+    /// Memory for a large answer as a multiple of its size. The caller collects it from the pipe and converts it into
+    /// text, in a buffer that grows by doubling.
     /// </summary>
     public const int CopiesOfAnswer = 4;
 
@@ -107,7 +107,9 @@ internal sealed class LocalExchange
         await _response.Writer.CompleteAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Called when the caller needs no more data. If the handler still writes, it notices that the reader is gone.</summary>
+    /// <summary>
+    /// Called when the caller needs no more data. If the handler still writes, it notices that the reader is gone.
+    /// </summary>
     public ValueTask CompleteClientAsync() => _response.Reader.CompleteAsync();
 
     /// <summary>Called when both sides have ended.</summary>

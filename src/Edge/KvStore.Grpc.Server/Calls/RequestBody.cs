@@ -8,9 +8,10 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The request body that Grpc.AspNetCore reads, one complete message at a time. Messages are checked as in Go's server, because clients
-/// compare its errors. For a method with a single request, the body ends after that message, without waiting for more data. A message is
-/// read in place or from shared memory, and is valid until the next one is read or the call ends.
+/// The request body that Grpc.AspNetCore reads, one complete message at a time. Messages are checked as in Go's server,
+/// because clients compare its errors. For a method with a single request, the body ends after that message, without
+/// waiting for more data. A message is read in place or from shared memory, and is valid until the next one is read or
+/// the call ends.
 /// </summary>
 internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, IRequestBodyPipeFeature
 {
@@ -57,7 +58,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
     public override bool TryRead(out ReadResult result) =>
         throw new NotSupportedException("only asynchronous reads are supported");
 
-    /// <summary>Does nothing: the whole message is consumed, and the pipe gets its memory back when the next one is read.</summary>
+    /// <summary>
+    /// Does nothing: the whole message is consumed, and the pipe gets its memory back when the next one is read.
+    /// </summary>
     public override void AdvanceTo(SequencePosition consumed) { }
 
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined) { }
@@ -113,7 +116,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return End();
     }
 
-    // The bare end of the requests has no memory to give back. Go's client resets a stream right after its end, and giving back would throw.
+    // The bare end of the requests has no memory to give back. Go's client resets a stream right after its end, and
+    // giving back would throw.
     private void Hold(in ReadResult read) =>
         (_rest, _holdsBuffer, _ended) = (read.Buffer, !read.IsCompleted || !read.Buffer.IsEmpty, read.IsCompleted);
 
@@ -169,7 +173,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return true;
     }
 
-    /// <summary>False if the message must wait for memory. A call in memory was counted where its request arrived.</summary>
+    /// <summary>
+    /// False if the message must wait for memory. A call in memory was counted where its request arrived.
+    /// </summary>
     private bool TryHold(uint bytes)
     {
         if (
@@ -190,7 +196,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         _held = null;
     }
 
-    // The client may end the requests between messages. An end within a message is an error, and so is a missing message where one is required.
+    // The client may end the requests between messages. An end within a message is an error, and so is a missing
+    // message where one is required.
     private ReadResult End()
     {
         // For a unary call, Go's server passes on the error of its reader, which has no code.
@@ -213,7 +220,9 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         return new ReadOnlySequence<byte>(_rented, 0, length);
     }
 
-    /// <summary>Empty if the message must wait for memory. It waits compressed, and is then decompressed again.</summary>
+    /// <summary>
+    /// Empty if the message must wait for memory. It waits compressed, and is then decompressed again.
+    /// </summary>
     private ReadOnlySequence<byte> Decompress(in ReadOnlySequence<byte> message, int max)
     {
         _rented = GzipMessage.Decompress(message, HeadBytes, max, out var length);

@@ -6,21 +6,24 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The response body that Grpc.AspNetCore writes. A large message is kept outside the connection's buffers and written in pieces, so that
-/// other streams of the connection (a watch) can send in between (W9). The headers are sent with the first flush. If there is no message,
-/// they contain the status.
+/// The response body that Grpc.AspNetCore writes. A large message is kept outside the connection's buffers and written
+/// in pieces, so that other streams of the connection (a watch) can send in between (W9). The headers are sent with the
+/// first flush. If there is no message, they contain the status.
 /// </summary>
 internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature connection)
     : PipeWriter,
         IHttpResponseBodyFeature
 {
-    /// <summary>The web server buffers up to this much of an answer, so that small messages of a watch are sent together.</summary>
+    /// <summary>
+    /// The web server buffers up to this much of an answer, so that small messages of a watch are sent together.
+    /// </summary>
     private const int DirectBytesMax = 2 * AnswerTurns.Bytes;
 
     private readonly IHttpResponseBodyFeature _connection = connection;
 
-    // The memory last rented from the pipe, and how much of it is written but not reported to the pipe. Renting and reporting each take a
-    // lock. For a hundred small events, that would cost more than the events themselves. Empty while a part waits outside the pipe.
+    // The memory last rented from the pipe, and how much of it is written but not reported to the pipe. Renting and
+    // reporting each take a lock. For a hundred small events, that would cost more than the events themselves. Empty
+    // while a part waits outside the pipe.
     private Memory<byte> _lent;
     private int _filled;
 
@@ -107,7 +110,10 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         answer.OnSent();
     }
 
-    /// <summary>Sends what was written. Waits if the client reads more slowly than the server sends. Throws if the call has ended.</summary>
+    /// <summary>
+    /// Sends what was written. Waits if the client reads more slowly than the server sends. Throws if the call has
+    /// ended.
+    /// </summary>
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
         Begin();
@@ -122,9 +128,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     }
 
     /// <summary>
-    /// Waits until the previous message is in an HTTP/2 frame, which is usually already true. So the next message begins a new frame, as
-    /// always in Go's server. Without this call, the web server joins small messages, which saves much work. Call it before the first
-    /// message, too, because from then on the frames are counted.
+    /// Waits until the previous message is in an HTTP/2 frame, which is usually already true. So the next message
+    /// begins a new frame, as always in Go's server. Without this call, the web server joins small messages, which
+    /// saves much work. Call it before the first message, too, because from then on the frames are counted.
     /// </summary>
     public async ValueTask BeginFrameAsync(CancellationToken cancellationToken)
     {
@@ -141,8 +147,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
     }
 
     /// <summary>
-    /// Called when the handler has written everything. A small answer is sent together with its status. A large answer must be flushed
-    /// here: otherwise the web server would hold the rest after the call has ended, when it is no longer counted.
+    /// Called when the handler has written everything. A small answer is sent together with its status. A large answer
+    /// must be flushed here: otherwise the web server would hold the rest after the call has ended, when it is no
+    /// longer counted.
     /// </summary>
     public ValueTask EndAsync()
     {
@@ -217,7 +224,10 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         _lent = default;
     }
 
-    /// <summary>The caller of a stream in memory collects each message and converts it, so each such stream has copies of its own.</summary>
+    /// <summary>
+    /// The caller of a stream in memory collects each message and converts it, so each such stream has copies of its
+    /// own.
+    /// </summary>
     private async ValueTask<FlushResult> WriteCollectedAsync(ConnectionMemory origin)
     {
         var bytes =
@@ -281,7 +291,9 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
         return unflushed;
     }
 
-    /// <summary>A whole turn goes into one pooled array. Each of the pipe's own blocks of 4 KiB would take its locks.</summary>
+    /// <summary>
+    /// A whole turn goes into one pooled array. Each of the pipe's own blocks of 4 KiB would take its locks.
+    /// </summary>
     private void Offer(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < AnswerTurns.Bytes)

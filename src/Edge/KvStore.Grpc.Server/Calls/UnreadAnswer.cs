@@ -4,11 +4,12 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Ends a request whose client does not read the answer. <see cref="AnswerBudget"/> asks for that each second, until the memory is free.
+/// Ends a request whose client does not read the answer. <see cref="AnswerBudget"/> asks for that each second, until
+/// the memory is free.
 /// </summary>
 /// <remarks>
-/// The reset of a stream waits behind the frames that the socket has not taken, and so does the end of its handler. If the client reads
-/// nothing at all, only closing the connection frees the answer.
+/// The reset of a stream waits behind the frames that the socket has not taken, and so does the end of its handler. If
+/// the client reads nothing at all, only closing the connection frees the answer.
 /// </remarks>
 internal sealed class UnreadAnswer(HttpContext http)
 {

@@ -1,15 +1,18 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Counts the calls of one connection that wait for a thread. The web server queues a call when its headers are read, in a queue that all
-/// connections share. Clients that open and reset calls as fast as possible (CVE-2023-44487) would fill this queue. In a test, thirty such
-/// connections delayed another client by 12 s and used 900 MiB. So nothing more is read from a connection while too many of its calls wait;
-/// TCP then slows the client down.
+/// Counts the calls of one connection that wait for a thread. The web server queues a call when its headers are read,
+/// in a queue that all connections share. Clients that open and reset calls as fast as possible (CVE-2023-44487) would
+/// fill this queue. In a test, thirty such connections delayed another client by 12 s and used 900 MiB. So nothing more
+/// is read from a connection while too many of its calls wait; TCP then slows the client down.
 /// </summary>
 /// <remarks>One reader counts opened calls and waits. Any thread reports started calls.</remarks>
 internal sealed class CallBacklog(int max, TimeProvider time)
 {
-    /// <summary>Calls that the web server itself refuses never start. After this time, the waiting calls are assumed to be such calls.</summary>
+    /// <summary>
+    /// Calls that the web server itself refuses never start. After this time, the waiting calls are assumed to be such
+    /// calls.
+    /// </summary>
     private static readonly TimeSpan _forgivenAfter = TimeSpan.FromSeconds(5);
 
     private int _opened;

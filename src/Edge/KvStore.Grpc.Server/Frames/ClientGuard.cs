@@ -8,8 +8,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Sits between a client's HTTP/2 connection and the web server, and checks the client's frames. The web server does not show its frames
-/// and has no limits for pings and waiting calls.
+/// Sits between a client's HTTP/2 connection and the web server, and checks the client's frames. The web server does
+/// not show its frames and has no limits for pings and waiting calls.
 /// </summary>
 internal sealed class ClientGuard : IDuplexPipe
 {
@@ -24,7 +24,9 @@ internal sealed class ClientGuard : IDuplexPipe
 
     public PipeWriter Output { get; }
 
-    /// <summary>Installs the guard on a connection if client pings are limited. Otherwise the transport is used directly.</summary>
+    /// <summary>
+    /// Installs the guard on a connection if client pings are limited. Otherwise the transport is used directly.
+    /// </summary>
     public static void Use(ConnectionContext connection, IDuplexPipe transport, GrpcKestrelOptions options)
     {
         connection.Transport = transport;
@@ -45,9 +47,9 @@ internal sealed class ClientGuard : IDuplexPipe
 }
 
 /// <summary>
-/// Limits what Kestrel reads from an HTTP/2 client. It pauses while too many calls wait, and ends the input after one ping too many.
-/// Kestrel then sends a GOAWAY frame, which <see cref="GuardedOutput"/> replaces by one with the reason. One reader at a time, as for any
-/// pipe.
+/// Limits what Kestrel reads from an HTTP/2 client. It pauses while too many calls wait, and ends the input after one
+/// ping too many. Kestrel then sends a GOAWAY frame, which <see cref="GuardedOutput"/> replaces by one with the reason.
+/// One reader at a time, as for any pipe.
 /// </summary>
 internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBacklog backlog, FrameExit exit)
     : PipeReader
@@ -157,9 +159,9 @@ internal sealed class GuardedInput(PipeReader input, ClientPings pings, CallBack
 }
 
 /// <summary>
-/// What an HTTP/2 client is sent. After <see cref="FrameExit.AskFor"/>, the web server's next frame is replaced by GOAWAY with
-/// ENHANCE_YOUR_CALM and "too_many_pings", upon which gRPC clients ping less often. Nothing is sent after it. The web server always writes
-/// a frame then, because its input has ended. One writer at a time, as for any pipe.
+/// What an HTTP/2 client is sent. After <see cref="FrameExit.AskFor"/>, the web server's next frame is replaced by
+/// GOAWAY with ENHANCE_YOUR_CALM and "too_many_pings", upon which gRPC clients ping less often. Nothing is sent after
+/// it. The web server always writes a frame then, because its input has ended. One writer at a time, as for any pipe.
 /// </summary>
 internal sealed class GuardedOutput(PipeWriter output, ClientPings pings, FramedAnswers answers, FrameExit exit)
     : PipeWriter
@@ -243,7 +245,9 @@ internal sealed class GuardedOutput(PipeWriter output, ClientPings pings, Framed
     }
 }
 
-/// <summary>Shared by both directions of a connection: the reader requests its end, and the writer sends it. Any thread.</summary>
+/// <summary>
+/// Shared by both directions of a connection: the reader requests its end, and the writer sends it. Any thread.
+/// </summary>
 internal sealed class FrameExit
 {
     private volatile bool _isAskedFor;

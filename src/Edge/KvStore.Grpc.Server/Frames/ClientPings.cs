@@ -1,14 +1,14 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Checks the pings of one client by the rules of Go's gRPC server, because gRPC clients adapt to them. A ping too soon after the last one
-/// is a strike. On a connection without calls, two hours must pass between pings. When the server sends headers or data, the strikes are
-/// reset. The third strike ends the connection.
+/// Checks the pings of one client by the rules of Go's gRPC server, because gRPC clients adapt to them. A ping too soon
+/// after the last one is a strike. On a connection without calls, two hours must pass between pings. When the server
+/// sends headers or data, the strikes are reset. The third strike ends the connection.
 /// </summary>
 /// <remarks>
-/// One thread at a time reports frames that were read, and one reports frames that were written. They share counters that only grow, each
-/// written by one side. A call that ends with a reset counts as open for ever, because only ends sent by the server are counted. So clients
-/// that reset calls are never checked more strictly.
+/// One thread at a time reports frames that were read, and one reports frames that were written. They share counters
+/// that only grow, each written by one side. A call that ends with a reset counts as open for ever, because only ends
+/// sent by the server are counted. So clients that reset calls are never checked more strictly.
 /// </remarks>
 internal sealed class ClientPings(TimeSpan timeMin, TimeProvider time)
 {
@@ -24,7 +24,9 @@ internal sealed class ClientPings(TimeSpan timeMin, TimeProvider time)
     private bool _hasPinged;
     private long _lastPing;
 
-    /// <summary>The last stream that the client opened. The GOAWAY frame names it as the last one that was processed.</summary>
+    /// <summary>
+    /// The last stream that the client opened. The GOAWAY frame names it as the last one that was processed.
+    /// </summary>
     public int LastStream { get; private set; }
 
     /// <summary>Checks a frame from the client. False if it is one ping too many.</summary>

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Finds the frame headers in one direction of an HTTP/2 connection, however its bytes are split. It stores no payload and checks nothing;
-/// the web server refuses frames that are too long. One caller at a time.
+/// Finds the frame headers in one direction of an HTTP/2 connection, however its bytes are split. It stores no payload
+/// and checks nothing; the web server refuses frames that are too long. One caller at a time.
 /// </summary>
 internal struct FrameWalker(int prefaceBytes)
 {
@@ -17,8 +17,8 @@ internal struct FrameWalker(int prefaceBytes)
     public readonly bool IsBetweenFrames => _toSkip == 0 && _headBytes == 0;
 
     /// <summary>
-    /// Reads up to the end of the next frame header and removes these bytes. False if there was no complete header; then all bytes were
-    /// removed.
+    /// Reads up to the end of the next frame header and removes these bytes. False if there was no complete header;
+    /// then all bytes were removed.
     /// </summary>
     public bool TryNext(ref ReadOnlySpan<byte> bytes, out FrameHead head)
     {

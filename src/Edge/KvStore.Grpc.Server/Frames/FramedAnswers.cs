@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Tracks answers whose messages must not share an HTTP/2 DATA frame with the next message. One writer reports the frames of the
-/// connection; any thread can follow an answer.
+/// Tracks answers whose messages must not share an HTTP/2 DATA frame with the next message. One writer reports the
+/// frames of the connection; any thread can follow an answer.
 /// </summary>
 internal sealed class FramedAnswers
 {
@@ -14,8 +14,8 @@ internal sealed class FramedAnswers
     private ConcurrentDictionary<int, FramedAnswer>? _followed;
 
     /// <summary>
-    /// Starts to follow an answer. Call it before the first byte of the body, and <see cref="Leave"/> at the end. Null if the frames of
-    /// this connection are not visible.
+    /// Starts to follow an answer. Call it before the first byte of the body, and <see cref="Leave"/> at the end. Null
+    /// if the frames of this connection are not visible.
     /// </summary>
     public static FramedAnswer? Follow(HttpContext http)
     {
@@ -66,7 +66,9 @@ internal sealed class FramedAnswer
         }
     }
 
-    /// <summary>Completes when this many bytes of the body are in frames. Bytes written afterwards go into new frames.</summary>
+    /// <summary>
+    /// Completes when this many bytes of the body are in frames. Bytes written afterwards go into new frames.
+    /// </summary>
     public Task UntilAsync(long bytes, CancellationToken cancellationToken)
     {
         lock (_lock)

@@ -6,9 +6,9 @@ using Microsoft.AspNetCore.Http.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Closes connections above a limit as soon as they are accepted, before anything is read or queued for them. The web server's own limit
-/// applies later, when too many connections already hold descriptors. etcd lets further clients wait; closing is better, because they can
-/// try the next member at once.
+/// Closes connections above a limit as soon as they are accepted, before anything is read or queued for them. The web
+/// server's own limit applies later, when too many connections already hold descriptors. etcd lets further clients
+/// wait; closing is better, because they can try the next member at once.
 /// </summary>
 public sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionLimit limit)
     : IConnectionListenerFactory
@@ -44,7 +44,10 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
 
         public ValueTask DisposeAsync() => inner.DisposeAsync();
 
-        /// <summary>A socket of both families gives an IPv4 address in the form of IPv6. Logs should show it as its owner knows it.</summary>
+        /// <summary>
+        /// A socket of both families gives an IPv4 address in the form of IPv6. Logs should show it as its owner knows
+        /// it.
+        /// </summary>
         private static EndPoint? Plain(EndPoint? address) =>
             address is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
                 ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
@@ -97,8 +100,8 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
         public override void Abort() => inner.Abort();
 
         /// <summary>
-        /// If the client has already closed its side normally, close normally, too. With open calls, the web server treats that as a
-        /// failure and gives a reason, which would reset the connection.
+        /// If the client has already closed its side normally, close normally, too. With open calls, the web server
+        /// treats that as a failure and gives a reason, which would reset the connection.
         /// </summary>
         public override void Abort(ConnectionAbortedException abortReason) =>
             inner.Abort(inner.ConnectionClosed.IsCancellationRequested ? null! : abortReason);
@@ -114,8 +117,8 @@ public sealed class BoundedTransport(IConnectionListenerFactory transport, Conne
 }
 
 /// <summary>
-/// Limits how many connections are open at once over all listeners that share it. Each connection needs a file descriptor, and a process
-/// without free descriptors cannot write its log. Any thread.
+/// Limits how many connections are open at once over all listeners that share it. Each connection needs a file
+/// descriptor, and a process without free descriptors cannot write its log. Any thread.
 /// </summary>
 public sealed class ConnectionLimit
 {
@@ -126,7 +129,9 @@ public sealed class ConnectionLimit
 
     /// <param name="max">Maximum number of open connections.</param>
     /// <param name="time">The clock for <paramref name="onRefused"/>.</param>
-    /// <param name="onRefused">Called with the number of refused connections so far, at most as often as <see cref="LogThrottle"/> allows.</param>
+    /// <param name="onRefused">
+    /// Called with the number of refused connections so far, at most as often as <see cref="LogThrottle"/> allows.
+    /// </param>
     public ConnectionLimit(int max, TimeProvider time, Action<long>? onRefused = null)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(max, 1);

@@ -4,7 +4,9 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Checks a verified certificate further: its names must be allowed, and it may have to match the client's address.</summary>
+/// <summary>
+/// Checks a verified certificate further: its names must be allowed, and it may have to match the client's address.
+/// </summary>
 internal sealed class ClientCertificateRules(TlsServerOptions tls)
 {
     /// <summary>Null if the certificate is accepted, else the reason.</summary>
@@ -26,7 +28,8 @@ internal sealed class ClientCertificateRules(TlsServerOptions tls)
             : null;
     }
 
-    // Compares the addresses in the certificate. For host names, looks up the names of the client's address and then their addresses, as in etcd.
+    // Compares the addresses in the certificate. For host names, looks up the names of the client's address and then
+    // their addresses, as in etcd.
     private async ValueTask<string?> AddressRefusalAsync(
         X509Certificate2 certificate,
         IPAddress remote,

@@ -4,16 +4,20 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Corrects the authority in the first request of an HTTP/2 connection (<see cref="AuthorityRepair"/>). It reads the frames up to the first
-/// HEADERS frame. If that needs no correction, it passes everything else on unread. Otherwise it goes on, because the client sends the
-/// authority again when it has left its table. One reader at a time, as for any pipe.
+/// Corrects the authority in the first request of an HTTP/2 connection (<see cref="AuthorityRepair"/>). It reads the
+/// frames up to the first HEADERS frame. If that needs no correction, it passes everything else on unread. Otherwise it
+/// goes on, because the client sends the authority again when it has left its table. One reader at a time, as for any
+/// pipe.
 /// </summary>
 internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
 {
     private const int PrefaceBytes = 24;
     private const int FrameHeadBytes = 9;
 
-    /// <summary>Frames before the first request are small: settings and a window update. If a larger one comes, nothing is corrected.</summary>
+    /// <summary>
+    /// Frames before the first request are small: settings and a window update. If a larger one comes, nothing is
+    /// corrected.
+    /// </summary>
     private const int FrameBytesMax = 16 * 1024;
 
     private const byte HeadersType = 1;

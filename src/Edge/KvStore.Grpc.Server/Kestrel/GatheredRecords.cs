@@ -3,12 +3,15 @@ using System.IO.Pipelines;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The output of a connection below TLS. SslStream writes each record of 16 KiB by itself, and a pipe flushes after each write. That would
-/// cost a system call and a wake-up for each record. This writer keeps the records until SslStream is flushed. One writer at a time.
+/// The output of a connection below TLS. SslStream writes each record of 16 KiB by itself, and a pipe flushes after
+/// each write. That would cost a system call and a wake-up for each record. This writer keeps the records until
+/// SslStream is flushed. One writer at a time.
 /// </summary>
 internal sealed class GatheredRecords(PipeWriter output) : PipeWriter
 {
-    /// <summary>Records above the size of the pipe's own blocks go into pooled arrays of <see cref="LargeBlockBytes"/>.</summary>
+    /// <summary>
+    /// Records above the size of the pipe's own blocks go into pooled arrays of <see cref="LargeBlockBytes"/>.
+    /// </summary>
     private const int SmallBlockBytes = 4096;
 
     private const int LargeBlockBytes = 64 * 1024;

@@ -12,7 +12,8 @@ public static class GrpcKestrel
     {
         kestrel.AddServerHeader = false;
         kestrel.AllowAlternateSchemes = true;
-        // One character per byte: so a header value that is not valid UTF-8 reaches the handler instead of ending the connection.
+        // One character per byte: so a header value that is not valid UTF-8 reaches the handler instead of ending the
+        // connection.
         kestrel.RequestHeaderEncodingSelector = static _ => Encoding.Latin1;
 
         var limits = kestrel.Limits;
@@ -21,7 +22,8 @@ public static class GrpcKestrel
         limits.MaxRequestHeadersTotalSize = options.RequestHeaderBytesMax;
         limits.MaxRequestHeaderCount = options.RequestHeadersMax;
         limits.MaxResponseBufferSize = options.ResponseBufferBytes;
-        // No minimum data rate, because a watch may be silent for hours in both directions. Pings detect dead connections.
+        // No minimum data rate, because a watch may be silent for hours in both directions. Pings detect dead
+        // connections.
         limits.MinRequestBodyDataRate = null;
         limits.MinResponseDataRate = null;
         // No limit for the whole body, because each message has one. HTTP/1.1 handlers set their own limit.
@@ -30,8 +32,8 @@ public static class GrpcKestrel
         limits.Http2.MaxStreamsPerConnection = options.StreamsPerConnectionMax;
         limits.Http2.InitialStreamWindowSize = options.StreamWindowBytes;
         limits.Http2.InitialConnectionWindowSize = options.ConnectionWindowBytes;
-        // A single header above its limit ends the connection, but headers above the total limit only fail the call. So the limit for a
-        // single header is higher.
+        // A single header above its limit ends the connection, but headers above the total limit only fail the call. So
+        // the limit for a single header is higher.
         limits.Http2.MaxRequestHeaderFieldSize = 2 * options.RequestHeaderBytesMax;
         limits.Http2.KeepAlivePingDelay = options.KeepAliveInterval;
         limits.Http2.KeepAlivePingTimeout = options.KeepAliveTimeout;
@@ -41,7 +43,10 @@ public static class GrpcKestrel
     public static void UseClearText(this ListenOptions listen, GrpcKestrelOptions options) =>
         KestrelPreface.Use(listen, options);
 
-    /// <summary>Whether a request came over TLS. The scheme of an HTTP/2 request does not show that, because the client can send any.</summary>
+    /// <summary>
+    /// Whether a request came over TLS. The scheme of an HTTP/2 request does not show that, because the client can send
+    /// any.
+    /// </summary>
     public static bool IsEncrypted(HttpContext http) => http.Features.Get<ITlsConnectionFeature>() is TlsSession;
 
     /// <summary>Makes an endpoint accept HTTP/1.1 and HTTP/2 over TLS (ALPN).</summary>
@@ -56,16 +61,21 @@ public static class GrpcKestrel
 /// <summary>Limits for connections. Each one bounds what a client can make the process hold.</summary>
 public sealed record GrpcKestrelOptions
 {
-    /// <summary>Time limit for the TLS handshake, or for the first bytes without TLS. As in Go's net/http and etcd.</summary>
+    /// <summary>
+    /// Time limit for the TLS handshake, or for the first bytes without TLS. As in Go's net/http and etcd.
+    /// </summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Time limit for the headers of a request (slow-loris; #22143). etcd 3.7 allows 5 minutes, which no normal client needs.</summary>
+    /// <summary>
+    /// Time limit for the headers of a request (slow-loris; #22143). etcd 3.7 allows 5 minutes, which no normal client
+    /// needs.
+    /// </summary>
     public TimeSpan HeadersTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Maximum number of open calls per connection. etcd has no limit by default. Here the limit bounds rapid resets (CVE-2023-44487),
-    /// because a reset call counts until its handler has returned. Based on real clients: etcd's benchmark runs 1,000 clients on one
-    /// connection, and a Kubernetes API server has some hundred watches on one.
+    /// Maximum number of open calls per connection. etcd has no limit by default. Here the limit bounds rapid resets
+    /// (CVE-2023-44487), because a reset call counts until its handler has returned. Based on real clients: etcd's
+    /// benchmark runs 1,000 clients on one connection, and a Kubernetes API server has some hundred watches on one.
     /// </summary>
     public int StreamsPerConnectionMax { get; init; } = 4096;
 
@@ -73,64 +83,79 @@ public sealed record GrpcKestrelOptions
     public int StreamWindowBytes { get; init; } = 1024 * 1024;
 
     /// <summary>
-    /// Flow-control window per connection: four large requests at once. A connection can make the server hold this much unread data.
+    /// Flow-control window per connection: four large requests at once. A connection can make the server hold this much
+    /// unread data.
     /// </summary>
     public int ConnectionWindowBytes { get; init; } = 4 * 1024 * 1024;
 
-    /// <summary>Send a ping when nothing arrived from the client for this long; etcd's `--grpc-keepalive-interval`.</summary>
+    /// <summary>
+    /// Send a ping when nothing arrived from the client for this long; etcd's `--grpc-keepalive-interval`.
+    /// </summary>
     public TimeSpan KeepAliveInterval { get; init; } = TimeSpan.FromHours(2);
 
-    /// <summary>Close the connection when a ping is not answered for this long; etcd's `--grpc-keepalive-timeout`.</summary>
+    /// <summary>
+    /// Close the connection when a ping is not answered for this long; etcd's `--grpc-keepalive-timeout`.
+    /// </summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(20);
 
     /// <summary>
-    /// Minimum time between two pings of a client. The third ping that comes too early ends the connection. This is etcd's
-    /// `--grpc-keepalive-min-time`, 5 s there. Null: pings are not checked, as between members, which have few connections.
+    /// Minimum time between two pings of a client. The third ping that comes too early ends the connection. This is
+    /// etcd's `--grpc-keepalive-min-time`, 5 s there. Null: pings are not checked, as between members, which have few
+    /// connections.
     /// </summary>
     public TimeSpan? ClientPingTimeMin { get; init; }
 
     /// <summary>
-    /// How many calls of a connection may wait for a thread before reading from it pauses. Applies only if pings are checked. A call takes
-    /// about 20 us, so one connection can delay the others by 5 ms on one core. It is enough to keep the threads busy until reading
-    /// continues.
+    /// How many calls of a connection may wait for a thread before reading from it pauses. Applies only if pings are
+    /// checked. A call takes about 20 us, so one connection can delay the others by 5 ms on one core. It is enough to
+    /// keep the threads busy until reading continues.
     /// </summary>
     public int CallsWaitingMax { get; init; } = 256;
 
     /// <summary>
-    /// How long a connection without calls stays open: for ever, as in etcd. Pings and the kernel detect dead clients, and
-    /// <see cref="ConnectionLimit"/> bounds the number of connections. Given in years, because the web server adds it to the current time.
+    /// How long a connection without calls stays open: for ever, as in etcd. Pings and the kernel detect dead clients,
+    /// and <see cref="ConnectionLimit"/> bounds the number of connections. Given in years, because the web server adds
+    /// it to the current time.
     /// </summary>
     public TimeSpan IdleTimeout { get; init; } = TimeSpan.FromDays(3650);
 
     /// <summary>
-    /// Maximum size of all headers of a request, in any number of CONTINUATION frames (CVE-2023-45288). Tokens of 60 kB occur in practice.
-    /// A request above the limit is refused; above twice the limit, the connection ends. etcd accepts 16 MiB, which each open call could
-    /// hold.
+    /// Maximum size of all headers of a request, in any number of CONTINUATION frames (CVE-2023-45288). Tokens of 60 kB
+    /// occur in practice. A request above the limit is refused; above twice the limit, the connection ends. etcd
+    /// accepts 16 MiB, which each open call could hold.
     /// </summary>
     public int RequestHeaderBytesMax { get; init; } = 128 * 1024;
 
     /// <summary>
-    /// Maximum number of headers of a request; one more ends the connection. Proxies can add several hundred. The web server joins headers
-    /// with the same name one by one, which takes a millisecond for a thousand.
+    /// Maximum number of headers of a request; one more ends the connection. Proxies can add several hundred. The web
+    /// server joins headers with the same name one by one, which takes a millisecond for a thousand.
     /// </summary>
     public int RequestHeadersMax { get; init; } = 1000;
 
     /// <summary>
-    /// Response bytes that Kestrel buffers per stream before the writer must wait. Small enough that a thousand watchers that do not read
-    /// cost only tens of megabytes (W8), and large enough for a typical answer.
+    /// Response bytes that Kestrel buffers per stream before the writer must wait. Small enough that a thousand
+    /// watchers that do not read cost only tens of megabytes (W8), and large enough for a typical answer.
     /// </summary>
     public long ResponseBufferBytes { get; init; } = 64 * 1024;
 
     /// <summary>Limits the memory of all connections. Null: only their number is limited.</summary>
     public ClientMemory? Memory { get; init; }
 
-    /// <summary>A fixed receive buffer in the kernel, for connections that <see cref="Memory"/> counts. Null: it grows with need.</summary>
+    /// <summary>
+    /// A fixed receive buffer in the kernel, for connections that <see cref="Memory"/> counts. Null: it grows with
+    /// need.
+    /// </summary>
     public int? ReceiveBufferBytes { get; init; }
 
-    /// <summary>How long a stopping server waits for an HTTP/2 client to close its connection (<see cref="LingeringClose"/>). Zero: not at all.</summary>
+    /// <summary>
+    /// How long a stopping server waits for an HTTP/2 client to close its connection (<see cref="LingeringClose"/>).
+    /// Zero: not at all.
+    /// </summary>
     public TimeSpan CloseTime { get; init; }
 
-    /// <summary>False for a port that answers only probes: a gRPC client then fails to connect, and uses another endpoint.</summary>
+    /// <summary>
+    /// False for a port that answers only probes: a gRPC client then fails to connect, and uses another endpoint.
+    /// </summary>
     public bool SpeaksHttp2 { get; init; } = true;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;

@@ -8,10 +8,10 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Accepts HTTP/1.1 and HTTP/2 with prior knowledge on one port without TLS. Kestrel chooses HTTP/2 only if TLS negotiated it. So this code
-/// checks the first bytes, and if they are the HTTP/2 preface, it adds a feature that reports "h2 was negotiated". It needs
-/// <see cref="KestrelServerOptions.AllowAlternateSchemes"/>, because Kestrel then treats the connection as encrypted while its requests
-/// have the scheme `http`.
+/// Accepts HTTP/1.1 and HTTP/2 with prior knowledge on one port without TLS. Kestrel chooses HTTP/2 only if TLS
+/// negotiated it. So this code checks the first bytes, and if they are the HTTP/2 preface, it adds a feature that
+/// reports "h2 was negotiated". It needs <see cref="KestrelServerOptions.AllowAlternateSchemes"/>, because Kestrel then
+/// treats the connection as encrypted while its requests have the scheme `http`.
 /// </summary>
 internal static class KestrelPreface
 {
@@ -58,7 +58,10 @@ internal static class KestrelPreface
         await next(connection).ConfigureAwait(false);
     }
 
-    /// <summary>Whether the connection begins with these bytes. Null if they did not arrive in time or the connection ended first.</summary>
+    /// <summary>
+    /// Whether the connection begins with these bytes. Null if they did not arrive in time or the connection ended
+    /// first.
+    /// </summary>
     public static async ValueTask<bool?> BeginsWithAsync(PipeReader input, byte[] start, GrpcKestrelOptions options)
     {
         if (input.TryRead(out var early) && Check(input, early, start) is { } known)

@@ -7,12 +7,14 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Lets HTTP/2 clients close first when the server stops. Kestrel closes a connection right after its GOAWAY frame. A client that then
-/// writes, for example a ping, gets an error and drops the answers that it has not read yet.
+/// Lets HTTP/2 clients close first when the server stops. Kestrel closes a connection right after its GOAWAY frame. A
+/// client that then writes, for example a ping, gets an error and drops the answers that it has not read yet.
 /// </summary>
 public static class LingeringClose
 {
-    /// <summary>Applies <see cref="GrpcKestrelOptions.CloseTime"/>. Call it after the endpoint got its TLS or clear text.</summary>
+    /// <summary>
+    /// Applies <see cref="GrpcKestrelOptions.CloseTime"/>. Call it after the endpoint got its TLS or clear text.
+    /// </summary>
     public static void UseLingeringClose(this ListenOptions listen, GrpcKestrelOptions options)
     {
         if (options.CloseTime > TimeSpan.Zero)

@@ -6,9 +6,9 @@ using Microsoft.AspNetCore.Connections;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Reports a connection reset when the kernel has given up on the other end (ETIMEDOUT, EHOSTUNREACH). Kestrel passes on the socket's own
-/// exception in this case, which Kestrel and every handler treat as an internal error. Not needed with TLS, whose stream turns every error
-/// into an <see cref="IOException"/>. One reader at a time, as for any pipe.
+/// Reports a connection reset when the kernel has given up on the other end (ETIMEDOUT, EHOSTUNREACH). Kestrel passes
+/// on the socket's own exception in this case, which Kestrel and every handler treat as an internal error. Not needed
+/// with TLS, whose stream turns every error into an <see cref="IOException"/>. One reader at a time, as for any pipe.
 /// </summary>
 internal sealed class LostConnectionReader(PipeReader input) : PipeReader
 {

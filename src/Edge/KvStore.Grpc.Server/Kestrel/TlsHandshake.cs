@@ -10,12 +10,12 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Runs the TLS handshake of a connection. Unlike Kestrel's own middleware, it reports why a handshake failed, which operators need
-/// ("rejected connection on client endpoint"). One instance per listener; thread-safe.
+/// Runs the TLS handshake of a connection. Unlike Kestrel's own middleware, it reports why a handshake failed, which
+/// operators need ("rejected connection on client endpoint"). One instance per listener; thread-safe.
 /// </summary>
 /// <remarks>
-/// A refused certificate gets no TLS alert: on Linux, .NET 10 checks it after OpenSSL has finished the handshake, and cannot send an alert
-/// then. This ends with a runtime that has https://github.com/dotnet/runtime/pull/115996.
+/// A refused certificate gets no TLS alert: on Linux, .NET 10 checks it after OpenSSL has finished the handshake, and
+/// cannot send an alert then. This ends with a runtime that has https://github.com/dotnet/runtime/pull/115996.
 /// </remarks>
 internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions options)
 {
@@ -29,7 +29,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
     );
     private readonly ClientCertificateRules _rules = new(tls);
 
-    /// <summary>Reads the files now, so that these certificates stay in use if the files are damaged before the first handshake.</summary>
+    /// <summary>
+    /// Reads the files now, so that these certificates stay in use if the files are damaged before the first handshake.
+    /// </summary>
     public void Prepare() => _source.Current();
 
     public async Task RunAsync(ConnectionContext connection, ConnectionDelegate next)
@@ -62,7 +64,8 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
                 useZeroByteReads: true
             )
         );
-        // Each buffer becomes at least one record, so buffers are as large as a record may be. They are held only until the next flush.
+        // Each buffer becomes at least one record, so buffers are as large as a record may be. They are held only until
+        // the next flush.
         var output = PipeWriter.Create(ssl, new StreamPipeWriterOptions(minimumBufferSize: 16 * 1024, leaveOpen: true));
         records.Gathers = true;
         try
@@ -124,7 +127,10 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         }
     }
 
-    /// <summary>Ends the output and waits until the transport has sent it and closed the connection. An abort would drop the alert.</summary>
+    /// <summary>
+    /// Ends the output and waits until the transport has sent it and closed the connection. An abort would drop the
+    /// alert.
+    /// </summary>
     private async Task SendAlertAsync(ConnectionContext connection)
     {
         await connection.Transport.Output.CompleteAsync().ConfigureAwait(false);
@@ -168,7 +174,9 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
             ? CertificateCheck.Verify(leaf, chain, material, CertificateRole.Client)
             : "tls: client didn't provide a certificate";
 
-    /// <summary>"EOF" is Go's text if the other side has only disconnected, as port scans and health checks do.</summary>
+    /// <summary>
+    /// "EOF" is Go's text if the other side has only disconnected, as port scans and health checks do.
+    /// </summary>
     private static string Describe(Exception failure, ConnectionContext connection) =>
         failure is IOException && HasEnded(connection.Transport.Input) ? "EOF" : failure.GetBaseException().Message;
 
@@ -212,17 +220,25 @@ internal sealed class TlsHandshake(TlsServerOptions tls, GrpcKestrelOptions opti
         /// <summary>The result of the validation callback.</summary>
         public string? Refusal { get; set; }
 
-        /// <summary>True if OpenSSL itself refused, for example the version or the ciphers. It then writes an alert with the cause.</summary>
+        /// <summary>
+        /// True if OpenSSL itself refused, for example the version or the ciphers. It then writes an alert with the
+        /// cause.
+        /// </summary>
         public bool MayHaveAlert { get; set; }
     }
 
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }
 
-/// <summary>Adds TLS to an endpoint. Changed certificate files are read again, and every refused connection is reported with its reason.</summary>
+/// <summary>
+/// Adds TLS to an endpoint. Changed certificate files are read again, and every refused connection is reported with its
+/// reason.
+/// </summary>
 internal static class KestrelTls
 {
-    /// <summary>The type of a TLS handshake record (RFC 8446, section 5.1). No HTTP method begins with this byte.</summary>
+    /// <summary>
+    /// The type of a TLS handshake record (RFC 8446, section 5.1). No HTTP method begins with this byte.
+    /// </summary>
     private static readonly byte[] Handshake = [22];
 
     public static void Use(ListenOptions listen, TlsServerOptions tls, GrpcKestrelOptions options, bool takesClearText)
@@ -243,7 +259,8 @@ internal static class KestrelTls
         KestrelPreface.BeginsWithAsync(connection.Transport.Input, Handshake, limit);
 
     /// <summary>
-    /// Uses TLS if the first byte is that of a handshake, else HTTP without TLS. That code also closes connections that send nothing.
+    /// Uses TLS if the first byte is that of a handshake, else HTTP without TLS. That code also closes connections that
+    /// send nothing.
     /// </summary>
     private static async Task ChooseAsync(
         ConnectionContext connection,

@@ -13,7 +13,10 @@ public sealed record TlsServerOptions
 
     public required string KeyFile { get; init; }
 
-    /// <summary>CAs for client certificates. If set, every client must present a valid certificate, as with etcd's `--trusted-ca-file`.</summary>
+    /// <summary>
+    /// CAs for client certificates. If set, every client must present a valid certificate, as with etcd's
+    /// `--trusted-ca-file`.
+    /// </summary>
     public string? ClientCaFile { get; init; }
 
     /// <summary>Revocation list (PEM or DER) with refused serial numbers.</summary>
@@ -22,18 +25,20 @@ public sealed record TlsServerOptions
     /// <summary>Allowed common names; empty allows any verified certificate (`--peer-cert-allowed-cn`).</summary>
     public IReadOnlyList<string> AllowedCommonNames { get; init; } = [];
 
-    /// <summary>The certificate must be valid for one of these host names; empty for any (`--client-cert-allowed-hostname`).</summary>
+    /// <summary>
+    /// The certificate must be valid for one of these host names; empty for any (`--client-cert-allowed-hostname`).
+    /// </summary>
     public IReadOnlyList<string> AllowedHostNames { get; init; } = [];
 
     /// <summary>
-    /// True: if a certificate contains addresses or host names, one of them must be the client's. etcd checks this for peers, unless
-    /// `--peer-skip-client-san-verification` is set.
+    /// True: if a certificate contains addresses or host names, one of them must be the client's. etcd checks this for
+    /// peers, unless `--peer-skip-client-san-verification` is set.
     /// </summary>
     public bool VerifyRemoteAddress { get; init; }
 
     /// <summary>
-    /// Looks up all names of an address, for <see cref="VerifyRemoteAddress"/>; an empty list if it has none. The default uses .NET, which
-    /// returns only one name.
+    /// Looks up all names of an address, for <see cref="VerifyRemoteAddress"/>; an empty list if it has none. The
+    /// default uses .NET, which returns only one name.
     /// </summary>
     public Func<IPAddress, CancellationToken, Task<IReadOnlyList<string>>> ReverseNames { get; init; } = OneNameAsync;
 

@@ -7,8 +7,9 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits the memory of all connections of clients, with their calls and buffers (ADR 0045). When it is used up, connections that hold
-/// more than the average get no new calls. An eighth above it, the connection that holds most is closed. Any thread.
+/// Limits the memory of all connections of clients, with their calls and buffers (ADR 0045). When it is used up,
+/// connections that hold more than the average get no new calls. An eighth above it, the connection that holds most is
+/// closed. Any thread.
 /// </summary>
 public sealed class ClientMemory
 {
@@ -35,7 +36,9 @@ public sealed class ClientMemory
 
     /// <param name="bytesMax">The first limit.</param>
     /// <param name="time">The clock for <paramref name="onClosed"/>.</param>
-    /// <param name="onClosed">Called with the number of connections closed so far, at most as often as <see cref="LogThrottle"/> allows.</param>
+    /// <param name="onClosed">
+    /// Called with the number of connections closed so far, at most as often as <see cref="LogThrottle"/> allows.
+    /// </param>
     public ClientMemory(long bytesMax, TimeProvider time, Action<long>? onClosed = null)
     {
         _bytesMax = bytesMax;
@@ -43,16 +46,24 @@ public sealed class ClientMemory
         _onClosed = onClosed;
     }
 
-    /// <summary>How often <see cref="ForgetSpareCalls"/> should be called: the web server keeps an unused stream for five seconds.</summary>
+    /// <summary>
+    /// How often <see cref="ForgetSpareCalls"/> should be called: the web server keeps an unused stream for five
+    /// seconds.
+    /// </summary>
     public static TimeSpan SpareCallTime { get; } = TimeSpan.FromSeconds(6);
 
-    /// <summary>Large requests and responses, which have budgets of their own. They take up to half of this memory, too.</summary>
+    /// <summary>
+    /// Large requests and responses, which have budgets of their own. They take up to half of this memory, too.
+    /// </summary>
     public Func<long> LargeBytes { get; init; } = static () => 0;
 
     /// <summary>Called each time that the connections have taken half a megabyte more.</summary>
     public Action OnGrown { get; init; } = static () => { };
 
-    /// <summary>The limit that was set, less what <see cref="LargeBytes"/> take. They never take what connections were admitted with.</summary>
+    /// <summary>
+    /// The limit that was set, less what <see cref="LargeBytes"/> take. They never take what connections were admitted
+    /// with.
+    /// </summary>
     public long BytesMax
     {
         get
@@ -66,7 +77,9 @@ public sealed class ClientMemory
 
     public void SetLimit(long bytes) => Volatile.Write(ref _bytesMax, bytes);
 
-    /// <summary>Counts the connections of an endpoint. <paramref name="addProtocols"/> adds TLS or clear text to it.</summary>
+    /// <summary>
+    /// Counts the connections of an endpoint. <paramref name="addProtocols"/> adds TLS or clear text to it.
+    /// </summary>
     public void Count(ListenOptions listen, bool isTls, Action addProtocols)
     {
         listen.Use(next => connection => RunAsync(connection, isTls ? 2 * ConnectionBytes : ConnectionBytes, next));
@@ -74,7 +87,8 @@ public sealed class ClientMemory
         listen.Use(next =>
             connection =>
             {
-                // HTTP/2 moves its input into blocks of the pool. HTTP/1.1 leaves it in the transport until a request is complete.
+                // HTTP/2 moves its input into blocks of the pool. HTTP/1.1 leaves it in the transport until a request
+                // is complete.
                 if (
                     connection.Features.Get<ITlsApplicationProtocolFeature>() is not { } chosen
                     || !chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8)
@@ -98,7 +112,10 @@ public sealed class ClientMemory
             connection.ForgetSpareCalls();
     }
 
-    /// <summary>Closes the connections that hold most, until they held <paramref name="bytes"/> together, or only small ones are left.</summary>
+    /// <summary>
+    /// Closes the connections that hold most, until they held <paramref name="bytes"/> together, or only small ones are
+    /// left.
+    /// </summary>
     /// <returns>False if none was closed.</returns>
     public bool Close(long bytes, long smallBytes)
     {
@@ -198,7 +215,9 @@ public sealed class ClientMemory
         }
     }
 
-    /// <summary>On the thread that needs the memory, because a flood also delays the thread pool. Returns what it held.</summary>
+    /// <summary>
+    /// On the thread that needs the memory, because a flood also delays the thread pool. Returns what it held.
+    /// </summary>
     private long CloseLargest(long above, long smallBytes)
     {
         ConnectionMemory? largest;

@@ -7,8 +7,9 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// The memory that one connection holds, as part of <see cref="ClientMemory"/>. It is also the pool from which the web server takes the
-/// buffers of the connection's streams, so it knows of every request that is not read and every response that is not sent. Any thread.
+/// The memory that one connection holds, as part of <see cref="ClientMemory"/>. It is also the pool from which the web
+/// server takes the buffers of the connection's streams, so it knows of every request that is not read and every
+/// response that is not sent. Any thread.
 /// </summary>
 public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
 {
@@ -46,7 +47,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     private int _unsentCalls;
     private bool _outputWaits;
 
-    // Streams whose calls have ended, but not their requests: those that count now, those that counted at the last look, and all earlier ones.
+    // Streams whose calls have ended, but not their requests: those that count now, those that counted at the last
+    // look, and all earlier ones.
     private int _lingering;
     private int _olderLingering;
     private int _forgottenLingering;
@@ -63,7 +65,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     /// <summary>True if the memory of all connections is used up, and this one has at least its share.</summary>
     internal bool HasTooMuch => IsClosed || _all.IsTooMuch(Bytes);
 
-    /// <summary>True if the connection was closed to free its memory. What it has received must not be read any more.</summary>
+    /// <summary>
+    /// True if the connection was closed to free its memory. What it has received must not be read any more.
+    /// </summary>
     internal bool IsClosed => _isClosed;
 
     internal bool IsAllUsedUp => _all.HeldBytes >= _all.BytesMax;
@@ -78,7 +82,10 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
             _all.Add(bytes);
     }
 
-    /// <summary>For much memory at once, which other connections cannot free in time. False if it does not fit; nothing is counted then.</summary>
+    /// <summary>
+    /// For much memory at once, which other connections cannot free in time. False if it does not fit; nothing is
+    /// counted then.
+    /// </summary>
     internal bool TryAdd(long bytes)
     {
         if (_all.HeldBytes + bytes > _all.BytesMax)
@@ -108,7 +115,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>Counts a stream from its first frame on, because its call may have to wait for a thread.</summary>
-    /// <param name="unendedStreams">The earlier streams that the client has not ended. The web server keeps each for five seconds after its call.</param>
+    /// <param name="unendedStreams">
+    /// The earlier streams that the client has not ended. The web server keeps each for five seconds after its call.
+    /// </param>
     internal void OnOpened(int unendedStreams)
     {
         long bytes;
@@ -127,8 +136,8 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     }
 
     /// <summary>
-    /// If its client has not ended a refused stream, the web server keeps it for five seconds. So a client that goes on opening streams
-    /// soon loses its connection.
+    /// If its client has not ended a refused stream, the web server keeps it for five seconds. So a client that goes on
+    /// opening streams soon loses its connection.
     /// </summary>
     internal void OnRefused()
     {
@@ -181,7 +190,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
             Add(-bytes);
     }
 
-    /// <summary>While the socket takes nothing, the streams of ended calls stay, even if their responses have only headers.</summary>
+    /// <summary>
+    /// While the socket takes nothing, the streams of ended calls stay, even if their responses have only headers.
+    /// </summary>
     internal void OnOutput(bool waits)
     {
         long bytes;
@@ -190,7 +201,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
         Add((waits ? FullSocketBytes : -FullSocketBytes) - bytes);
     }
 
-    /// <summary>Also forgets half of the streams whose calls have not begun: they may have been refused by the web server.</summary>
+    /// <summary>
+    /// Also forgets half of the streams whose calls have not begun: they may have been refused by the web server.
+    /// </summary>
     internal void ForgetSpareCalls()
     {
         long bytes;
@@ -209,7 +222,9 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
         Add(-bytes);
     }
 
-    /// <summary>Counts the part of the connection's flow-control window that waiting requests may fill. Returns the sum.</summary>
+    /// <summary>
+    /// Counts the part of the connection's flow-control window that waiting requests may fill. Returns the sum.
+    /// </summary>
     internal long AddWaiting(long bytes) => Interlocked.Add(ref _waitingBytes, bytes);
 
     /// <summary>Its memory counts until the connection has ended, which takes a while on a busy member.</summary>

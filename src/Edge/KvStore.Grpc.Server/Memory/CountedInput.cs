@@ -3,7 +3,9 @@ using System.IO.Pipelines;
 
 namespace KvStore.Grpc.Server;
 
-/// <summary>Counts the bytes that an HTTP/1.1 connection has received and not consumed: headers or a body that are not complete.</summary>
+/// <summary>
+/// Counts the bytes that an HTTP/1.1 connection has received and not consumed: headers or a body that are not complete.
+/// </summary>
 internal sealed class CountedInput(IDuplexPipe transport, ConnectionMemory memory) : PipeReader, IDuplexPipe
 {
     private readonly PipeReader _input = transport.Input;

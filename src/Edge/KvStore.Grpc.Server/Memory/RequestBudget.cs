@@ -3,11 +3,14 @@ using Microsoft.AspNetCore.Http;
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits the memory of large requests, from their first bytes until they are answered. A request that does not fit waits without being
-/// read, so flow control holds its client back. A client that sends nothing while others wait loses its call. Any thread.
+/// Limits the memory of large requests, from their first bytes until they are answered. A request that does not fit
+/// waits without being read, so flow control holds its client back. A client that sends nothing while others wait loses
+/// its call. Any thread.
 /// </summary>
 /// <param name="bytesMax">The memory of all large requests.</param>
-/// <param name="requestBytesMax">A larger request is refused, because its copies would not fit even if it were alone.</param>
+/// <param name="requestBytesMax">
+/// A larger request is refused, because its copies would not fit even if it were alone.
+/// </param>
 /// <param name="windows">The flow-control windows of the connections.</param>
 /// <param name="time">The clock for waiting requests.</param>
 /// <param name="onRefused">Called for each request that gets <see cref="TooManyRequests"/>.</param>

@@ -1,8 +1,8 @@
 namespace KvStore.Grpc.Server;
 
 /// <summary>
-/// Limits how many long streams of one kind are sent at once. A further call waits until its own deadline. Meanwhile, the rules of
-/// <see cref="AnswerBudget"/> end streams whose clients are stalled or slow. Any thread.
+/// Limits how many long streams of one kind are sent at once. A further call waits until its own deadline. Meanwhile,
+/// the rules of <see cref="AnswerBudget"/> end streams whose clients are stalled or slow. Any thread.
 /// </summary>
 /// <param name="count">The number of places.</param>
 /// <param name="bytesPerSecondMin">A client that reads at least so fast is never ended.</param>

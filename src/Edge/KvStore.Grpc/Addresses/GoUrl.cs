@@ -3,13 +3,18 @@ using System.Net;
 
 namespace KvStore.Grpc;
 
-/// <summary>Parses a URL like Go's net/url, as far as etcd uses the result. An invalid URL gives Go's error text, which users of etcd know.</summary>
+/// <summary>
+/// Parses a URL like Go's net/url, as far as etcd uses the result. An invalid URL gives Go's error text, which users of
+/// etcd know.
+/// </summary>
 /// <param name="Scheme">In lower case; empty if missing.</param>
 /// <param name="Host">With the port, and unescaped.</param>
 /// <param name="Path">The path without the query.</param>
 internal readonly record struct GoUrl(string Scheme, string Host, string Path)
 {
-    /// <summary>ASCII characters besides letters and digits that Go accepts in a host. Most of them never occur in one.</summary>
+    /// <summary>
+    /// ASCII characters besides letters and digits that Go accepts in a host. Most of them never occur in one.
+    /// </summary>
     private const string HostMarks = "!\"$&'()*+,-.:;<=>[]_~";
 
     private const string UserMarks = "!$%&'()*+,-.:;=@_~";
@@ -107,7 +112,9 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
             : $"invalid host: ParseAddr({GoQuote.QuoteText(address)}): unable to parse IP";
     }
 
-    /// <summary>In a host, only characters beyond ASCII may be escaped, and the percent sign before an IPv6 zone.</summary>
+    /// <summary>
+    /// In a host, only characters beyond ASCII may be escaped, and the percent sign before an IPv6 zone.
+    /// </summary>
     private static string? ProblemOfEscapes(string text, bool isHost)
     {
         for (var i = 0; i < text.Length; i++)

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Checks whether it is possible to connect to a host: it must be an IP address or a name that a resolver accepts. For other texts .NET's
-/// address types throw different exceptions at different times.
+/// Checks whether it is possible to connect to a host: it must be an IP address or a name that a resolver accepts. For
+/// other texts .NET's address types throw different exceptions at different times.
 /// </summary>
 internal static class HostName
 {
@@ -41,8 +41,9 @@ internal static class HostName
         && address.AddressFamily == AddressFamily.InterNetworkV6;
 
     /// <summary>
-    /// Underscores and hyphens may be anywhere, because names of containers use them. A name of only digits and dots is a wrong IPv4
-    /// address, which resolvers do not look up. .NET's type for URLs also throws for a few other names, such as `a1.b1._`.
+    /// Underscores and hyphens may be anywhere, because names of containers use them. A name of only digits and dots is
+    /// a wrong IPv4 address, which resolvers do not look up. .NET's type for URLs also throws for a few other names,
+    /// such as `a1.b1._`.
     /// </summary>
     private static bool IsDnsName(string name)
     {

@@ -5,9 +5,9 @@ using System.Text;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// A member's URL, with etcd's rules (types.NewURLs) and error texts: http or https with a host and a port, or unix or unixs with the path
-/// of a socket. All URLs of members are checked here, from flags, requests, peers and stored data. etcd also accepts some URLs that other
-/// members can never connect to, such as `http://:2380`. They are refused here.
+/// A member's URL, with etcd's rules (types.NewURLs) and error texts: http or https with a host and a port, or unix or
+/// unixs with the path of a socket. All URLs of members are checked here, from flags, requests, peers and stored data.
+/// etcd also accepts some URLs that other members can never connect to, such as `http://:2380`. They are refused here.
 /// </summary>
 /// <param name="Text">The URL in etcd's spelling: the scheme in lower case, the host in ASCII.</param>
 /// <param name="Scheme">In lower case.</param>
@@ -34,8 +34,8 @@ public sealed record MemberUrl(string Text, string Scheme, string Host, int Port
     }
 
     /// <summary>
-    /// Reads a URL on which a member listens or which it advertises, and to which it does not connect itself. The host may be empty and the
-    /// port 0.
+    /// Reads a URL on which a member listens or which it advertises, and to which it does not connect itself. The host
+    /// may be empty and the port 0.
     /// </summary>
     /// <param name="text">The URL.</param>
     /// <param name="url">Null if the URL is invalid.</param>

@@ -5,14 +5,16 @@ using System.Net.Sockets;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Checks whether two lists of URLs belong to the same member. As in etcd, the texts must be equal, or the hosts must have the same
-/// addresses. People use a host name in one flag and its address in another.
+/// Checks whether two lists of URLs belong to the same member. As in etcd, the texts must be equal, or the hosts must
+/// have the same addresses. People use a host name in one flag and its address in another.
 /// </summary>
 public static class SameMember
 {
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long to repeat failed look-ups, as in etcd. The name of a pod appears only some time after the pod starts.</summary>
+    /// <summary>
+    /// How long to repeat failed look-ups, as in etcd. The name of a pod appears only some time after the pod starts.
+    /// </summary>
     public static TimeSpan Patience { get; } = TimeSpan.FromSeconds(30);
 
     /// <summary>False if a look-up cannot help, because the number of URLs, a scheme or a port differs.</summary>

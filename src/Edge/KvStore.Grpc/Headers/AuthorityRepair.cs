@@ -3,8 +3,9 @@ using System.Text;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Corrects an invalid header that correct clients send: etcd's 3.4 clients put the whole endpoint into the authority of some calls
-/// (`http://10.0.0.1:2379`), and Go's clients the zone of an IPv6 address. Go's server accepts both, but Kestrel would refuse them.
+/// Corrects an invalid header that correct clients send: etcd's 3.4 clients put the whole endpoint into the authority
+/// of some calls (`http://10.0.0.1:2379`), and Go's clients the zone of an IPv6 address. Go's server accepts both, but
+/// Kestrel would refuse them.
 /// </summary>
 public static class AuthorityRepair
 {
@@ -14,8 +15,9 @@ public static class AuthorityRepair
     private const int AuthorityIndex = 1;
 
     /// <summary>
-    /// Removes the scheme and the zone from the authority in a header block. Null if there is nothing to correct. If the client adds the header to its
-    /// dynamic table, the corrected value is added, so later references to it are correct, too.
+    /// Removes the scheme and the zone from the authority in a header block. Null if there is nothing to correct. If
+    /// the client adds the header to its dynamic table, the corrected value is added, so later references to it are
+    /// correct, too.
     /// </summary>
     public static byte[]? Mend(ReadOnlySpan<byte> block)
     {
@@ -132,7 +134,8 @@ public static class AuthorityHuffman
     /// <summary>The padding is shorter than a byte and consists of ones (RFC 7541, section 5.2).</summary>
     private const int PaddingMax = 7;
 
-    // Grouped by length. Each group lists its characters in the order of their codes, which count up from the first code.
+    // Grouped by length. Each group lists its characters in the order of their codes, which count up from the first
+    // code.
     private static readonly (int Bits, int First, string Characters)[] _codes =
     [
         (5, 0b00000, "012aceiost"),

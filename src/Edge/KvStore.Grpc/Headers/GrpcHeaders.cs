@@ -10,7 +10,9 @@ public static class GrpcHeaders
     public const string Encoding = "grpc-encoding";
     public const string BinarySuffix = "-bin";
 
-    /// <summary>True for `application/grpc` alone or followed by `+` or `;`. False for `application/grpc-web`, another protocol.</summary>
+    /// <summary>
+    /// True for `application/grpc` alone or followed by `+` or `;`. False for `application/grpc-web`, another protocol.
+    /// </summary>
     public static bool IsGrpcContentType(string? contentType)
     {
         if (contentType is null || !contentType.StartsWith(ContentType, StringComparison.OrdinalIgnoreCase))
@@ -18,7 +20,9 @@ public static class GrpcHeaders
         return contentType.Length == ContentType.Length || contentType[ContentType.Length] is '+' or ';';
     }
 
-    /// <summary>Headers of the transport. They are not metadata: handlers do not see them and callers cannot set them.</summary>
+    /// <summary>
+    /// Headers of the transport. They are not metadata: handlers do not see them and callers cannot set them.
+    /// </summary>
     public static bool IsReserved(string name) =>
         name.StartsWith(':')
         || name.StartsWith("grpc-", StringComparison.OrdinalIgnoreCase)

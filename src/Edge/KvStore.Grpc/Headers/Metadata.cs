@@ -4,7 +4,9 @@ using System.Text;
 
 namespace KvStore.Grpc;
 
-/// <summary>Headers or trailers of a call, in order. Names are in lower case and may occur several times. Not thread-safe.</summary>
+/// <summary>
+/// Headers or trailers of a call, in order. Names are in lower case and may occur several times. Not thread-safe.
+/// </summary>
 public sealed class Metadata : IEnumerable<KeyValuePair<string, string>>
 {
     private readonly List<KeyValuePair<string, string>> _entries = [];
@@ -14,7 +16,9 @@ public sealed class Metadata : IEnumerable<KeyValuePair<string, string>>
 
     public int Count => _entries.Count;
 
-    /// <summary>Adds a text value. It must be printable ASCII; checking it here gives a better error than the transport would.</summary>
+    /// <summary>
+    /// Adds a text value. It must be printable ASCII; checking it here gives a better error than the transport would.
+    /// </summary>
     public void Add(string name, string value)
     {
         if (!IsName(name))
@@ -94,8 +98,9 @@ public static class BinaryMetadata
 }
 
 /// <summary>
-/// Decodes text from header values. The server passes them on with one character per byte (Latin-1). So a value that is not UTF-8 neither
-/// breaks the connection nor changes. Code that needs text decodes the value here and gets false if it is invalid (Ada Logics 2022: invalid
+/// Decodes text from header values. The server passes them on with one character per byte (Latin-1). So a value that is
+/// not UTF-8 neither breaks the connection nor changes. Code that needs text decodes the value here and gets false if
+/// it is invalid (Ada Logics 2022: invalid
 /// UTF-8 in `client-api-version`).
 /// </summary>
 public static class MetadataText

@@ -3,8 +3,8 @@ using System.Text;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The encoding of `grpc-message`: UTF-8, with `%` and all bytes outside 0x20–0x7E written as %XX. Decoding never fails: as the protocol
-/// requires, an invalid escape is kept unchanged.
+/// The encoding of `grpc-message`: UTF-8, with `%` and all bytes outside 0x20–0x7E written as %XX. Decoding never
+/// fails: as the protocol requires, an invalid escape is kept unchanged.
 /// </summary>
 public static class PercentEncoding
 {

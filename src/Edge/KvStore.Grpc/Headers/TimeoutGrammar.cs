@@ -7,7 +7,9 @@ public static class TimeoutGrammar
 {
     private const int DigitsMax = 8;
 
-    /// <summary>A longer timeout counts as none, because it exceeds a timer's maximum. The caller's own timer ends the call.</summary>
+    /// <summary>
+    /// A longer timeout counts as none, because it exceeds a timer's maximum. The caller's own timer ends the call.
+    /// </summary>
     public static readonly TimeSpan Longest = TimeSpan.FromDays(40);
 
     /// <summary>False if the value is not a timeout; the reason has Go's text.</summary>
@@ -47,7 +49,10 @@ public static class TimeoutGrammar
         return true;
     }
 
-    /// <summary>Uses the finest unit that fits into eight digits. Rounded up, so that the server never gives up before the client.</summary>
+    /// <summary>
+    /// Uses the finest unit that fits into eight digits. Rounded up, so that the server never gives up before the
+    /// client.
+    /// </summary>
     public static string Format(TimeSpan timeout)
     {
         var ticks = Math.Clamp(timeout.Ticks, 0, long.MaxValue - TimeSpan.TicksPerHour);

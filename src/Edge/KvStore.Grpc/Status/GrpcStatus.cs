@@ -11,8 +11,8 @@ public readonly record struct GrpcStatus(StatusCode Code, string Message)
 }
 
 /// <summary>
-/// Thrown when a call ends with a status other than OK. Handlers on the server may throw it, too. For common errors they set the status
-/// instead, because an exception costs more than the whole call.
+/// Thrown when a call ends with a status other than OK. Handlers on the server may throw it, too. For common errors
+/// they set the status instead, because an exception costs more than the whole call.
 /// </summary>
 public class GrpcException : Exception
 {
@@ -34,12 +34,14 @@ public class GrpcException : Exception
     public Metadata Trailers { get; }
 
     /// <summary>
-    /// True if the request certainly never left this process, because no connection could be made. Then any method can safely be repeated
-    /// at another endpoint.
+    /// True if the request certainly never left this process, because no connection could be made. Then any method can
+    /// safely be repeated at another endpoint.
     /// </summary>
     public bool NeverSent { get; init; }
 
-    /// <summary>True if the call was not sent, because the log-in for its token failed. The status is that of the log-in.</summary>
+    /// <summary>
+    /// True if the call was not sent, because the log-in for its token failed. The status is that of the log-in.
+    /// </summary>
     public bool IsOfLogIn { get; init; }
 
     /// <summary>The endpoint of the last attempt, as it was configured. Null if it is not known.</summary>

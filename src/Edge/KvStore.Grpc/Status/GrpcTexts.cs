@@ -4,8 +4,8 @@ using System.Text;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The error texts of Go's gRPC server (1.6x–1.7x) for malformed calls. Clients and tests compare them, so do not change them. Quoting
-/// follows Go's `%q`.
+/// The error texts of Go's gRPC server (1.6x–1.7x) for malformed calls. Clients and tests compare them, so do not
+/// change them. Quoting follows Go's `%q`.
 /// </summary>
 public static class GrpcTexts
 {

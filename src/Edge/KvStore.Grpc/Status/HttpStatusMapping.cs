@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace KvStore.Grpc;
 
-/// <summary>The gRPC status for an answer without `grpc-status`, which comes from a proxy or another server that does not support gRPC.</summary>
+/// <summary>
+/// The gRPC status for an answer without `grpc-status`, which comes from a proxy or another server that does not
+/// support gRPC.
+/// </summary>
 public static class HttpStatusMapping
 {
     /// <summary>The protocol's table "HTTP to gRPC Status Code Mapping".</summary>

@@ -3,15 +3,22 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc;
 
-/// <summary>The names of our CAs in a listener's certificate request. Clients with several certificates choose one by these names.</summary>
+/// <summary>
+/// The names of our CAs in a listener's certificate request. Clients with several certificates choose one by these
+/// names.
+/// </summary>
 internal static class AcceptedNames
 {
-    /// <summary>A request has 64 KiB for the names, and a longer one would end every handshake. Measured with OpenSSL and Go.</summary>
+    /// <summary>
+    /// A request has 64 KiB for the names, and a longer one would end every handshake. Measured with OpenSSL and Go.
+    /// </summary>
     private const int BytesMax = 60_000;
 
     private const int LengthBytes = 2; // before each name
 
-    /// <summary>Null if the list does not fit into the request. It is then left out, and clients may send any certificate.</summary>
+    /// <summary>
+    /// Null if the list does not fit into the request. It is then left out, and clients may send any certificate.
+    /// </summary>
     public static SslCertificateTrust? Of(X509Certificate2Collection? authorities)
     {
         if (authorities is null || !OperatingSystem.IsLinux())

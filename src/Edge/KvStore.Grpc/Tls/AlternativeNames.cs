@@ -7,7 +7,8 @@ using System.Text;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The names that a certificate is valid for (subjectAltName; RFC 5280, section 4.2.1.6). Kinds of names that TLS does not use are ignored.
+/// The names that a certificate is valid for (subjectAltName; RFC 5280, section 4.2.1.6). Kinds of names that TLS does
+/// not use are ignored.
 /// </summary>
 internal sealed class AlternativeNames
 {
@@ -50,7 +51,9 @@ internal sealed class AlternativeNames
         return names;
     }
 
-    /// <summary>Whether the certificate is valid for that host name or address. A wildcard matches exactly one label, the first.</summary>
+    /// <summary>
+    /// Whether the certificate is valid for that host name or address. A wildcard matches exactly one label, the first.
+    /// </summary>
     public bool Match(string host)
     {
         var bare = host.Length >= 3 && host[0] == '[' && host[^1] == ']' ? host[1..^1] : host;
@@ -64,7 +67,10 @@ internal sealed class AlternativeNames
         );
     }
 
-    /// <summary>Accepts only the usual notation. .NET also accepts "1" and "010.0.0.1", which other programs treat as host names.</summary>
+    /// <summary>
+    /// Accepts only the usual notation. .NET also accepts "1" and "010.0.0.1", which other programs treat as host
+    /// names.
+    /// </summary>
     public static bool TryReadAddress(string text, [NotNullWhen(true)] out IPAddress? address)
     {
         var isAddress =
@@ -78,7 +84,9 @@ internal sealed class AlternativeNames
         return isAddress;
     }
 
-    /// <summary>The address as a certificate has it: without a zone, and an IPv4 address not inside one of IPv6.</summary>
+    /// <summary>
+    /// The address as a certificate has it: without a zone, and an IPv4 address not inside one of IPv6.
+    /// </summary>
     public static IPAddress Plain(IPAddress address) =>
         address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : new IPAddress(address.GetAddressBytes());
 

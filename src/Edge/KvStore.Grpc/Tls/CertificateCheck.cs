@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Checks the other side's certificate, on listeners for clients and members and on all connections that we make. The results are those of
-/// Go's crypto/x509, so that people can reuse their certificates from etcd.
+/// Checks the other side's certificate, on listeners for clients and members and on all connections that we make. The
+/// results are those of Go's crypto/x509, so that people can reuse their certificates from etcd.
 /// </summary>
 public static class CertificateCheck
 {
@@ -17,7 +17,9 @@ public static class CertificateCheck
 
     /// <summary>Null if the certificate is valid for that role; otherwise the reason, for the log.</summary>
     /// <param name="leaf">The other side's certificate.</param>
-    /// <param name="sent">The chain from the transport. Only the certificates that the other side sent are used.</param>
+    /// <param name="sent">
+    /// The chain from the transport. Only the certificates that the other side sent are used.
+    /// </param>
     /// <param name="material">Our CAs and revocation list.</param>
     /// <param name="role">How the certificate is used.</param>
     /// <param name="host">The host name or address that the certificate must be valid for; null for any.</param>
@@ -110,9 +112,9 @@ public static class CertificateNames
     }
 
     /// <summary>
-    /// Checks a verified certificate against the allowed names, and returns the reason if it is refused. Empty lists allow all. These are
-    /// etcd's AllowedCN and AllowedHostname, which apply to both ends of a connection between members. A host name must be a subject
-    /// alternative name.
+    /// Checks a verified certificate against the allowed names, and returns the reason if it is refused. Empty lists
+    /// allow all. These are etcd's AllowedCN and AllowedHostname, which apply to both ends of a connection between
+    /// members. A host name must be a subject alternative name.
     /// </summary>
     public static string? Refusal(
         X509Certificate2 certificate,
@@ -136,7 +138,8 @@ public static class CertificateNames
     }
 
     /// <summary>
-    /// Null if the certificate is valid for that host name or address. Otherwise Go's error text, with the names that it is valid for.
+    /// Null if the certificate is valid for that host name or address. Otherwise Go's error text, with the names that
+    /// it is valid for.
     /// </summary>
     internal static string? HostRefusal(CertificateFacts certificate, string host)
     {

@@ -3,8 +3,8 @@ using System.Formats.Asn1;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The content of a certificate (RFC 5280, section 4), parsed as strictly as in Go: a certificate that Go cannot parse is refused here,
-/// too. Immutable after reading.
+/// The content of a certificate (RFC 5280, section 4), parsed as strictly as in Go: a certificate that Go cannot parse
+/// is refused here, too. Immutable after reading.
 /// </summary>
 internal sealed class CertificateFacts
 {

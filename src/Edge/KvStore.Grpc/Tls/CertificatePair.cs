@@ -5,8 +5,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Loads our own certificate with its key and its intermediate certificates from PEM files. Invalid files are refused here, with Go's error
-/// texts where Go has one. Otherwise the member would start, but every handshake would fail.
+/// Loads our own certificate with its key and its intermediate certificates from PEM files. Invalid files are refused
+/// here, with Go's error texts where Go has one. Otherwise the member would start, but every handshake would fail.
 /// </summary>
 public static class CertificatePair
 {
@@ -44,8 +44,8 @@ public static class CertificatePair
     }
 
     /// <summary>
-    /// A key from PEM exists only in this process, and Windows runs TLS in another one (dotnet/runtime, issue 23749). A key from PKCS#12 is stored
-    /// for the user until its certificate is disposed or collected.
+    /// A key from PEM exists only in this process, and Windows runs TLS in another one (dotnet/runtime, issue 23749). A
+    /// key from PKCS#12 is stored for the user until its certificate is disposed or collected.
     /// </summary>
     internal static X509Certificate2 WithStoredKey(X509Certificate2 ephemeral)
     {

@@ -4,7 +4,8 @@ using Org.BouncyCastle.Math.EC.Rfc8032;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Checks whether the key of one certificate signed another. Signatures with SHA-1 or older hashes are refused, because they can be forged.
+/// Checks whether the key of one certificate signed another. Signatures with SHA-1 or older hashes are refused, because
+/// they can be forged.
 /// </summary>
 internal static class CertificateSignature
 {

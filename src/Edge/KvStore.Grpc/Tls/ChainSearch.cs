@@ -1,8 +1,9 @@
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Searches for a chain from a certificate to a trusted one (RFC 5280, section 6, with the rules of Go's crypto/x509). It tries all chains,
-/// because a renewed CA has the same name as the old one, and CAs can sign each other. One instance per certificate.
+/// Searches for a chain from a certificate to a trusted one (RFC 5280, section 6, with the rules of Go's crypto/x509).
+/// It tries all chains, because a renewed CA has the same name as the old one, and CAs can sign each other. One
+/// instance per certificate.
 /// </summary>
 internal sealed class ChainSearch(
     TrustedCertificates trusted,
@@ -84,7 +85,8 @@ internal sealed class ChainSearch(
             return "x509: certificate is not authorized to sign other certificates";
         if (_chain.Count - 1 > issuer.AuthoritiesBelowMax)
             return "x509: too many intermediates for path length constraint";
-        // A self-signed root cannot be revoked by a list: the same serial number there belongs to a certificate of another CA.
+        // A self-signed root cannot be revoked by a list: the same serial number there belongs to a certificate of
+        // another CA.
         return revoked is not null && !issuer.IsSelfIssued ? revoked.Refusal(issuer.Serial.Span) : null;
     }
 
@@ -119,7 +121,9 @@ internal sealed class ChainSearch(
         return null;
     }
 
-    /// <summary>Detects loops of CAs that sign each other, also if they have new certificates for the same name and key.</summary>
+    /// <summary>
+    /// Detects loops of CAs that sign each other, also if they have new certificates for the same name and key.
+    /// </summary>
     private static bool IsSame(CertificateFacts one, CertificateFacts other) =>
         one.Subject.Span.SequenceEqual(other.Subject.Span)
         && one.Key.Encoded.Span.SequenceEqual(other.Key.Encoded.Span)

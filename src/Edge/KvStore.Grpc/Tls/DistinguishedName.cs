@@ -3,12 +3,16 @@ using System.Text;
 
 namespace KvStore.Grpc;
 
-/// <summary>The name of a certificate's subject or issuer (RFC 5280, section 4.1.2.4): a sequence of sets of values.</summary>
+/// <summary>
+/// The name of a certificate's subject or issuer (RFC 5280, section 4.1.2.4): a sequence of sets of values.
+/// </summary>
 internal static class DistinguishedName
 {
     private const string CommonNameOid = "2.5.4.3";
 
-    /// <summary>The last common name, as in Go's x509; null if there is none. A set may also contain other values.</summary>
+    /// <summary>
+    /// The last common name, as in Go's x509; null if there is none. A set may also contain other values.
+    /// </summary>
     /// <exception cref="AsnContentException">The data is not a name, or a value in it is not text.</exception>
     public static string? CommonName(ReadOnlyMemory<byte> der)
     {

@@ -7,8 +7,9 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// TLS certificates with an Ed25519 key. The OpenSSL below .NET's TLS supports them, but .NET has no way to pass it the key. So the context
-/// is created with a temporary key of another kind, which is replaced before the first use (ADR 0022).
+/// TLS certificates with an Ed25519 key. The OpenSSL below .NET's TLS supports them, but .NET has no way to pass it the
+/// key. So the context is created with a temporary key of another kind, which is replaced before the first use (ADR
+/// 0022).
 /// </summary>
 internal static class Ed25519Context
 {
@@ -56,8 +57,8 @@ internal static class Ed25519Context
 #endif
 
     /// <summary>
-    /// Joins the certificate and the temporary key in a PKCS#12 bundle. The bundle links them by a number, and nothing checks that they
-    /// match.
+    /// Joins the certificate and the temporary key in a PKCS#12 bundle. The bundle links them by a number, and nothing
+    /// checks that they match.
     /// </summary>
     private static X509Certificate2 WithStandIn(X509Certificate2 own)
     {
@@ -76,7 +77,8 @@ internal static class Ed25519Context
     private static extern ref SafeEvpPKeyHandle KeyOf(SslStreamCertificateContext context);
 
     /// <summary>
-    /// Makes .NET treat the certificate as one with an elliptic-curve key. The bytes that are sent to the other side do not change.
+    /// Makes .NET treat the certificate as one with an elliptic-curve key. The bytes that are sent to the other side do
+    /// not change.
     /// </summary>
     private sealed class Disguised(X509Certificate2 certificate) : X509Certificate2(certificate)
     {

@@ -3,8 +3,9 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Limits what .NET does with the other side's certificates during a handshake: it may only parse them. By default it would build a chain,
-/// and download missing issuers from an address in an untrusted certificate. <see cref="CertificateCheck"/> makes the decision.
+/// Limits what .NET does with the other side's certificates during a handshake: it may only parse them. By default it
+/// would build a chain, and download missing issuers from an address in an untrusted certificate.
+/// <see cref="CertificateCheck"/> makes the decision.
 /// </summary>
 public static class HandshakePolicy
 {

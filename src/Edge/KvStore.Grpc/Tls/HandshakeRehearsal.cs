@@ -6,15 +6,16 @@ using System.Security.Cryptography;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Runs a handshake in memory with our own certificate. OpenSSL refuses keys that do not match, and keys and signatures below the system's
-/// security level. But it reports that only during a handshake.
+/// Runs a handshake in memory with our own certificate. OpenSSL refuses keys that do not match, and keys and signatures
+/// below the system's security level. But it reports that only during a handshake.
 /// </summary>
 internal static class HandshakeRehearsal
 {
     /// <summary>The handshake takes milliseconds. The limit only prevents a start from waiting for ever.</summary>
     private static readonly TimeSpan _limit = TimeSpan.FromSeconds(10);
 
-    // Each side continues on the caller's thread when the other one writes, because during a reload all threads of the pool may be blocked.
+    // Each side continues on the caller's thread when the other one writes, because during a reload all threads of the
+    // pool may be blocked.
     private static readonly PipeOptions _inline = new(
         readerScheduler: PipeScheduler.Inline,
         writerScheduler: PipeScheduler.Inline,

@@ -4,13 +4,14 @@ using System.Net;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The names for which a CA may sign certificates (RFC 5280, section 4.2.1.10). An empty permitted list allows all names, an empty excluded
-/// list forbids none.
+/// The names for which a CA may sign certificates (RFC 5280, section 4.2.1.10). An empty permitted list allows all
+/// names, an empty excluded list forbids none.
 /// </summary>
 internal sealed class NameConstraints
 {
     /// <summary>
-    /// Maximum number of comparisons for one certificate. Without it, long lists of names and constraints could keep a processor busy.
+    /// Maximum number of comparisons for one certificate. Without it, long lists of names and constraints could keep a
+    /// processor busy.
     /// </summary>
     private const int ComparisonsMax = 250_000;
 
@@ -73,7 +74,9 @@ internal sealed class NameConstraints
             );
     }
 
-    /// <summary>Checks names of one kind. If <paramref name="covers"/> returns null, the name cannot be compared and is refused.</summary>
+    /// <summary>
+    /// Checks names of one kind. If <paramref name="covers"/> returns null, the name cannot be compared and is refused.
+    /// </summary>
     private string? Refusal<T>(
         string kind,
         IReadOnlyList<T> names,
@@ -94,12 +97,17 @@ internal sealed class NameConstraints
         return null;
     }
 
-    /// <summary>Whether the text consists of labels of visible characters with single dots between them. An empty text is also a domain.</summary>
+    /// <summary>
+    /// Whether the text consists of labels of visible characters with single dots between them. An empty text is also a
+    /// domain.
+    /// </summary>
     private static bool IsDomain(string domain) =>
         domain.Length == 0
         || (domain.All(static letter => letter is > ' ' and < (char)127) && !domain.Split('.').Contains(""));
 
-    /// <summary>Matches the domain itself and its subdomains. A rule that begins with a dot matches only subdomains.</summary>
+    /// <summary>
+    /// Matches the domain itself and its subdomains. A rule that begins with a dot matches only subdomains.
+    /// </summary>
     private static bool CoversDomain(string rule, string domain) =>
         rule.Length == 0
         || (
@@ -111,7 +119,10 @@ internal sealed class NameConstraints
             )
         );
 
-    /// <summary>The host of a URI. Null if it has none or has an address instead, because constraints for domains do not apply to these.</summary>
+    /// <summary>
+    /// The host of a URI. Null if it has none or has an address instead, because constraints for domains do not apply
+    /// to these.
+    /// </summary>
     private static string? HostOf(string uri)
     {
         var start = uri.IndexOf("//", StringComparison.Ordinal);

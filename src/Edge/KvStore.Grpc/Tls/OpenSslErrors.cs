@@ -1,8 +1,9 @@
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Reads OpenSSL's code of a failed handshake. .NET has no type for these failures, but keeps the code as the HResult of the innermost
-/// exception. In OpenSSL 1.1 and 3, the lowest twelve bits of a code of its TLS library are the reason (sslerr.h).
+/// Reads OpenSSL's code of a failed handshake. .NET has no type for these failures, but keeps the code as the HResult
+/// of the innermost exception. In OpenSSL 1.1 and 3, the lowest twelve bits of a code of its TLS library are the reason
+/// (sslerr.h).
 /// </summary>
 internal static class OpenSslErrors
 {
@@ -12,7 +13,9 @@ internal static class OpenSslErrors
     /// <summary>The other side ended the handshake with an alert.</summary>
     public static bool IsAlert(Exception failure) => Reason(failure) is >= FirstAlert and <= FirstAlert + byte.MaxValue;
 
-    /// <summary>The name of an alert that refuses our certificate (RFC 8446, section 6.2); null for any other failure.</summary>
+    /// <summary>
+    /// The name of an alert that refuses our certificate (RFC 8446, section 6.2); null for any other failure.
+    /// </summary>
     public static string? CertificateAlert(Exception failure) =>
         (Reason(failure) - FirstAlert) switch
         {
@@ -26,7 +29,9 @@ internal static class OpenSslErrors
             _ => null,
         };
 
-    /// <summary>SSL_R_CA_KEY_TOO_SMALL, SSL_R_CA_MD_TOO_WEAK or SSL_R_EE_KEY_TOO_SMALL: below the system's security level.</summary>
+    /// <summary>
+    /// SSL_R_CA_KEY_TOO_SMALL, SSL_R_CA_MD_TOO_WEAK or SSL_R_EE_KEY_TOO_SMALL: below the system's security level.
+    /// </summary>
     public static bool IsTooWeak(Exception failure) => Reason(failure) is 397 or 398 or 399;
 
     // The exceptions' types are internal. The HResults of .NET's own errors are negative.

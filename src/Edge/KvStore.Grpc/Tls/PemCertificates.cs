@@ -5,8 +5,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Reads the certificates of a PEM file, in order, with all labels that etcd accepts. Other text and blocks are ignored, and any kind of
-/// line end is accepted.
+/// Reads the certificates of a PEM file, in order, with all labels that etcd accepts. Other text and blocks are
+/// ignored, and any kind of line end is accepted.
 /// </summary>
 public static class PemCertificates
 {
@@ -31,7 +31,8 @@ public static class PemCertificates
 
     private static X509Certificate2 Load(byte[] der)
     {
-        // `-trustout` can add settings that restrict the uses of a certificate. Ignoring them could admit clients that OpenSSL refuses.
+        // `-trustout` can add settings that restrict the uses of a certificate. Ignoring them could admit clients that
+        // OpenSSL refuses.
         if (
             !AsnDecoder.TryReadEncodedValue(der, AsnEncodingRules.BER, out _, out _, out _, out var read)
             || read != der.Length

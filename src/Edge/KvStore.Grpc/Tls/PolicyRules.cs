@@ -3,7 +3,8 @@ using System.Formats.Asn1;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The policy extensions of a certificate (RFC 5280, sections 4.2.1.4, 5, 11 and 14). A null field means that the extension is missing.
+/// The policy extensions of a certificate (RFC 5280, sections 4.2.1.4, 5, 11 and 14). A null field means that the
+/// extension is missing.
 /// </summary>
 internal sealed class PolicyRules
 {
@@ -50,9 +51,9 @@ internal sealed class PolicyRules
     public void ReadInhibitAny(AsnReader value) => _inhibitAnyAfter = ReadCount(value, Asn1Tag.Integer);
 
     /// <summary>
-    /// Checks a chain, the leaf first: if one of its CAs requires a policy, the chain must have a valid one (RFC 5280, section 6.1, with
-    /// RFC 9618). It keeps only the policies that are valid at the current certificate, not the whole tree, because only their existence
-    /// matters.
+    /// Checks a chain, the leaf first: if one of its CAs requires a policy, the chain must have a valid one (RFC 5280,
+    /// section 6.1, with RFC 9618). It keeps only the policies that are valid at the current certificate, not the whole
+    /// tree, because only their existence matters.
     /// </summary>
     public static bool Allow(IReadOnlyList<CertificateFacts> chain)
     {

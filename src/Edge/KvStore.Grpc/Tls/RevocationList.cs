@@ -6,8 +6,8 @@ using System.Text;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The serial numbers in a certificate revocation list (RFC 5280, section 5.1). As in etcd, only the serial number decides. The list is the
-/// operator's own file and never downloaded, so its signature and dates are not checked.
+/// The serial numbers in a certificate revocation list (RFC 5280, section 5.1). As in etcd, only the serial number
+/// decides. The list is the operator's own file and never downloaded, so its signature and dates are not checked.
 /// </summary>
 public sealed class RevocationList
 {
@@ -21,8 +21,8 @@ public sealed class RevocationList
         _serials.Contains(new BigInteger(serialBigEndian, isUnsigned: false, isBigEndian: true));
 
     /// <summary>
-    /// Reads DER, or PEM with one or more lists. Throws <see cref="InvalidDataException"/> for any other file. An empty or damaged file
-    /// does not mean that no certificate is revoked.
+    /// Reads DER, or PEM with one or more lists. Throws <see cref="InvalidDataException"/> for any other file. An empty
+    /// or damaged file does not mean that no certificate is revoked.
     /// </summary>
     public static RevocationList Parse(byte[] file)
     {

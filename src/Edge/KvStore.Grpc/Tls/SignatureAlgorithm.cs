@@ -4,8 +4,8 @@ using System.Security.Cryptography;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The algorithm of a certificate's signature (RFC 5280, section 4.1.1.2): the kinds that Go verifies, and the names of those that Go calls
-/// insecure.
+/// The algorithm of a certificate's signature (RFC 5280, section 4.1.1.2): the kinds that Go verifies, and the names of
+/// those that Go calls insecure.
 /// </summary>
 internal readonly record struct SignatureAlgorithm(
     CertificateKeyKind Kind,
@@ -50,8 +50,8 @@ internal readonly record struct SignatureAlgorithm(
     }
 
     /// <summary>
-    /// Accepts only the secure combinations of RFC 4055, section 3.1: the same hash for the data and the mask, and a salt as long as the
-    /// hash.
+    /// Accepts only the secure combinations of RFC 4055, section 3.1: the same hash for the data and the mask, and a
+    /// salt as long as the hash.
     /// </summary>
     private static SignatureAlgorithm ReadPss(AsnReader parameters)
     {

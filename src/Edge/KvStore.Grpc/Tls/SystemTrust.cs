@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The system's trusted certificates, for connections without a CA file. Windows and macOS do not provide a complete list, so there the
-/// system itself checks certificates, as in Go.
+/// The system's trusted certificates, for connections without a CA file. Windows and macOS do not provide a complete
+/// list, so there the system itself checks certificates, as in Go.
 /// </summary>
 internal static class SystemTrust
 {
@@ -15,7 +15,9 @@ internal static class SystemTrust
         || OperatingSystem.IsIOS()
         || OperatingSystem.IsAndroid();
 
-    /// <summary>Null if the system itself checks certificates. .NET caches the files and notices when they change.</summary>
+    /// <summary>
+    /// Null if the system itself checks certificates. .NET caches the files and notices when they change.
+    /// </summary>
     public static TrustedCertificates? Load() =>
         IsDecidedByPlatform
             ? null

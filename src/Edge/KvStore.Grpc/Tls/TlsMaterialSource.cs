@@ -5,14 +5,17 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// The certificates of a listener or client, read again when one of their files has changed (C16). Like etcd, it checks the files at every
-/// handshake. Reading a large bundle each time would cost more than the handshake. So it compares only the size and the time of the last
-/// change. If the new files do not match each other, it reports that and keeps using the old ones. That happens when the key is replaced a
-/// moment after the certificate. Files that hang count as unreadable, and block no caller's thread. Thread-safe.
+/// The certificates of a listener or client, read again when one of their files has changed (C16). Like etcd, it checks
+/// the files at every handshake. Reading a large bundle each time would cost more than the handshake. So it compares
+/// only the size and the time of the last change. If the new files do not match each other, it reports that and keeps
+/// using the old ones. That happens when the key is replaced a moment after the certificate. Files that hang count as
+/// unreadable, and block no caller's thread. Thread-safe.
 /// </summary>
 public sealed class TlsMaterialSource
 {
-    /// <summary>How long a handshake waits for the files before it uses the old certificates. Health probes wait a few seconds.</summary>
+    /// <summary>
+    /// How long a handshake waits for the files before it uses the old certificates. Health probes wait a few seconds.
+    /// </summary>
     private static readonly TimeSpan CertificatesTimeMax = TimeSpan.FromSeconds(1);
 
     /// <summary>Longer, because a list may be large, and without it all certificates are refused.</summary>
@@ -35,7 +38,9 @@ public sealed class TlsMaterialSource
     private (Certificates Certificates, Revocations Revocations, TlsMaterial Material)? _inUse;
 
     /// <param name="files">The paths of the files.</param>
-    /// <param name="onUnreadable">Called once for each change that cannot be used, and when the files begin to hang.</param>
+    /// <param name="onUnreadable">
+    /// Called once for each change that cannot be used, and when the files begin to hang.
+    /// </param>
     /// <param name="onReplaced">Called when new certificates are in use, but not for the first ones.</param>
     public TlsMaterialSource(
         TlsFiles files,
@@ -68,7 +73,10 @@ public sealed class TlsMaterialSource
         return material with { Trusted = SystemAuthorities.Last!.Trusted };
     }
 
-    /// <summary>As <see cref="CurrentAsync"/>, but on the caller's thread, and for as long as the files hang. For the start of a program.</summary>
+    /// <summary>
+    /// As <see cref="CurrentAsync"/>, but on the caller's thread, and for as long as the files hang. For the start of a
+    /// program.
+    /// </summary>
     public TlsMaterial Current()
     {
         _certificates.ReadHere();
@@ -76,7 +84,9 @@ public sealed class TlsMaterialSource
         return InUse();
     }
 
-    /// <summary>The certificates in use. Only if they could never be read, it throws the reason or waits until it is cancelled.</summary>
+    /// <summary>
+    /// The certificates in use. Only if they could never be read, it throws the reason or waits until it is cancelled.
+    /// </summary>
     public async ValueTask<TlsMaterial> CurrentAsync(CancellationToken cancellationToken)
     {
         var haveAnswered = true;
@@ -153,7 +163,8 @@ public sealed class TlsMaterialSource
         }
     }
 
-    // Reads the stamp of the opened file. FileInfo would describe the symbolic link, which does not change when a mounted secret is renewed.
+    // Reads the stamp of the opened file. FileInfo would describe the symbolic link, which does not change when a
+    // mounted secret is renewed.
     private static (DateTime, long) Stamp(string path)
     {
         try
@@ -168,7 +179,8 @@ public sealed class TlsMaterialSource
         }
         catch (Exception away) when (away is IOException or UnauthorizedAccessException or NotSupportedException)
         {
-            // While a file is being replaced it may be missing. It then gets a stamp of its own. So does a pipe, which has no length.
+            // While a file is being replaced it may be missing. It then gets a stamp of its own. So does a pipe, which
+            // has no length.
             return default;
         }
     }
@@ -230,7 +242,8 @@ public sealed class TlsMaterialSource
     // After a failure, the material is that of the last files that could be used.
     private sealed record Certificates((DateTime, long)[] Stamps, TlsMaterial Material, Exception? Failure);
 
-    // Unread: the list could not be opened. That may pass without a change of the file, for example if too many files were open.
+    // Unread: the list could not be opened. That may pass without a change of the file, for example if too many files
+    // were open.
     private sealed record Revocations((DateTime, long) Stamp, RevocationList? List, string? Failure, bool IsUnread);
 }
 
@@ -240,13 +253,18 @@ public sealed record TlsMaterial
     /// <summary>Our own certificate with its key; null when none is configured.</summary>
     public X509Certificate2? Certificate { get; init; }
 
-    /// <summary>The own certificate with its intermediate certificates, in the form that handshakes need; null if none is configured.</summary>
+    /// <summary>
+    /// The own certificate with its intermediate certificates, in the form that handshakes need; null if none is
+    /// configured.
+    /// </summary>
     public SslStreamCertificateContext? OwnContext { get; init; }
 
     /// <summary>The only trusted CAs; null for the system's.</summary>
     public X509Certificate2Collection? Authorities { get; init; }
 
-    /// <summary><see cref="Authorities"/> in parsed form, so that they are not parsed for each handshake; null for the system's.</summary>
+    /// <summary>
+    /// <see cref="Authorities"/> in parsed form, so that they are not parsed for each handshake; null for the system's.
+    /// </summary>
     internal TrustedCertificates? Trusted { get; init; }
 
     /// <summary>True if the files hang, so that they may hold other certificates by now.</summary>
@@ -255,7 +273,8 @@ public sealed record TlsMaterial
     public RevocationList? Revoked { get; init; }
 
     /// <summary>
-    /// Why the revocation list could not be read; null if it was read or none is configured. While it is set, all certificates are refused.
+    /// Why the revocation list could not be read; null if it was read or none is configured. While it is set, all
+    /// certificates are refused.
     /// </summary>
     public string? RevocationFailure { get; init; }
 }

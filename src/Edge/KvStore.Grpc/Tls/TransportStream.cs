@@ -2,7 +2,9 @@ using System.IO.Pipelines;
 
 namespace KvStore.Grpc;
 
-/// <summary>Joins the two pipes of a connection into the single stream that <see cref="System.Net.Security.SslStream"/> needs.</summary>
+/// <summary>
+/// Joins the two pipes of a connection into the single stream that <see cref="System.Net.Security.SslStream"/> needs.
+/// </summary>
 public sealed class TransportStream(IDuplexPipe transport) : Stream
 {
     private readonly Stream _input = transport.Input.AsStream(leaveOpen: true);

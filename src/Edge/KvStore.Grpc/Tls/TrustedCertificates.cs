@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc;
 
 /// <summary>
-/// Trusted certificates, indexed by their subject. As in Go, every certificate in a CA file is trusted by itself: a root, an intermediate
-/// CA or a single server certificate. It needs no trusted issuer. Immutable and thread-safe.
+/// Trusted certificates, indexed by their subject. As in Go, every certificate in a CA file is trusted by itself: a
+/// root, an intermediate CA or a single server certificate. It needs no trusted issuer. Immutable and thread-safe.
 /// </summary>
 internal sealed class TrustedCertificates
 {
@@ -26,7 +26,9 @@ internal sealed class TrustedCertificates
     public bool Contains(CertificateFacts certificate) =>
         Find(certificate.Subject).Exists(known => known.Raw.Span.SequenceEqual(certificate.Raw.Span));
 
-    /// <summary>Certificates with the issuer's name. Those with the key that the certificate names come first.</summary>
+    /// <summary>
+    /// Certificates with the issuer's name. Those with the key that the certificate names come first.
+    /// </summary>
     public IEnumerable<CertificateFacts> PossibleIssuers(CertificateFacts certificate)
     {
         var namesakes = Find(certificate.Issuer);

@@ -5,8 +5,8 @@ using KvStore.Platform;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Opens the connections that one peer asks for because it cannot dial this member (see <see cref="CallBacks"/>), and receives on them.
-/// There is at most one for each purpose. Any thread.
+/// Opens the connections that one peer asks for because it cannot dial this member (see <see cref="CallBacks"/>), and
+/// receives on them. There is at most one for each purpose. Any thread.
 /// </summary>
 internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
 {
@@ -41,7 +41,8 @@ internal sealed class CallBackDialer(PeerLink link, PeerReceiver receiver)
         {
             using var replaced = CancellationTokenSource.CreateLinkedTokenSource(stop);
             var receiving = CallBackAsync(connection, purpose, replaced.Token);
-            // The peer asks only when it has no connection. So it has given up this one, even if that has not been noticed here.
+            // The peer asks only when it has no connection. So it has given up this one, even if that has not been
+            // noticed here.
             await ArrivalAsync(requests, stop).ConfigureAwait(false);
             await replaced.CancelAsync().ConfigureAwait(false);
             await receiving.ConfigureAwait(false);

@@ -7,8 +7,9 @@ using KvStore.Primitives;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Gets connections from peers that this member cannot dial (ADR 0066). It asks on the peer's control stream, against its direction, and
-/// the peer's <see cref="CallBackDialer"/> connects. Each side checks the other as if it had been dialled. Any thread.
+/// Gets connections from peers that this member cannot dial (ADR 0066). It asks on the peer's control stream, against
+/// its direction, and the peer's <see cref="CallBackDialer"/> connects. Each side checks the other as if it had been
+/// dialled. Any thread.
 /// <code>
 ///   this member                                      the peer
 ///     ── status OK, with the purpose as text ──►                    on the peer's control stream
@@ -20,13 +21,18 @@ namespace KvStore.PeerTransport;
 /// </summary>
 internal sealed class CallBacks(PeerTransportOptions options)
 {
-    /// <summary>The purpose of the connection for <see cref="CarriedCalls"/>. The other purposes are the names of channels.</summary>
+    /// <summary>
+    /// The purpose of the connection for <see cref="CarriedCalls"/>. The other purposes are the names of channels.
+    /// </summary>
     public const string ForCalls = "calls";
 
     /// <summary>One request for each purpose.</summary>
     private const int RequestsMax = 4;
 
-    /// <summary>The newest last. A stream that the peer has given up may be accepted after its successor, and must not end that one's line.</summary>
+    /// <summary>
+    /// The newest last. A stream that the peer has given up may be accepted after its successor, and must not end that
+    /// one's line.
+    /// </summary>
     private readonly ConcurrentDictionary<MemberId, ImmutableList<Line>> _lines = new();
     private readonly ConcurrentDictionary<
         (MemberId Peer, string Purpose),
@@ -41,7 +47,10 @@ internal sealed class CallBacks(PeerTransportOptions options)
 
     public bool CanAsk(MemberId peer) => _lines.GetValueOrDefault(peer) is [_, ..];
 
-    /// <summary>Writes requests to the control stream of a peer that knows call-backs, until <paramref name="ended"/> is cancelled.</summary>
+    /// <summary>
+    /// Writes requests to the control stream of a peer that knows call-backs, until <paramref name="ended"/> is
+    /// cancelled.
+    /// </summary>
     public async Task AskOnAsync(MemberId peer, Stream control, CancellationToken ended)
     {
         var line = new Line();
@@ -66,7 +75,9 @@ internal sealed class CallBacks(PeerTransportOptions options)
         }
     }
 
-    /// <summary>A connection on which both members have accepted each other. Null if the peer makes none in time, or refuses us.</summary>
+    /// <summary>
+    /// A connection on which both members have accepted each other. Null if the peer makes none in time, or refuses us.
+    /// </summary>
     public async Task<CalledBackConnection?> RequestAsync(
         MemberId peer,
         string purpose,
@@ -93,7 +104,10 @@ internal sealed class CallBacks(PeerTransportOptions options)
         return null;
     }
 
-    /// <summary>Gives the connection of a checked peer to the request that waits for it, and completes when it is no longer used.</summary>
+    /// <summary>
+    /// Gives the connection of a checked peer to the request that waits for it, and completes when it is no longer
+    /// used.
+    /// </summary>
     /// <param name="peer">The member that has connected.</param>
     /// <param name="purpose">What it says that the connection is for.</param>
     /// <param name="stream">The upgraded connection.</param>
@@ -136,7 +150,10 @@ internal sealed class CallBacks(PeerTransportOptions options)
     }
 }
 
-/// <summary>A connection that a peer has opened on request. It belongs to a request of the web server, which lasts until it is disposed.</summary>
+/// <summary>
+/// A connection that a peer has opened on request. It belongs to a request of the web server, which lasts until it is
+/// disposed.
+/// </summary>
 internal sealed class CalledBackConnection(Stream stream, Action abort) : IDisposable
 {
     private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);

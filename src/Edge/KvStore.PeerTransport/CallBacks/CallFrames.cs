@@ -6,7 +6,8 @@ using KvStore.Grpc;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// The frames that carry calls on a connection that the answering member has opened, where HTTP allows no requests. Numbers are big-endian.
+/// The frames that carry calls on a connection that the answering member has opened, where HTTP allows no requests.
+/// Numbers are big-endian.
 /// <code>
 ///   request   number (8)   length of the headers (4)   headers   body      without the header kv-method, it is a probe
 ///   cancel    number (8)
@@ -29,7 +30,10 @@ internal static class CallFrames
 
     public static Channel<byte[]> NewQueue() => Channel.CreateBounded<byte[]>(QueuedMax);
 
-    /// <summary>Writes the frames of the queue until cancelled, or until a write fails. The reader of the stream notices that, too.</summary>
+    /// <summary>
+    /// Writes the frames of the queue until cancelled, or until a write fails. The reader of the stream notices that,
+    /// too.
+    /// </summary>
     public static async Task WriteAllAsync(Channel<byte[]> queue, Stream stream, CancellationToken cancellationToken)
     {
         try

@@ -5,8 +5,8 @@ using KvStore.Grpc;
 namespace KvStore.PeerTransport;
 
 /// <summary>
-/// Sends calls to a peer that this member cannot dial, over a connection that the peer opens when the first call needs it. A call is sent
-/// at most once. Any thread.
+/// Sends calls to a peer that this member cannot dial, over a connection that the peer opens when the first call needs
+/// it. A call is sent at most once. Any thread.
 /// </summary>
 internal sealed class CarriedCalls(PeerLink link)
 {

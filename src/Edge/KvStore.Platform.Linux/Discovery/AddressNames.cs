@@ -4,8 +4,8 @@ using System.Net;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Finds all names of an address, in the hosts file or else in DNS. .NET returns only the first one, but a pod that belongs to several
-/// services has several names.
+/// Finds all names of an address, in the hosts file or else in DNS. .NET returns only the first one, but a pod that
+/// belongs to several services has several names.
 /// </summary>
 public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = AddressNames.HostsFile)
 {
@@ -47,8 +47,8 @@ public sealed class AddressNames(DnsServiceLookup dns, string hostsFile = Addres
     }
 
     /// <summary>
-    /// The DNS name for an address: its bytes or half bytes in reverse order (RFC 1035, section 3.5, and RFC 3596, section 2.5). The dot at
-    /// the end marks it as complete.
+    /// The DNS name for an address: its bytes or half bytes in reverse order (RFC 1035, section 3.5, and RFC 3596,
+    /// section 2.5). The dot at the end marks it as complete.
     /// </summary>
     private static string Question(IPAddress address)
     {

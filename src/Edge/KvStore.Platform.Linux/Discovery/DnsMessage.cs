@@ -10,7 +10,8 @@ namespace KvStore.Platform.Linux;
 ///   name type:16 class:16                                           question
 ///   name type:16 class:16 ttl:32 length:16 data                     answer; data of SRV: priority:16 weight:16 port:16 target; of PTR: name
 /// </code>
-/// A name consists of labels: a length byte and that many bytes. It ends with 0 or a pointer (two high bits set) to an earlier name.
+/// A name consists of labels: a length byte and that many bytes. It ends with 0 or a pointer (two high bits set) to an
+/// earlier name.
 /// </summary>
 public static class DnsMessage
 {
@@ -53,8 +54,13 @@ public static class DnsMessage
         return message[..(at + 4)];
     }
 
-    /// <summary>The records in an answer; empty if the name does not exist. Null if the message answers another question or is truncated.</summary>
-    /// <exception cref="IOException">The server refused or failed. It may answer later, or another server may.</exception>
+    /// <summary>
+    /// The records in an answer; empty if the name does not exist. Null if the message answers another question or is
+    /// truncated.
+    /// </summary>
+    /// <exception cref="IOException">
+    /// The server refused or failed. It may answer later, or another server may.
+    /// </exception>
     /// <exception cref="InvalidDataException">The message is invalid.</exception>
     public static IReadOnlyList<SrvRecord>? Read(ReadOnlySpan<byte> message, ushort id, out bool isTruncated)
     {
@@ -118,7 +124,9 @@ public static class DnsMessage
         return records;
     }
 
-    /// <summary>Returns the position after the name. If the name ends with a pointer, the position is after the pointer.</summary>
+    /// <summary>
+    /// Returns the position after the name. If the name ends with a pointer, the position is after the pointer.
+    /// </summary>
     private static int ReadName(ReadOnlySpan<byte> message, int at, out string name)
     {
         var text = new StringBuilder();

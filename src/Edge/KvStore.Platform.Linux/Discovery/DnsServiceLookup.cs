@@ -6,8 +6,8 @@ using System.Security.Cryptography;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Looks up services and all names of an address, which .NET does not support. It asks the name servers of resolv.conf one after another,
-/// over UDP, and over TCP if the answer is too long.
+/// Looks up services and all names of an address, which .NET does not support. It asks the name servers of resolv.conf
+/// one after another, over UDP, and over TCP if the answer is too long.
 /// </summary>
 /// <param name="servers">The name servers, in the order in which they are asked.</param>
 /// <param name="search">The domains that are added to incomplete names; null for none.</param>
@@ -45,7 +45,8 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
     }
 
     /// <summary>
-    /// Tries the names that the search list makes of this one, and returns the records of the first name that has any. Empty if none has.
+    /// Tries the names that the search list makes of this one, and returns the records of the first name that has any.
+    /// Empty if none has.
     /// </summary>
     /// <exception cref="IOException">No server answered, or each one refused.</exception>
     /// <exception cref="InvalidDataException">The name or an answer is invalid.</exception>
@@ -59,7 +60,8 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
                 if (await FindExactlyAsync(complete, stop).ConfigureAwait(false) is { Count: > 0 } records)
                     return records;
             }
-            // After a refusal, try the next domain, which the server may know. If no server answers at all, the next domain would not help.
+            // After a refusal, try the next domain, which the server may know. If no server answers at all, the next
+            // domain would not help.
             catch (IOException refused) when (refused.InnerException is IOException)
             {
                 refusal ??= refused;
@@ -143,7 +145,7 @@ public sealed class DnsServiceLookup(IReadOnlyList<IPEndPoint> servers, SearchLi
 }
 
 /// <summary>
-/// An answer of DNS for a service (RFC 2782): its host and port. The priority and weight are not needed for members of a cluster. For the
-/// name of an address, the port is 0.
+/// An answer of DNS for a service (RFC 2782): its host and port. The priority and weight are not needed for members of
+/// a cluster. For the name of an address, the port is 0.
 /// </summary>
 public readonly record struct SrvRecord(string Target, int Port, int Priority = 0, int Weight = 0);

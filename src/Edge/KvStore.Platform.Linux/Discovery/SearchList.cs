@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Completes names like the C library (resolv.conf(5)). In Kubernetes, "etcd" stands for "etcd.NAMESPACE.svc.cluster.local", which only the
-/// search list defines.
+/// Completes names like the C library (resolv.conf(5)). In Kubernetes, "etcd" stands for
+/// "etcd.NAMESPACE.svc.cluster.local", which only the search list defines.
 /// </summary>
 /// <param name="Domains">The domains in the order in which they are tried.</param>
 /// <param name="DotsMin">A name with fewer dots is first tried with the domains, then unchanged.</param>

@@ -9,7 +9,9 @@ public enum DirectoryAccess
     /// <summary>Only its owner. Before, others could, too.</summary>
     Closed,
 
-    /// <summary>Others, too, because its mode cannot be changed. Directories that are created in it are private.</summary>
+    /// <summary>
+    /// Others, too, because its mode cannot be changed. Directories that are created in it are private.
+    /// </summary>
     Open,
 }
 

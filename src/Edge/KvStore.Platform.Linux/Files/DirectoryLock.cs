@@ -11,7 +11,9 @@ public sealed class DirectoryLock : IDisposable
     private DirectoryLock(SafeFileHandle handle) => _handle = handle;
 
     /// <summary>Null on systems and file systems that cannot lock a directory.</summary>
-    /// <exception cref="StorageException">The directory cannot be opened, or another process holds its lock.</exception>
+    /// <exception cref="StorageException">
+    /// The directory cannot be opened, or another process holds its lock.
+    /// </exception>
     public static DirectoryLock? Take(string directory)
     {
         if (!OperatingSystem.IsLinux())

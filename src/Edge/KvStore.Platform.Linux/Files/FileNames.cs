@@ -5,7 +5,10 @@ namespace KvStore.Platform.Linux;
 /// <summary>For files outside of a member's log and store, which are written with .NET's own types.</summary>
 public static class FileNames
 {
-    /// <summary>Gives a file a second name, unless that exists. File.Move checks first and then renames, which replaces a rival's file.</summary>
+    /// <summary>
+    /// Gives a file a second name, unless that exists. File.Move checks first and then renames, which replaces a
+    /// rival's file.
+    /// </summary>
     /// <exception cref="StorageException">The link failed for another reason.</exception>
     public static bool TryLink(string file, string name)
     {
@@ -16,7 +19,9 @@ public static class FileNames
     }
 
     /// <summary>Gives two files or directories each other's names, in one step, durably.</summary>
-    /// <exception cref="StorageException">Nothing was changed. NFS and some other file systems cannot do this.</exception>
+    /// <exception cref="StorageException">
+    /// Nothing was changed. NFS and some other file systems cannot do this.
+    /// </exception>
     public static void Exchange(string one, string other)
     {
         const uint BothWays = 2; // RENAME_EXCHANGE
@@ -47,10 +52,14 @@ public static class FileNames
         return true;
     }
 
-    /// <summary>"a link" or "a mount point", whose contents a rename does not move. Null for anything else, and for a missing path.</summary>
+    /// <summary>
+    /// "a link" or "a mount point", whose contents a rename does not move. Null for anything else, and for a missing
+    /// path.
+    /// </summary>
     public static string? Obstacle(string path)
     {
-        // struct statx has 256 bytes, and stx_attributes is its second word. Linux reports STATX_ATTR_MOUNT_ROOT since 5.8.
+        // struct statx has 256 bytes, and stx_attributes is its second word. Linux reports STATX_ATTR_MOUNT_ROOT since
+        // 5.8.
         const ulong MountRoot = 0x2000;
         var facts = new ulong[32];
         if (new FileInfo(path).LinkTarget is not null)
@@ -69,8 +78,8 @@ public static class FileNames
     }
 
     /// <summary>
-    /// Makes the name of a new or renamed file durable. Does nothing where the directory cannot be synced: on other systems, on some
-    /// network file systems, and without the permission to read it.
+    /// Makes the name of a new or renamed file durable. Does nothing where the directory cannot be synced: on other
+    /// systems, on some network file systems, and without the permission to read it.
     /// </summary>
     /// <exception cref="IOException">The sync failed.</exception>
     public static void Sync(string file)

@@ -2,7 +2,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>The user and the group of a file. Tools that run as root pass them on, so that the member can use the files.</summary>
+/// <summary>
+/// The user and the group of a file. Tools that run as root pass them on, so that the member can use the files.
+/// </summary>
 public readonly record struct FileOwner(uint User, uint Group)
 {
     /// <summary>Follows links.</summary>
@@ -21,8 +23,13 @@ public readonly record struct FileOwner(uint User, uint Group)
     }
 
     /// <summary>Changes a directory that only root can enter, and all that is in it, durably.</summary>
-    /// <remarks>The new owner may be able to put a link in its place. So this works through a descriptor, and gives the directory itself last.</remarks>
-    /// <exception cref="StorageException">The path leads to a directory with another name, or of another user.</exception>
+    /// <remarks>
+    /// The new owner may be able to put a link in its place. So this works through a descriptor, and gives the
+    /// directory itself last.
+    /// </remarks>
+    /// <exception cref="StorageException">
+    /// The path leads to a directory with another name, or of another user.
+    /// </exception>
     public void GiveAll(string directory)
     {
         var descriptor = Libc.Open(directory, Libc.OpenReadOnly | Libc.OpenCloseOnExec, 0);

@@ -4,8 +4,9 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Functions of the C library that .NET does not offer. They use plain DllImport, because LibraryImport generates unsafe code, which this
-/// project forbids. The arguments are only numbers and a path, so a generator would bring no advantage.
+/// Functions of the C library that .NET does not offer. They use plain DllImport, because LibraryImport generates
+/// unsafe code, which this project forbids. The arguments are only numbers and a path, so a generator would bring no
+/// advantage.
 /// </summary>
 internal static class Libc
 {
@@ -34,7 +35,8 @@ internal static class Libc
     public const int ErrorQuota = 122;
 
     /// <summary>
-    /// struct statx, which is the same on every architecture: its size, and the positions of stx_nlink, stx_dev_major and stx_dev_minor.
+    /// struct statx, which is the same on every architecture: its size, and the positions of stx_nlink, stx_dev_major
+    /// and stx_dev_minor.
     /// </summary>
     private const int FileFactsBytes = 256;
     private const int LinksAt = 16;
@@ -56,7 +58,9 @@ internal static class Libc
     [DllImport("libc", EntryPoint = "flock", SetLastError = true)]
     public static extern int FileLock(SafeFileHandle file, int operation);
 
-    /// <summary>Takes a write lock on all bytes for this open file (F_OFD_SETLK), without waiting. The error is in errno.</summary>
+    /// <summary>
+    /// Takes a write lock on all bytes for this open file (F_OFD_SETLK), without waiting. The error is in errno.
+    /// </summary>
     public static bool TryLockContents(SafeFileHandle file)
     {
         const int SetOpenFileLock = 37;
@@ -110,8 +114,8 @@ internal static class Libc
     );
 
     /// <summary>
-    /// The number of names that an open file or directory still has, and the numbers of its device. Null if the system does not report
-    /// them.
+    /// The number of names that an open file or directory still has, and the numbers of its device. Null if the system
+    /// does not report them.
     /// </summary>
     public static (uint Links, uint Major, uint Minor)? FactsOf(SafeFileHandle file)
     {
@@ -161,7 +165,9 @@ internal static class Libc
         uint flags
     );
 
-    /// <summary>A system call without a function of its own. It has six arguments; calls with fewer use the first ones.</summary>
+    /// <summary>
+    /// A system call without a function of its own. It has six arguments; calls with fewer use the first ones.
+    /// </summary>
     [DllImport("libc", EntryPoint = "syscall")]
     public static extern nint SystemCall(
         nint number,

@@ -8,7 +8,10 @@ internal static class MountFacts
 {
     private const string Table = "/proc/self/mountinfo";
 
-    /// <summary>Whether the directory's file system is mounted with the option "discard". False if that is unknown, and on other systems.</summary>
+    /// <summary>
+    /// Whether the directory's file system is mounted with the option "discard". False if that is unknown, and on other
+    /// systems.
+    /// </summary>
     public static bool Discards(string directory)
     {
         if (!OperatingSystem.IsLinux() || !File.Exists(Table))
@@ -20,7 +23,9 @@ internal static class MountFacts
         return Libc.FactsOf(handle) is { } facts && Discards(File.ReadLines(Table), facts.Major, facts.Minor);
     }
 
-    /// <summary>Searches for the device in lines of the form "36 35 98:0 /root /mount options… - type source options".</summary>
+    /// <summary>
+    /// Searches for the device in lines of the form "36 35 98:0 /root /mount options… - type source options".
+    /// </summary>
     internal static bool Discards(IEnumerable<string> lines, uint major, uint minor)
     {
         var device = string.Create(CultureInfo.InvariantCulture, $"{major}:{minor}");

@@ -2,7 +2,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>A file with reads and writes at given positions, without a buffer of its own. Syncs use fdatasync.</summary>
+/// <summary>
+/// A file with reads and writes at given positions, without a buffer of its own. Syncs use fdatasync.
+/// </summary>
 internal sealed class OsFile : IFile
 {
     private readonly SafeFileHandle _handle;
@@ -88,8 +90,8 @@ internal sealed class OsFile : IFile
             error = Libc.FileAllocate(_handle, from, length - from);
         } while (error == Libc.ErrorInterrupted);
 
-        // The file system has no fallocate, like some network and FUSE file systems. The missing part still reads as zeros, but its space
-        // is not reserved.
+        // The file system has no fallocate, like some network and FUSE file systems. The missing part still reads as
+        // zeros, but its space is not reserved.
         if (error is Libc.ErrorNotSupported or Libc.ErrorInvalid)
             Truncate(length);
         else if (error != 0)
@@ -106,7 +108,8 @@ internal sealed class OsFile : IFile
         if (!_waitsForDisk)
             return;
         var start = TimeProvider.System.GetTimestamp();
-        // Never sync again after a failure: the kernel marks the pages as clean, so the next call would report success (D3).
+        // Never sync again after a failure: the kernel marks the pages as clean, so the next call would report success
+        // (D3).
         if (Libc.FileDataSync(_handle) != 0)
         {
             _syncFailed = true;

@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// The disk of this machine (Linux; other systems must behave like POSIX). New files and directories are readable only by their owner,
-/// because they contain keys, values and password hashes without encryption.
+/// The disk of this machine (Linux; other systems must behave like POSIX). New files and directories are readable only
+/// by their owner, because they contain keys, values and password hashes without encryption.
 /// </summary>
 public sealed class OsFileSystem : IFileSystem
 {
@@ -24,8 +24,12 @@ public sealed class OsFileSystem : IFileSystem
     private readonly Action<TimeSpan>? _onWritten;
     private readonly bool _waitsForDisk;
 
-    /// <param name="onSync">Called with the duration of each successful sync of a file, for the histogram. Runs on the syncing thread.</param>
-    /// <param name="waitsForDisk">False: a sync does nothing (--unsafe-no-fsync). A crash of the machine can then lose acknowledged writes.</param>
+    /// <param name="onSync">
+    /// Called with the duration of each successful sync of a file, for the histogram. Runs on the syncing thread.
+    /// </param>
+    /// <param name="waitsForDisk">
+    /// False: a sync does nothing (--unsafe-no-fsync). A crash of the machine can then lose acknowledged writes.
+    /// </param>
     /// <param name="onWritten">Called with the duration of each successful write. Runs on the writing thread.</param>
     public OsFileSystem(Action<TimeSpan>? onSync = null, bool waitsForDisk = true, Action<TimeSpan>? onWritten = null)
     {
@@ -35,8 +39,9 @@ public sealed class OsFileSystem : IFileSystem
     }
 
     /// <summary>
-    /// Makes the data directory accessible only to its owner (0700), whether it is new or not (CVE-2020-15113). A directory whose mode this
-    /// user cannot change stays as it is: Kubernetes gives a volume to root, and lets the pod's group write to it.
+    /// Makes the data directory accessible only to its owner (0700), whether it is new or not (CVE-2020-15113). A
+    /// directory whose mode this user cannot change stays as it is: Kubernetes gives a volume to root, and lets the
+    /// pod's group write to it.
     /// </summary>
     public static DirectoryAccess PrepareDataDirectory(string path) => Guard("prepare", path, () =>
         {
@@ -50,13 +55,15 @@ public sealed class OsFileSystem : IFileSystem
 
     public IFile Open(string path) => OpenFile(path, FileMode.Open);
 
-    // Opened with libc, because the shared lock of File.OpenHandle would conflict with an exclusive one, even of this process.
+    // Opened with libc, because the shared lock of File.OpenHandle would conflict with an exclusive one, even of this
+    // process.
     public IFile OpenForReading(string path) =>
         new OsFile(OpenExisting(path, Libc.OpenReadOnly), path, _onSync, _onWritten, _waitsForDisk);
 
     public IFile Create(string path)
     {
-        // Do not truncate an existing file: programs that have it open would lose the old content before the new one is complete.
+        // Do not truncate an existing file: programs that have it open would lose the old content before the new one is
+        // complete.
         Delete(path);
         return OpenFile(path, FileMode.CreateNew);
     }
@@ -163,7 +170,10 @@ public sealed class OsFileSystem : IFileSystem
 
     private static bool IsOpen(string directory) => (File.GetUnixFileMode(directory) & Others) != 0;
 
-    /// <summary>Only the owner may change a mode. On file systems such as CIFS, the mount decides owners and modes, even of new files.</summary>
+    /// <summary>
+    /// Only the owner may change a mode. On file systems such as CIFS, the mount decides owners and modes, even of new
+    /// files.
+    /// </summary>
     private static void TrySetMode(Action set)
     {
         try
@@ -196,8 +206,8 @@ public sealed class OsFileSystem : IFileSystem
     }
 
     /// <summary>
-    /// Unlocks before it closes. A child process that is just starting has a copy of every descriptor, and would hold the lock until it runs
-    /// its program.
+    /// Unlocks before it closes. A child process that is just starting has a copy of every descriptor, and would hold
+    /// the lock until it runs its program.
     /// </summary>
     private sealed class HeldLock(SafeFileHandle handle) : IDisposable
     {

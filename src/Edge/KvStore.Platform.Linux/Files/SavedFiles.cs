@@ -8,8 +8,8 @@ public static class SavedFiles
     private const int TarMarkAt = 257;
 
     /// <summary>
-    /// Text from UTF-8, UTF-16 or UTF-32, without its byte-order mark. A byte of any other encoding becomes U+FFFD. Without a mark, zero bytes
-    /// show the encoding, because the first character is ASCII.
+    /// Text from UTF-8, UTF-16 or UTF-32, without its byte-order mark. A byte of any other encoding becomes U+FFFD.
+    /// Without a mark, zero bytes show the encoding, because the first character is ASCII.
     /// </summary>
     public static string Decode(byte[] bytes)
     {
@@ -23,7 +23,10 @@ public static class SavedFiles
         return reader.ReadToEnd();
     }
 
-    /// <summary>What a tool has made of the file and how to undo that, to follow the file's name in an error. Null if no such tool is known.</summary>
+    /// <summary>
+    /// What a tool has made of the file and how to undo that, to follow the file's name in an error. Null if no such
+    /// tool is known.
+    /// </summary>
     public static string? PackingOf(ReadOnlySpan<byte> head) =>
         head switch
         {

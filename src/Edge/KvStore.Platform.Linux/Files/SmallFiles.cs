@@ -14,7 +14,9 @@ public static class SmallFiles
     );
 
     /// <summary>A byte order mark stays in the text.</summary>
-    /// <exception cref="IOException">The file cannot be read, is too long, or is not text in UTF-8. The message names it.</exception>
+    /// <exception cref="IOException">
+    /// The file cannot be read, is too long, or is not text in UTF-8. The message names it.
+    /// </exception>
     public static string ReadText(string path, int bytesMax)
     {
         var bytes = ReadBytes(path, bytesMax);
@@ -23,8 +25,12 @@ public static class SmallFiles
             : throw NotText(path, bytes);
     }
 
-    /// <summary>For a file that people carry around and only our programs read. It may have a byte order mark, and be in UTF-16.</summary>
-    /// <exception cref="IOException">The file cannot be read, is too long, or is not text. The message names it.</exception>
+    /// <summary>
+    /// For a file that people carry around and only our programs read. It may have a byte order mark, and be in UTF-16.
+    /// </summary>
+    /// <exception cref="IOException">
+    /// The file cannot be read, is too long, or is not text. The message names it.
+    /// </exception>
     public static string ReadSavedText(string path, int bytesMax)
     {
         var bytes = ReadBytes(path, bytesMax);

@@ -4,38 +4,50 @@ using Microsoft.Win32.SafeHandles;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Frees the space of large removed files in steps. With the mount option "discard", the file system reports all freed blocks to the disk
-/// when its journal commits. Syncs must wait meanwhile: 30 to 90 ms for one table of 64 MiB (ext4 on a virtual disk), and a merge removes
-/// several tables at once. So large files are kept open, and a removed one is truncated step by step. On other file systems this type does
-/// nothing.
+/// Frees the space of large removed files in steps. With the mount option "discard", the file system reports all freed
+/// blocks to the disk when its journal commits. Syncs must wait meanwhile: 30 to 90 ms for one table of 64 MiB (ext4 on
+/// a virtual disk), and a merge removes several tables at once. So large files are kept open, and a removed one is
+/// truncated step by step. On other file systems this type does nothing.
 /// </summary>
 /// <remarks>
-/// A program that still reads a removed file sees it shrink. So use this only for files that are closed before they are removed, like those
-/// of the store and the log.
+/// A program that still reads a removed file sees it shrink. So use this only for files that are closed before they are
+/// removed, like those of the store and the log.
 /// </remarks>
 public sealed class SpaceRelease : IDisposable
 {
     /// <summary>
-    /// Bytes freed per step, and the minimum size of the files that are kept open. One step delays a sync by less than a few milliseconds.
+    /// Bytes freed per step, and the minimum size of the files that are kept open. One step delays a sync by less than
+    /// a few milliseconds.
     /// </summary>
     private const long StepBytes = 8L << 20;
 
-    /// <summary>Pause between two steps, which frees 400 MB/s. For comparison: six tables freed within 150 ms delay every read by 120 ms.</summary>
+    /// <summary>
+    /// Pause between two steps, which frees 400 MB/s. For comparison: six tables freed within 150 ms delay every read
+    /// by 120 ms.
+    /// </summary>
     private static readonly TimeSpan StepPause = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>If more removed files than this wait, the pauses get shorter, because loading a store can remove files faster than that.</summary>
+    /// <summary>
+    /// If more removed files than this wait, the pauses get shorter, because loading a store can remove files faster
+    /// than that.
+    /// </summary>
     private const int UnhurriedMax = 16;
 
     /// <summary>
-    /// Maximum number of removed files that wait, about two gigabytes. The space of further files is freed at once, so that they cannot
-    /// fill the disk.
+    /// Maximum number of removed files that wait, about two gigabytes. The space of further files is freed at once, so
+    /// that they cannot fill the disk.
     /// </summary>
     internal const int WaitingMax = 32;
 
-    /// <summary>Time between two checks of the directories. A table exists for longer than that before it is merged.</summary>
+    /// <summary>
+    /// Time between two checks of the directories. A table exists for longer than that before it is merged.
+    /// </summary>
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A table has reached its full size after this time, even on a slow disk. A log segment has its size from the start.</summary>
+    /// <summary>
+    /// A table has reached its full size after this time, even on a slow disk. A log segment has its size from the
+    /// start.
+    /// </summary>
     private static readonly TimeSpan GrowthMax = TimeSpan.FromSeconds(10);
 
     private static readonly EnumerationOptions Everything = new() { RecurseSubdirectories = true };
@@ -49,8 +61,10 @@ public sealed class SpaceRelease : IDisposable
     private Thread? _thread;
 
     /// <param name="directories">The directories whose files are kept open, including their subdirectories.</param>
-    /// <param name="filesMax">Maximum number of files kept open, including removed ones. Each needs a descriptor. Other files are freed by
-    /// the system as usual.</param>
+    /// <param name="filesMax">
+    /// Maximum number of files kept open, including removed ones. Each needs a descriptor. Other files are freed by the
+    /// system as usual.
+    /// </param>
     internal SpaceRelease(IEnumerable<string> directories, int filesMax)
     {
         _directories = [.. directories];
@@ -109,7 +123,9 @@ public sealed class SpaceRelease : IDisposable
         return true;
     }
 
-    /// <summary>False if the file is empty or cannot be truncated. The system frees the remaining space when the file is closed.</summary>
+    /// <summary>
+    /// False if the file is empty or cannot be truncated. The system frees the remaining space when the file is closed.
+    /// </summary>
     private static bool TryShorten(SafeFileHandle file)
     {
         try
@@ -143,15 +159,16 @@ public sealed class SpaceRelease : IDisposable
             }
             catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
             {
-                // A directory was removed while it was read. Files that are not open here are freed by the system as usual.
+                // A directory was removed while it was read. Files that are not open here are freed by the system as
+                // usual.
                 pause = LookInterval;
             }
         }
     }
 
     /// <summary>
-    /// Whether there may be new or removed files, or new ones may still grow. A directory's time changes when files in it are created or
-    /// removed. Checking that is faster than reading the directories.
+    /// Whether there may be new or removed files, or new ones may still grow. A directory's time changes when files in
+    /// it are created or removed. Checking that is faster than reading the directories.
     /// </summary>
     internal bool MayFindMore()
     {

@@ -3,18 +3,23 @@ using System.Runtime.InteropServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// The standard output, for data that must not be lost silently. .NET's console ignores a broken pipe, and its file streams keep a
-/// position of their own, which overwrites standard error if both go to one file.
+/// The standard output, for data that must not be lost silently. .NET's console ignores a broken pipe, and its file
+/// streams keep a position of their own, which overwrites standard error if both go to one file.
 /// </summary>
 public static class StandardOutput
 {
     private const int Descriptor = 1;
     private const int GetDescriptorFlags = 1;
 
-    /// <summary>False if the process was started without it. The runtime may then use its number, but with the close-on-exec flag.</summary>
+    /// <summary>
+    /// False if the process was started without it. The runtime may then use its number, but with the close-on-exec
+    /// flag.
+    /// </summary>
     public static bool IsGiven => Libc.Control(Descriptor, GetDescriptorFlags) == 0;
 
-    /// <summary>Writes some of the bytes, and returns their number. Zero if the output is non-blocking and full.</summary>
+    /// <summary>
+    /// Writes some of the bytes, and returns their number. Zero if the output is non-blocking and full.
+    /// </summary>
     /// <exception cref="IOException">Nothing was written.</exception>
     public static int Write(ReadOnlySpan<byte> bytes)
     {

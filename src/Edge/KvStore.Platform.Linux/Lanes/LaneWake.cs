@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>Linux's futex(2) for words that only this process uses. The C library has no function for it, so this is the plain system call.</summary>
+/// <summary>
+/// Linux's futex(2) for words that only this process uses. The C library has no function for it, so this is the plain
+/// system call.
+/// </summary>
 internal static class Futex
 {
     private const int PrivateWait = 0 | PrivateFlag;
@@ -12,8 +15,8 @@ internal static class Futex
     private static readonly nint Number = NumberOn(RuntimeInformation.ProcessArchitecture);
 
     /// <summary>
-    /// Waits until it is woken. Returns at once if the word is not <paramref name="value"/>, and sometimes without a reason, so callers
-    /// must check again.
+    /// Waits until it is woken. Returns at once if the word is not <paramref name="value"/>, and sometimes without a
+    /// reason, so callers must check again.
     /// </summary>
     public static void WaitWhile(nint address, int value) =>
         Libc.SystemCall(Number, address, PrivateWait, value, 0, 0, 0);
@@ -22,7 +25,9 @@ internal static class Futex
     /// <param name="address">The address of the word.</param>
     /// <param name="value">The expected value of the word.</param>
     /// <param name="longest">Maximum time to sleep; must be positive.</param>
-    /// <param name="memory">Two pinned numbers, which the kernel reads as struct timespec while the thread sleeps.</param>
+    /// <param name="memory">
+    /// Two pinned numbers, which the kernel reads as struct timespec while the thread sleeps.
+    /// </param>
     public static void WaitWhile(nint address, int value, TimeSpan longest, nint[] memory)
     {
         memory[0] = (nint)(longest.Ticks / TimeSpan.TicksPerSecond);

@@ -4,45 +4,50 @@ using System.Runtime.InteropServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// A queue with a limited size, whose messages are handled by one thread at a time. To post, a thread claims a numbered slot, writes the
-/// message, and publishes it through the slot's number (the producer side of Vyukov's bounded queue). This needs no lock and no allocation,
-/// and keeps the order of each sender. The handler gets all waiting messages at once, up to the batch limit.
+/// A queue with a limited size, whose messages are handled by one thread at a time. To post, a thread claims a numbered
+/// slot, writes the message, and publishes it through the slot's number (the producer side of Vyukov's bounded queue).
+/// This needs no lock and no allocation, and keeps the order of each sender. The handler gets all waiting messages at
+/// once, up to the batch limit.
 /// </summary>
 /// <remarks>
-/// Which thread runs the lane: an idle thread spins shortly, marks the lane as parked, and sleeps. Posting to a busy lane needs no system
-/// call. The first thread that posts to a parked lane clears the mark and thereby takes the lane. It either handles a batch itself and
-/// parks the lane again, while the lane's thread keeps sleeping, or it wakes that thread (ADR 0017). Two full memory fences prevent a
-/// missed message: the lane's thread marks first and then checks for messages, and a sender publishes first and then checks the mark.
+/// Which thread runs the lane: an idle thread spins shortly, marks the lane as parked, and sleeps. Posting to a busy
+/// lane needs no system call. The first thread that posts to a parked lane clears the mark and thereby takes the lane.
+/// It either handles a batch itself and parks the lane again, while the lane's thread keeps sleeping, or it wakes that
+/// thread (ADR 0017). Two full memory fences prevent a missed message: the lane's thread marks first and then checks
+/// for messages, and a sender publishes first and then checks the mark.
 /// </remarks>
 internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
 {
     /// <summary>
-    /// About 2 µs (measured). Waking a parked lane costs the sender 5 µs and delays the message by 13 µs; posting to a busy lane costs 0.1
-    /// µs. Longer spinning would take processor time from the other lanes of a small machine.
+    /// About 2 µs (measured). Waking a parked lane costs the sender 5 µs and delays the message by 13 µs; posting to a
+    /// busy lane costs 0.1 µs. Longer spinning would take processor time from the other lanes of a small machine.
     /// </summary>
     private const int SpinsBeforeParking = 60;
 
     /// <summary>
-    /// After this many batches of one message in a row, the lane assumes that it has a single sender. With four clients, about every third
-    /// batch has one message by chance. Running these on the caller's thread cost 20 % more processor time per put (measured).
+    /// After this many batches of one message in a row, the lane assumes that it has a single sender. With four
+    /// clients, about every third batch has one message by chance. Running these on the caller's thread cost 20 % more
+    /// processor time per put (measured).
     /// </summary>
     private const int LoneBatchesMin = 16;
 
     /// <summary>
-    /// How many brief batches in a row a sender handles for a lane that any thread may run. With many clients, a message often comes
-    /// during a batch. With <see cref="LongRunsMin"/>, this leaves 2 of 30 wake-ups per 1,000 ranges (measured).
+    /// How many brief batches in a row a sender handles for a lane that any thread may run. With many clients, a
+    /// message often comes during a batch. With <see cref="LongRunsMin"/>, this leaves 2 of 30 wake-ups per 1,000
+    /// ranges (measured).
     /// </summary>
     private const int BatchesHereMax = 5;
 
     /// <summary>
-    /// After this many long batches in a row, a lane that any thread may run is left to its own thread. Its work is always short, so a
-    /// single long batch usually means that another thread had the processor.
+    /// After this many long batches in a row, a lane that any thread may run is left to its own thread. Its work is
+    /// always short, so a single long batch usually means that another thread had the processor.
     /// </summary>
     private const int LongRunsMin = 2;
 
     /// <summary>
-    /// Slots are allocated in chunks of this size, when they are first needed. Allocated at once, they would be large objects, 10 MB for
-    /// all lanes. The garbage collector would then scan the whole heap during the start, and these objects in each later collection.
+    /// Slots are allocated in chunks of this size, when they are first needed. Allocated at once, they would be large
+    /// objects, 10 MB for all lanes. The garbage collector would then scan the whole heap during the start, and these
+    /// objects in each later collection.
     /// </summary>
     private const int ChunkSlots = 512;
 
@@ -147,7 +152,9 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
             Wake();
     }
 
-    /// <summary>Whether the lane was parked and now belongs to the caller, which must run it or wake its thread.</summary>
+    /// <summary>
+    /// Whether the lane was parked and now belongs to the caller, which must run it or wake its thread.
+    /// </summary>
     private bool TryTakeFromParked()
     {
         Interlocked.MemoryBarrier();
@@ -275,8 +282,8 @@ internal sealed class ThreadLane<TMessage> : ILane<TMessage>, IThreadLane
     private struct Slot
     {
         /// <summary>
-        /// The slot's state: the first position of the current lap if it is free, one more if it contains a message. So all slots start
-        /// with zero, and memory of unused slots is never touched.
+        /// The slot's state: the first position of the current lap if it is free, one more if it contains a message. So
+        /// all slots start with zero, and memory of unused slots is never touched.
         /// </summary>
         public long Turn;
 
@@ -290,30 +297,38 @@ internal interface IThreadLane : IDisposable
     /// <summary>Whether a message waits.</summary>
     bool HasNext { get; }
 
-    /// <summary>Whether the current batch has no long work left, so that lanes that it posts to may run on this thread afterwards.</summary>
+    /// <summary>
+    /// Whether the current batch has no long work left, so that lanes that it posts to may run on this thread
+    /// afterwards.
+    /// </summary>
     bool PostsLast { get; }
 
     void Start();
 
-    /// <summary>Refuses new messages; waiting ones are still handled. Dispose waits until the thread has ended.</summary>
+    /// <summary>
+    /// Refuses new messages; waiting ones are still handled. Dispose waits until the thread has ended.
+    /// </summary>
     void BeginStop();
 
     /// <summary>
-    /// Wakes the lane's own thread. Only the thread that took the parked lane may call this or <see cref="RunHere"/>, and only one of them,
-    /// once.
+    /// Wakes the lane's own thread. Only the thread that took the parked lane may call this or <see cref="RunHere"/>,
+    /// and only one of them, once.
     /// </summary>
     void Wake();
 
     /// <summary>
-    /// Handles one batch on this thread, or a few brief ones. Then parks the lane again, or wakes its own thread if there are more messages.
+    /// Handles one batch on this thread, or a few brief ones. Then parks the lane again, or wakes its own thread if
+    /// there are more messages.
     /// </summary>
-    /// <param name="own">The lane to which this thread belongs, if any. No further batch begins while that lane has a message.</param>
+    /// <param name="own">
+    /// The lane to which this thread belongs, if any. No further batch begins while that lane has a message.
+    /// </param>
     void RunHere(IThreadLane? own);
 }
 
 /// <summary>
-/// Fields that senders and the lane's thread write, each in 128 bytes of its own, because processors load cache lines in pairs. Not nested
-/// in the lane, because a generic type cannot have an explicit layout.
+/// Fields that senders and the lane's thread write, each in 128 bytes of its own, because processors load cache lines
+/// in pairs. Not nested in the lane, because a generic type cannot have an explicit layout.
 /// </summary>
 [StructLayout(LayoutKind.Explicit, Size = 512)]
 internal struct LanePositions

@@ -3,20 +3,21 @@ using System.Runtime.ExceptionServices;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// Creates lanes with a thread for each. While that thread is parked, a thread that posts may run the lane. Create and dispose it on the
-/// same thread.
+/// Creates lanes with a thread for each. While that thread is parked, a thread that posts may run the lane. Create and
+/// dispose it on the same thread.
 /// </summary>
 public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
 {
     /// <summary>
-    /// Waking a thread costs about 20 µs of processor time in total. To save that, a sender runs a batch itself if it takes no more than
-    /// about twice as long.
+    /// Waking a thread costs about 20 µs of processor time in total. To save that, a sender runs a batch itself if it
+    /// takes no more than about twice as long.
     /// </summary>
     private static readonly TimeSpan DefaultBriefRun = TimeSpan.FromMicroseconds(50);
 
     /// <summary>
-    /// The limit for batches that wait for the disk, which leave the processor to others. It allows several syncs of a solid-state disk
-    /// (0.1 to 0.3 ms). It is a fraction of one sync of a spinning disk (10 ms), for which a pool thread should not wait.
+    /// The limit for batches that wait for the disk, which leave the processor to others. It allows several syncs of a
+    /// solid-state disk (0.1 to 0.3 ms). It is a fraction of one sync of a spinning disk (10 ms), for which a pool
+    /// thread should not wait.
     /// </summary>
     private static readonly TimeSpan DefaultBriefWait = TimeSpan.FromMilliseconds(1);
 
@@ -30,10 +31,14 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     private int _started;
     private volatile bool _isEnding;
 
-    /// <param name="onFatal">Called with the lane's name and the exception that ended it. The callback must stop the process.</param>
-    /// <param name="briefRun">If a lane's last batch took at most this long, a thread that posts to the parked lane also runs it. Otherwise
-    /// it wakes the lane's thread; with <see cref="LaneRunPolicy.AnyPoster"/> only after two long batches in a row. Default: 50 µs, or 1 ms
-    /// for <see cref="LaneRunPolicy.LoneCallers"/>.</param>
+    /// <param name="onFatal">
+    /// Called with the lane's name and the exception that ended it. The callback must stop the process.
+    /// </param>
+    /// <param name="briefRun">
+    /// If a lane's last batch took at most this long, a thread that posts to the parked lane also runs it. Otherwise it
+    /// wakes the lane's thread; with <see cref="LaneRunPolicy.AnyPoster"/> only after two long batches in a row.
+    /// Default: 50 µs, or 1 ms for <see cref="LaneRunPolicy.LoneCallers"/>.
+    /// </param>
     public ThreadLaneFactory(Action<string, Exception> onFatal, TimeSpan? briefRun = null)
     {
         ArgumentNullException.ThrowIfNull(onFatal);
@@ -94,7 +99,8 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     {
         try
         {
-            // At least one millisecond: without a delay, an action that schedules the next one would call itself recursively.
+            // At least one millisecond: without a delay, an action that schedules the next one would call itself
+            // recursively.
             await Task.Delay(delay > ShortestDelay ? delay : ShortestDelay, TimeProvider.System)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             if (!_isEnding)
@@ -107,8 +113,8 @@ public sealed class ThreadLaneFactory : ILaneFactory, IDisposable
     }
 
     /// <summary>
-    /// Refuses new messages, handles the waiting ones, and ends the threads, in the order in which the lanes were created. A message that
-    /// is posted at the same time may be lost.
+    /// Refuses new messages, handles the waiting ones, and ends the threads, in the order in which the lanes were
+    /// created. A message that is posted at the same time may be lost.
     /// </summary>
     public void Dispose()
     {

@@ -2,10 +2,15 @@ using System.Globalization;
 
 namespace KvStore.Platform.Linux;
 
-/// <summary>Reads sizes as people type them: 4096, 512MB, 1.5GiB, "2 g". Units with an i are powers of 1024, the other units powers of 1000.</summary>
+/// <summary>
+/// Reads sizes as people type them: 4096, 512MB, 1.5GiB, "2 g". Units with an i are powers of 1024, the other units
+/// powers of 1000.
+/// </summary>
 public static class ByteSizes
 {
-    /// <summary>For flags that read a plain number by rules of their own. Null for any text that is not a size with a unit.</summary>
+    /// <summary>
+    /// For flags that read a plain number by rules of their own. Null for any text that is not a size with a unit.
+    /// </summary>
     public static long? WithUnit(string text) =>
         text.Length > 0 && char.IsAsciiLetter(text[^1]) && TryParse(text, out var bytes, out _) ? bytes : null;
 

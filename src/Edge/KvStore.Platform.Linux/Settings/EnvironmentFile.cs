@@ -4,8 +4,9 @@ using System.Text;
 namespace KvStore.Platform.Linux;
 
 /// <summary>
-/// A file for systemd's <c>EnvironmentFile=</c>, read by the rules of systemd.exec(5). These are not a shell's rules: a comment
-/// needs a line of its own, quotation marks count only at the start of a value, and nothing is expanded. Immutable.
+/// A file for systemd's <c>EnvironmentFile=</c>, read by the rules of systemd.exec(5). These are not a shell's rules: a
+/// comment needs a line of its own, quotation marks count only at the start of a value, and nothing is expanded.
+/// Immutable.
 /// </summary>
 public sealed class EnvironmentFile
 {
@@ -30,7 +31,9 @@ public sealed class EnvironmentFile
     /// <summary>What the service gets. Of repeated variables, the last one counts.</summary>
     public IReadOnlyDictionary<string, string> Values => _values;
 
-    /// <summary>Lines that systemd reads otherwise than their author can have meant, each with its number and the correction.</summary>
+    /// <summary>
+    /// Lines that systemd reads otherwise than their author can have meant, each with its number and the correction.
+    /// </summary>
     public IReadOnlyList<string> Problems => _problems;
 
     /// <exception cref="IOException">The file cannot be read, or systemd would refuse it.</exception>

@@ -4,7 +4,10 @@ using KvStore.Protocol;
 
 namespace KvStore.Proxy;
 
-/// <summary>The headers that decide how a member answers. Members cannot tell equal callers apart. The default is the proxy itself.</summary>
+/// <summary>
+/// The headers that decide how a member answers. Members cannot tell equal callers apart. The default is the proxy
+/// itself.
+/// </summary>
 internal readonly record struct CallerHeaders(string? Token, bool RequiresLeader)
 {
     private const string TokenHeader = "token";

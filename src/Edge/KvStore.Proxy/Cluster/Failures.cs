@@ -12,11 +12,16 @@ internal static class Failures
 
     public static bool Is(this GrpcException failure, EtcdError error) => failure.Status.Message == error.Text;
 
-    /// <summary>Whether another member may succeed. A member that stops or dies ends its streams with any of these codes.</summary>
+    /// <summary>
+    /// Whether another member may succeed. A member that stops or dies ends its streams with any of these codes.
+    /// </summary>
     public static bool IsOfMember(this GrpcException failure) =>
         failure.Code is StatusCode.Unavailable or StatusCode.Canceled or StatusCode.Internal;
 
-    /// <summary>Whether the code looks like a refusal, although the member may have answered: the stream broke, or the answer was too large.</summary>
+    /// <summary>
+    /// Whether the code looks like a refusal, although the member may have answered: the stream broke, or the answer
+    /// was too large.
+    /// </summary>
     public static bool HidesOutcome(this GrpcException failure) =>
         failure.Code is StatusCode.Canceled or StatusCode.Internal || failure.InnerException is InvalidDataException;
 }

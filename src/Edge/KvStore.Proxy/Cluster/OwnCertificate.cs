@@ -4,8 +4,8 @@ using KvStore.Grpc.Client;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// The certificate that the proxy shows to members. They take its common name for a user, so every client without a token would have that
-/// user's permissions. Thread-safe.
+/// The certificate that the proxy shows to members. They take its common name for a user, so every client without a
+/// token would have that user's permissions. Thread-safe.
 /// </summary>
 public sealed class OwnCertificate(TlsClientOptions? tls)
 {
@@ -18,8 +18,8 @@ public sealed class OwnCertificate(TlsClientOptions? tls)
     public string Name() => _files is null ? "" : NameOf(_files.Current());
 
     /// <summary>
-    /// The file may be replaced at any time, and a connection keeps the certificate that it began with. While the file hangs, its name is
-    /// unknown.
+    /// The file may be replaced at any time, and a connection keeps the certificate that it began with. While the file
+    /// hangs, its name is unknown.
     /// </summary>
     internal async ValueTask<bool> MayHaveNameAsync(CancellationToken cancellationToken)
     {

@@ -9,8 +9,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Keeps the proxy's address in the cluster under a lease, and lists the registered proxies as members. So clients that follow the member
-/// list stay with the proxies. The entries have the form of etcd's naming package: {"Op":0,"Addr":"…","Metadata":"{\"name\":\"…\"}"}.
+/// Keeps the proxy's address in the cluster under a lease, and lists the registered proxies as members. So clients that
+/// follow the member list stay with the proxies. The entries have the form of etcd's naming package:
+/// {"Op":0,"Addr":"…","Metadata":"{\"name\":\"…\"}"}.
 /// </summary>
 internal sealed class Registration(Upstream upstream, KeyNamespace keys, GrpcProxyOptions options)
 {

@@ -4,10 +4,14 @@ using KvStore.Grpc.Client;
 
 namespace KvStore.Proxy;
 
-/// <summary>Calls the members in turn, in the name of a caller. Opens further connections when many calls are open. Thread-safe.</summary>
+/// <summary>
+/// Calls the members in turn, in the name of a caller. Opens further connections when many calls are open. Thread-safe.
+/// </summary>
 internal sealed class Upstream(GrpcProxyOptions options) : IDisposable
 {
-    /// <summary>Rounds over all members for a read. Clients repeat reads too, so more rounds would only delay the error.</summary>
+    /// <summary>
+    /// Rounds over all members for a read. Clients repeat reads too, so more rounds would only delay the error.
+    /// </summary>
     private const int ReadRounds = 2;
 
     private readonly Lock _lock = new();
@@ -143,7 +147,9 @@ internal sealed class UpstreamCall(StreamCall stream, GrpcProxyOptions options, 
 {
     public StreamCall Stream => stream;
 
-    /// <summary>Does not fail if the stream has ended: the next read has the reason, after the answers that came before it.</summary>
+    /// <summary>
+    /// Does not fail if the stream has ended: the next read has the reason, after the answers that came before it.
+    /// </summary>
     public async Task SendAsync(byte[] request, CancellationToken cancellationToken)
     {
         try

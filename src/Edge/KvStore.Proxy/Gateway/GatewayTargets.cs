@@ -18,8 +18,9 @@ internal sealed class GatewayTargets(IReadOnlyList<ProxyTarget> targets, TimeSpa
         .ToDictionary(static target => target, static _ => 0L);
 
     /// <summary>
-    /// All endpoints, in the order in which to try them. Those of the lowest priority value take turns by their weights (smooth weighted
-    /// round robin). Endpoints that failed come last, so that a cluster is reached as soon as it is back.
+    /// All endpoints, in the order in which to try them. Those of the lowest priority value take turns by their weights
+    /// (smooth weighted round robin). Endpoints that failed come last, so that a cluster is reached as soon as it is
+    /// back.
     /// </summary>
     public List<ProxyTarget> InTurn()
     {

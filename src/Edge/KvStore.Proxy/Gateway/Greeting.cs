@@ -1,8 +1,8 @@
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Reports a member that does not answer the first bytes of a TLS or HTTP/2 connection. Other requests may wait for long, for example for a
-/// lock. The connection itself goes on. Thread-safe.
+/// Reports a member that does not answer the first bytes of a TLS or HTTP/2 connection. Other requests may wait for
+/// long, for example for a lock. The connection itself goes on. Thread-safe.
 /// </summary>
 internal sealed class Greeting(Action onSilent, TimeSpan limit, TimeProvider time) : IDisposable
 {

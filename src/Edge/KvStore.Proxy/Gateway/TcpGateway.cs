@@ -7,7 +7,10 @@ using KvStore.Grpc.Server;
 
 namespace KvStore.Proxy;
 
-/// <summary>Forwards each connection to one endpoint. It does not change the bytes, so TLS and users are between client and member.</summary>
+/// <summary>
+/// Forwards each connection to one endpoint. It does not change the bytes, so TLS and users are between client and
+/// member.
+/// </summary>
 public sealed class TcpGateway(TcpGatewayOptions options)
 {
     private const int BufferBytes = 32 * 1024;
@@ -15,10 +18,15 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     /// <summary>Allows two repeats of a lost SYN.</summary>
     private static readonly TimeSpan _connectTimeMax = TimeSpan.FromSeconds(5);
 
-    /// <summary>After this time without data, the kernel probes whether the other side still exists, as for a member's clients.</summary>
+    /// <summary>
+    /// After this time without data, the kernel probes whether the other side still exists, as for a member's clients.
+    /// </summary>
     private static readonly TimeSpan _probeAfter = TimeSpan.FromSeconds(30);
 
-    /// <summary>A member answers the first bytes of TLS or HTTP/2 at once. Shorter than the time for which clients wait for that.</summary>
+    /// <summary>
+    /// A member answers the first bytes of TLS or HTTP/2 at once. Shorter than the time for which clients wait for
+    /// that.
+    /// </summary>
     private static readonly TimeSpan _greetingTimeMax = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan _acceptPause = TimeSpan.FromMilliseconds(100);
@@ -27,7 +35,9 @@ public sealed class TcpGateway(TcpGatewayOptions options)
     private readonly ConcurrentDictionary<Task, bool> _open = [];
     private readonly LogThrottle _refusals = new(options.Time);
 
-    /// <summary>Serves until <paramref name="stopping"/>. Then it closes the listener, and waits for the open connections.</summary>
+    /// <summary>
+    /// Serves until <paramref name="stopping"/>. Then it closes the listener, and waits for the open connections.
+    /// </summary>
     public async Task RunAsync(Socket listener, CancellationToken stopping)
     {
         using var closing = new CancellationTokenSource(Timeout.InfiniteTimeSpan, options.Time);
@@ -191,7 +201,10 @@ public sealed record TcpGatewayOptions
     /// <summary>Called now and then while connections of clients are closed at once, with the reason.</summary>
     public required Action<string> OnRefused { get; init; }
 
-    /// <summary>How long open connections go on when the gateway stops. It cannot see where calls end, and clients keep idle connections.</summary>
+    /// <summary>
+    /// How long open connections go on when the gateway stops. It cannot see where calls end, and clients keep idle
+    /// connections.
+    /// </summary>
     public TimeSpan StopTime { get; init; } = TimeSpan.FromSeconds(3);
 
     public TimeProvider Time { get; init; } = TimeProvider.System;

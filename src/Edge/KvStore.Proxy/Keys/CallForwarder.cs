@@ -7,7 +7,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
 
-/// <summary>Passes calls with one request to a member, through the namespace and the cache. The cache has the keys as clients write them.</summary>
+/// <summary>
+/// Passes calls with one request to a member, through the namespace and the cache. The cache has the keys as clients
+/// write them.
+/// </summary>
 internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeCache cache, GrpcProxyOptions options)
 {
     /// <summary>Every answer has its header in field 1, and this message has no other field.</summary>
@@ -16,7 +19,9 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
 
     private readonly Lock _lock = new();
 
-    /// <summary>The highest revision in an answer about keys or leases. A member that answers with a lower one is behind.</summary>
+    /// <summary>
+    /// The highest revision in an answer about keys or leases. A member that answers with a lower one is behind.
+    /// </summary>
     private long _revision;
 
     public async Task<byte[]> ForwardAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
@@ -57,7 +62,9 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         }
     }
 
-    /// <summary>While clients that do not read hold too much memory, a large answer is dropped, and read again in its turn.</summary>
+    /// <summary>
+    /// While clients that do not read hold too much memory, a large answer is dropped, and read again in its turn.
+    /// </summary>
     public async Task<byte[]> RangeAsync(GrpcCall call, byte[] request, CancellationToken cancellationToken)
     {
         while (true)
@@ -95,8 +102,8 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
     }
 
     /// <summary>
-    /// If reads must be in order, makes those of streams and transactions linearizable. They are not cached, and a stream shows its
-    /// revision only at its end, too late to repeat it.
+    /// If reads must be in order, makes those of streams and transactions linearizable. They are not cached, and a
+    /// stream shows its revision only at its end, too late to repeat it.
     /// </summary>
     private byte[] InOrder(string path, byte[] request)
     {
@@ -110,7 +117,9 @@ internal sealed class CallForwarder(Upstream upstream, KeyNamespace keys, RangeC
         return txn.ToByteArray();
     }
 
-    /// <summary>A transaction that only compares is serializable. A cheap read, whose result is dropped, makes it linearizable.</summary>
+    /// <summary>
+    /// A transaction that only compares is serializable. A cheap read, whose result is dropped, makes it linearizable.
+    /// </summary>
     private async Task<byte[]> CompareInOrderAsync(GrpcCall call, TxnRequest txn, CancellationToken cancellationToken)
     {
         // The caller may read this key, or the comparison would be refused, too.

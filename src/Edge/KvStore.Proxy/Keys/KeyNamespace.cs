@@ -6,13 +6,17 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Proxy;
 
-/// <summary>Adds a prefix to the keys of requests ("enter"), and removes it from the keys of answers ("leave").</summary>
+/// <summary>
+/// Adds a prefix to the keys of requests ("enter"), and removes it from the keys of answers ("leave").
+/// </summary>
 internal sealed class KeyNamespace(ByteString prefix)
 {
     /// <summary>As a key, the smallest one. As the end of a range, no end.</summary>
     public static readonly ByteString Zero = ByteString.CopyFrom(0);
 
-    /// <summary>The end of the range of all keys that begin with a text. UTF-8 has no byte 0xFF, so the last byte can be raised.</summary>
+    /// <summary>
+    /// The end of the range of all keys that begin with a text. UTF-8 has no byte 0xFF, so the last byte can be raised.
+    /// </summary>
     public static ByteString EndOf(ByteString text) =>
         UnsafeByteOperations.UnsafeWrap((byte[])[.. text.Span[..^1], (byte)(text.Span[^1] + 1)]);
 

@@ -3,12 +3,15 @@ using Google.Protobuf;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Answers of serializable reads, by token and request. An entry is reserved before the member is asked. A write removes reservations as it
-/// removes answers, so an answer that a write has overtaken is never stored. The oldest entries make room. Thread-safe.
+/// Answers of serializable reads, by token and request. An entry is reserved before the member is asked. A write
+/// removes reservations as it removes answers, so an answer that a write has overtaken is never stored. The oldest
+/// entries make room. Thread-safe.
 /// </summary>
 internal sealed class RangeCache(GrpcProxyOptions options)
 {
-    /// <summary>An answer above this share of the cache is not stored, because it would push out too many others.</summary>
+    /// <summary>
+    /// An answer above this share of the cache is not stored, because it would push out too many others.
+    /// </summary>
     private const int AnswerShare = 16;
 
     private readonly Lock _lock = new();
@@ -22,7 +25,9 @@ internal sealed class RangeCache(GrpcProxyOptions options)
 
     public long Misses { get; private set; }
 
-    /// <summary>Returns the answer, or null. Then ask a member and call <see cref="Fill"/> with <paramref name="entry"/>.</summary>
+    /// <summary>
+    /// Returns the answer, or null. Then ask a member and call <see cref="Fill"/> with <paramref name="entry"/>.
+    /// </summary>
     public byte[]? FindOrReserve(Question question, KeySpan keys, long revisionMin, out Entry entry)
     {
         lock (_lock)

@@ -6,10 +6,16 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
 
-/// <summary>Serves the keep-alive streams of clients. Equal callers share one <see cref="Renewals"/>, because a member checks the token of a stream.</summary>
+/// <summary>
+/// Serves the keep-alive streams of clients. Equal callers share one <see cref="Renewals"/>, because a member checks
+/// the token of a stream.
+/// </summary>
 internal sealed class KeepAlives(Upstream upstream, GrpcProxyOptions options)
 {
-    /// <summary>Unanswered renewals of one client, above which the proxy stops reading its requests. Enough to hide the round trips.</summary>
+    /// <summary>
+    /// Unanswered renewals of one client, above which the proxy stops reading its requests. Enough to hide the round
+    /// trips.
+    /// </summary>
     private const int WaitingMax = 64;
 
     private readonly Lock _lock = new();

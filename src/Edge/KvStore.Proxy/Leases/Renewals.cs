@@ -5,13 +5,16 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Proxy;
 
 /// <summary>
-/// Renews leases for many clients on one stream to a member, in batches. Requests for the same lease in a batch become one. Every answer
-/// comes from a renewal that was sent after its request, so a lease lasts as long as its client is told. The proxy never renews by itself,
-/// and has no timer for a lease. Thread-safe.
+/// Renews leases for many clients on one stream to a member, in batches. Requests for the same lease in a batch become
+/// one. Every answer comes from a renewal that was sent after its request, so a lease lasts as long as its client is
+/// told. The proxy never renews by itself, and has no timer for a lease. Thread-safe.
 /// </summary>
 internal sealed class Renewals : IAsyncDisposable
 {
-    /// <summary>The answers of a batch fit into the stream's window, so all its requests can be sent before the first answer is read.</summary>
+    /// <summary>
+    /// The answers of a batch fit into the stream's window, so all its requests can be sent before the first answer is
+    /// read.
+    /// </summary>
     private const int BatchMax = 1024;
 
     private readonly Upstream _upstream;
@@ -77,7 +80,8 @@ internal sealed class Renewals : IAsyncDisposable
             {
                 _call?.Dispose();
                 _call = null;
-                // A member answers in order, so a refusal belongs to the first open lease. It must not end the streams of other clients.
+                // A member answers in order, so a refusal belongs to the first open lease. It must not end the streams
+                // of other clients.
                 if (failure is GrpcException refusal && !refusal.IsOfMember())
                     Fail(leases.Dequeue(), failure);
                 else if (--attemptsLeft == 0)

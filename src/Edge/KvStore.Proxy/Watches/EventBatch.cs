@@ -3,7 +3,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
 
-/// <summary>The events of whole revisions: one response of a member, or all its fragments. Encoded once for all watchers.</summary>
+/// <summary>
+/// The events of whole revisions: one response of a member, or all its fragments. Encoded once for all watchers.
+/// </summary>
 internal sealed class EventBatch(List<WatchResponse> fragments)
 {
     private readonly List<byte[]> _encoded = fragments.ConvertAll(static fragment => Encode(fragment, 0));

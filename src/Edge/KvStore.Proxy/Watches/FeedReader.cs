@@ -6,7 +6,9 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
 
-/// <summary>Creates watches at members, each on a stream of its own, and passes their responses to the hub. Thread-safe.</summary>
+/// <summary>
+/// Creates watches at members, each on a stream of its own, and passes their responses to the hub. Thread-safe.
+/// </summary>
 internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace keys, GrpcProxyOptions options)
 {
     private static readonly TimeSpan _retryPauseMin = TimeSpan.FromMilliseconds(25);
@@ -20,8 +22,8 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
     private readonly LogThrottle _warnings = new(options.Time);
 
     /// <summary>
-    /// Tries the members until one answers, and returns its answer. If it has accepted the watch, <paramref name="begin"/> returns the feed,
-    /// which is then read until it has no watchers.
+    /// Tries the members until one answers, and returns its answer. If it has accepted the watch,
+    /// <paramref name="begin"/> returns the feed, which is then read until it has no watchers.
     /// </summary>
     public async Task<WatchResponse> OpenAsync(
         WatchRequest request,
@@ -67,7 +69,10 @@ internal sealed class FeedReader(Upstream upstream, WatchHub hub, KeyNamespace k
         }
     }
 
-    /// <summary>The header of a linearizable read of a watched key. It waits for the end of an outage. Null if the read is refused.</summary>
+    /// <summary>
+    /// The header of a linearizable read of a watched key. It waits for the end of an outage. Null if the read is
+    /// refused.
+    /// </summary>
     public async Task<ResponseHeader?> CurrentAsync(
         WatchCreateRequest watched,
         CallerHeaders caller,

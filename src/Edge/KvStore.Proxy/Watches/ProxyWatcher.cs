@@ -21,7 +21,10 @@ internal sealed class ProxyWatcher(long id, WatchClient client, Topic topic)
     /// <summary>All events below this revision were sent, and no others.</summary>
     public required long Next { get; set; }
 
-    /// <summary>The start, or the last revision that the client was told. After a progress below it, a client that reconnects would repeat events.</summary>
+    /// <summary>
+    /// The start, or the last revision that the client was told. After a progress below it, a client that reconnects
+    /// would repeat events.
+    /// </summary>
     public required long ProgressMin { get; set; }
 
     /// <summary>The highest revision that the store is known to have had.</summary>
@@ -44,7 +47,10 @@ internal readonly record struct Topic(ByteString Request, bool RequiresLeader)
     }
 }
 
-/// <summary>One watch at a member, with the watchers that get its events. Only <see cref="WatchHub"/> changes it, under its lock.</summary>
+/// <summary>
+/// One watch at a member, with the watchers that get its events. Only <see cref="WatchHub"/> changes it, under its
+/// lock.
+/// </summary>
 internal sealed class Feed(Topic topic, long createdRevision)
 {
     public Topic Topic => topic;

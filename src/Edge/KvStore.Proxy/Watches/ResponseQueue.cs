@@ -6,7 +6,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
 
-/// <summary>The responses that wait for one client. Writers keep it bounded: they look at <see cref="IsFull"/> first. Thread-safe.</summary>
+/// <summary>
+/// The responses that wait for one client. Writers keep it bounded: they look at <see cref="IsFull"/> first.
+/// Thread-safe.
+/// </summary>
 /// <param name="allBytes">The bytes in all queues.</param>
 /// <param name="options">The limits.</param>
 internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions options)
@@ -14,7 +17,9 @@ internal sealed class ResponseQueue(StrongBox<long> allBytes, GrpcProxyOptions o
     /// <summary>The objects around a response.</summary>
     private const int OverheadBytes = 128;
 
-    /// <summary>The limit while all queues together hold too much. The web server buffers as much for each stream.</summary>
+    /// <summary>
+    /// The limit while all queues together hold too much. The web server buffers as much for each stream.
+    /// </summary>
     private const int ScarceBytesMax = 64 * 1024;
 
     private readonly Lock _lock = new();

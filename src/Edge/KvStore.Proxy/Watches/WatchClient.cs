@@ -2,7 +2,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Proxy;
 
-/// <summary>The watchers of one stream of a client, and its request for progress. Only <see cref="WatchHub"/> changes it, under its lock.</summary>
+/// <summary>
+/// The watchers of one stream of a client, and its request for progress. Only <see cref="WatchHub"/> changes it, under
+/// its lock.
+/// </summary>
 internal sealed class WatchClient(ResponseQueue queue)
 {
     /// <summary>The ID in a refusal, and in the progress of the whole stream.</summary>
@@ -74,7 +77,9 @@ internal sealed class WatchClient(ResponseQueue queue)
 
     public void SendProgress(ProxyWatcher watcher) => SendProgress(watcher.Id, watcher.ProgressMin = watcher.Next - 1);
 
-    /// <summary>Feeds advance independently. If no single revision is true for all watchers, each gets its own.</summary>
+    /// <summary>
+    /// Feeds advance independently. If no single revision is true for all watchers, each gets its own.
+    /// </summary>
     private void SendProgress()
     {
         var reached = Watchers.Values.Min(static watcher => watcher.Next - 1);

@@ -14,7 +14,8 @@ namespace KvStore.Proxy;
 /// </summary>
 /// <remarks>
 /// P-1: a watcher begins and resumes on a feed that was opened with its own token. So a member authorizes each watcher.
-/// P-2: a watcher's Next is never below its feed's, and it gets no event below its Next. So no event is lost or repeated.
+/// P-2: a watcher's Next is never below its feed's, and it gets no event below its Next. So no event is lost or
+///   repeated.
 /// P-3: a full queue gets no events. A paused watcher needs memory only for its request and its revision.
 /// </remarks>
 internal sealed class WatchHub(GrpcProxyOptions options)
@@ -47,7 +48,10 @@ internal sealed class WatchHub(GrpcProxyOptions options)
 
     public WatchClient Open() => new(new ResponseQueue(_waitingBytes, options));
 
-    /// <summary>Answers a request that a member has accepted. Returns the feed to read, or null if the member's watch is not needed.</summary>
+    /// <summary>
+    /// Answers a request that a member has accepted. Returns the feed to read, or null if the member's watch is not
+    /// needed.
+    /// </summary>
     public Feed? Create(WatchClient client, WatchCreateRequest request, Topic topic, ResponseHeader created)
     {
         lock (_lock)
@@ -176,7 +180,9 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         }
     }
 
-    /// <summary>The member has cancelled the watch. A compaction ends only the watchers that still need the compacted revisions.</summary>
+    /// <summary>
+    /// The member has cancelled the watch. A compaction ends only the watchers that still need the compacted revisions.
+    /// </summary>
     public void OnCanceled(Feed feed, WatchResponse canceled)
     {
         lock (_lock)
@@ -247,7 +253,10 @@ internal sealed class WatchHub(GrpcProxyOptions options)
         return true;
     }
 
-    /// <summary>Moves watchers to the topic's shared feed (P-2). A feed that reads history is not shared, because it would delay others.</summary>
+    /// <summary>
+    /// Moves watchers to the topic's shared feed (P-2). A feed that reads history is not shared, because it would delay
+    /// others.
+    /// </summary>
     private void Share(Feed feed, bool isCurrent)
     {
         if (!_shared.TryGetValue(feed.Topic, out var shared))

@@ -5,7 +5,10 @@ using GrpcException = KvStore.Grpc.GrpcException;
 
 namespace KvStore.Proxy;
 
-/// <summary>Serves the watch streams of clients: reads their requests, resumes their paused watchers, and writes their responses.</summary>
+/// <summary>
+/// Serves the watch streams of clients: reads their requests, resumes their paused watchers, and writes their
+/// responses.
+/// </summary>
 internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace keys, GrpcProxyOptions options)
 {
     /// <summary>Bounds the rate of new watches if a member ends each one at once.</summary>
@@ -39,7 +42,10 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         }
     }
 
-    /// <summary>The watchers end after the tasks that create them, and without waiting for a write to a client that does not read.</summary>
+    /// <summary>
+    /// The watchers end after the tasks that create them, and without waiting for a write to a client that does not
+    /// read.
+    /// </summary>
     private async Task WatchAsync(
         WatchClient client,
         CallerHeaders caller,
@@ -66,7 +72,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         }
     }
 
-    // One request at a time, because clients match the answers by their order. As in a member, unknown requests are ignored.
+    // One request at a time, because clients match the answers by their order. As in a member, unknown requests are
+    // ignored.
     private async Task ReadAsync(
         WatchClient client,
         CallerHeaders caller,
@@ -134,7 +141,10 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
         }
     }
 
-    /// <summary>A member with a lower revision than before may only be behind. A linearizable read tells whether the store was replaced.</summary>
+    /// <summary>
+    /// A member with a lower revision than before may only be behind. A linearizable read tells whether the store was
+    /// replaced.
+    /// </summary>
     private async Task<WatchResponse> ResumeAsync(ProxyWatcher watcher, CallerHeaders caller, CancellationToken ending)
     {
         var (request, seen) = (watcher.Topic.From(watcher.Next), watcher.Seen);

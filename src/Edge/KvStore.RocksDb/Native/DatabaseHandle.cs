@@ -4,7 +4,9 @@ using KvStore.Platform;
 
 namespace KvStore.RocksDb;
 
-/// <summary>rocksdb_t. Any thread. The database is closed when the last running call and the last iterator have ended.</summary>
+/// <summary>
+/// rocksdb_t. Any thread. The database is closed when the last running call and the last iterator have ended.
+/// </summary>
 internal sealed unsafe class DatabaseHandle : RocksHandle
 {
     private DatabaseHandle(nint pointer) => Own(pointer);
@@ -50,8 +52,9 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     }
 
     /// <summary>
-    /// For options that forbid the disk. Depending on its version and on the missing block, RocksDB reports a read that needs the disk as an
-    /// error or as an empty value (GetContext::MarkKeyMayExist). So only a value with content counts.
+    /// For options that forbid the disk. Depending on its version and on the missing block, RocksDB reports a read that
+    /// needs the disk as an error or as an empty value (GetContext::MarkKeyMayExist). So only a value with content
+    /// counts.
     /// </summary>
     public bool TryGetCached(ReadOptionsHandle options, ReadOnlySpan<byte> key, IBufferWriter<byte> destination)
     {
@@ -71,7 +74,8 @@ internal sealed unsafe class DatabaseHandle : RocksHandle
     }
 
     /// <summary>
-    /// Flushes, then merges all levels into the last one. Returns when that is done, has failed, or was ended by <see cref="EndMerges"/>.
+    /// Flushes, then merges all levels into the last one. Returns when that is done, has failed, or was ended by
+    /// <see cref="EndMerges"/>.
     /// </summary>
     public void Merge(CompactOptionsHandle options)
     {

@@ -25,9 +25,9 @@ internal static class ErrorString
     }
 
     /// <summary>
-    /// The C API has no error codes, only the text of Status::ToString: "&lt;code&gt;: [&lt;subcode&gt;: ]&lt;context&gt;:
-    /// &lt;strerror&gt;" (util/status.cc, env/io_posix.cc). A full disk and a held lock are checked before corruption, because a full disk
-    /// can also be reported as corruption.
+    /// The C API has no error codes, only the text of Status::ToString: "&lt;code&gt;: [&lt;subcode&gt;:
+    /// ]&lt;context&gt;: &lt;strerror&gt;" (util/status.cc, env/io_posix.cc). A full disk and a held lock are checked
+    /// before corruption, because a full disk can also be reported as corruption.
     /// </summary>
     internal static StorageFailure Classify(string text)
     {

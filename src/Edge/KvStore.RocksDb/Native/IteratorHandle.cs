@@ -1,8 +1,8 @@
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// rocksdb_iterator_t. One thread at a time. Keeps references to the database and its read options, because RocksDB needs both until the
-/// iterator is destroyed, and finalizers run in any order.
+/// rocksdb_iterator_t. One thread at a time. Keeps references to the database and its read options, because RocksDB
+/// needs both until the iterator is destroyed, and finalizers run in any order.
 /// </summary>
 internal sealed unsafe class IteratorHandle : RocksHandle
 {

@@ -4,12 +4,13 @@ using KvStore.Platform;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// Finds the damage in a manifest with which RocksDB 11 never returns from opening a store (D10). One flipped bit can give a record the
-/// type of a recycled log, and RocksDB then reads that record again and again, before it looks at the checksum.
+/// Finds the damage in a manifest with which RocksDB 11 never returns from opening a store (D10). One flipped bit can
+/// give a record the type of a recycled log, and RocksDB then reads that record again and again, before it looks at the
+/// checksum.
 /// </summary>
 /// <remarks>
-/// The file has blocks of 32 KiB, and no record crosses one. A record is a checksum (4 bytes), a length (2), a type (1) and the data; see
-/// db/log_format.h. RocksDB itself finds all other damage.
+/// The file has blocks of 32 KiB, and no record crosses one. A record is a checksum (4 bytes), a length (2), a type (1)
+/// and the data; see db/log_format.h. RocksDB itself finds all other damage.
 /// </remarks>
 internal static class ManifestCheck
 {
@@ -18,7 +19,9 @@ internal static class ManifestCheck
     private const int LengthAt = 4;
     private const int TypeAt = 6;
 
-    /// <summary>A manifest has whole records (1) and their first, middle and last parts (2 to 4). Unused space is 0.</summary>
+    /// <summary>
+    /// A manifest has whole records (1) and their first, middle and last parts (2 to 4). Unused space is 0.
+    /// </summary>
     private const int TypeMax = 4;
 
     public static void Run(string path)

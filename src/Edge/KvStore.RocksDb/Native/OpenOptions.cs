@@ -5,20 +5,26 @@ namespace KvStore.RocksDb;
 /// <summary>Creates RocksDB's options from ours, with the settings that are fixed in this project.</summary>
 internal static class OpenOptions
 {
-    private const int TableFormatVersion = 5; // every RocksDB since 6.6 can read it; a filter look-up needs one cache line
+    // every RocksDB since 6.6 can read it; a filter look-up needs one cache line
+    private const int TableFormatVersion = 5;
     private const int BinarySearchAndHash = 1; // rocksdb_block_based_table_data_block_index_type_binary_search_and_hash
-    private const ulong SyncEveryBytes = 1 << 20; // writes tables to disk gradually, so that an fdatasync of the log does not wait for 64 MiB
+    // writes tables to disk gradually, so that an fdatasync of the log does not wait for 64 MiB
+    private const ulong SyncEveryBytes = 1 << 20;
 
     /// <summary>RocksDB's default.</summary>
     public const int OpeningThreadsMax = 16;
 
     /// <summary>
-    /// RocksDB remembers where it inserted the last record of each of our tables, and starts the next search there. The first byte of a key
-    /// identifies the table (ADR 0002). Revisions come in order, so they need two comparisons instead of twenty.
+    /// RocksDB remembers where it inserted the last record of each of our tables, and starts the next search there. The
+    /// first byte of a key identifies the table (ADR 0002). Revisions come in order, so they need two comparisons
+    /// instead of twenty.
     /// </summary>
     private const string InsertHints = "memtable_insert_with_hint_prefix_extractor=rocksdb.FixedPrefix.1";
 
-    /// <summary>The blocks of a deleted file leave the cache; 10000 means always. By default they stay, and each merge adds the indexes of its files.</summary>
+    /// <summary>
+    /// The blocks of a deleted file leave the cache; 10000 means always. By default they stay, and each merge adds the
+    /// indexes of its files.
+    /// </summary>
     private const string Uncaching = "uncache_aggressiveness=10000";
 
     public static OptionsHandle Create(RocksStoreOptions from, RocksCompression compression)
@@ -34,7 +40,9 @@ internal static class OpenOptions
         return options;
     }
 
-    /// <summary>At most one thread per table file, because RocksDB creates all of these threads, even for a new store.</summary>
+    /// <summary>
+    /// At most one thread per table file, because RocksDB creates all of these threads, even for a new store.
+    /// </summary>
     public static void SetOpeningThreads(OptionsHandle options, int tables) =>
         RocksDbNative.rocksdb_options_set_max_file_opening_threads(options, Math.Clamp(tables, 1, OpeningThreadsMax));
 
@@ -72,7 +80,8 @@ internal static class OpenOptions
         RocksDbNative.rocksdb_options_set_max_background_jobs(options, from.BackgroundJobsMax);
         // Until a table is written; see RocksOrderedStore.
         RocksDbNative.rocksdb_options_set_disable_auto_compactions(options, 1);
-        // Point reads use only revisions that the index contains. So the last level, with nine tenths of the keys, needs no filter.
+        // Point reads use only revisions that the index contains. So the last level, with nine tenths of the keys,
+        // needs no filter.
         RocksDbNative.rocksdb_options_set_optimize_filters_for_hits(options, 1);
     }
 
@@ -101,8 +110,8 @@ internal static class OpenOptions
             RocksDbNative.rocksdb_block_based_options_set_filter_policy(table, policy);
         }
 
-        // Indexes and filters are stored in the block cache, so its size limits the memory of all blocks. Those of level 0 stay in the
-        // cache, because every read uses them.
+        // Indexes and filters are stored in the block cache, so its size limits the memory of all blocks. Those of
+        // level 0 stay in the cache, because every read uses them.
         RocksDbNative.rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
         RocksDbNative.rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
         RocksDbNative.rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);

@@ -6,14 +6,15 @@ using System.Runtime.InteropServices;
 namespace KvStore.RocksDb;
 
 /// <summary>
-/// The functions of RocksDB's C API that this project uses, with their original names and in the order of rocksdb/c.h (7.8.3). Every
-/// <c>errptr</c> must point to zero before the call; pass it to <see cref="ErrorString"/> afterwards.
+/// The functions of RocksDB's C API that this project uses, with their original names and in the order of rocksdb/c.h
+/// (7.8.3). Every <c>errptr</c> must point to zero before the call; pass it to <see cref="ErrorString"/> afterwards.
 /// </summary>
 internal static unsafe partial class RocksDbNative
 {
     private const string Library = RocksLibrary.Name;
 
-    // An explicit static constructor runs just before the first call of a function in this class. So the library is searched only then.
+    // An explicit static constructor runs just before the first call of a function in this class. So the library is
+    // searched only then.
     static RocksDbNative() => NativeLibrary.SetDllImportResolver(typeof(RocksDbNative).Assembly, RocksLibrary.Resolve);
 
     /* DB operations */

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace KvStore.RocksDb;
 
-/// <summary>An object of the library that is destroyed exactly once. Objects are counted, so that a test can check that none is left.</summary>
+/// <summary>
+/// An object of the library that is destroyed exactly once. Objects are counted, so that a test can check that none is
+/// left.
+/// </summary>
 internal abstract class RocksHandle : SafeHandle
 {
     private static long _live;
@@ -94,7 +97,9 @@ internal sealed unsafe class ReadOptionsHandle : RocksHandle
 
     /// <param name="upperBoundExclusive">The end of a scan; empty for no end.</param>
     /// <param name="fillCache">Whether blocks read from disk stay in the block cache.</param>
-    /// <param name="aheadBytes">How many bytes of a file a scan reads at once. With 0, RocksDB reads more the longer the scan lasts.</param>
+    /// <param name="aheadBytes">
+    /// How many bytes of a file a scan reads at once. With 0, RocksDB reads more the longer the scan lasts.
+    /// </param>
     public ReadOptionsHandle(ReadOnlySpan<byte> upperBoundExclusive, bool fillCache, int aheadBytes)
     {
         Own(RocksDbNative.rocksdb_readoptions_create());

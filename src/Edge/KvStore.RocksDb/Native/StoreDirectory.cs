@@ -6,8 +6,9 @@ namespace KvStore.RocksDb;
 internal static class StoreDirectory
 {
     /// <summary>
-    /// Creates the directory if it does not exist. Tables without CURRENT, the file that names the manifest, mean that the store is
-    /// damaged. RocksDB would then create an empty store in the same directory, because it is asked to create missing ones.
+    /// Creates the directory if it does not exist. Tables without CURRENT, the file that names the manifest, mean that
+    /// the store is damaged. RocksDB would then create an empty store in the same directory, because it is asked to
+    /// create missing ones.
     /// </summary>
     public static void Prepare(string directory) =>
         Translated(() =>

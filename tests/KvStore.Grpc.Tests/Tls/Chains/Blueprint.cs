@@ -4,8 +4,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A certificate before it is signed. Everything in it can be changed, also into what no CA would sign: the class library's own builder is
-/// too careful for that.
+/// A certificate before it is signed. Everything in it can be changed, also into what no CA would sign: the class
+/// library's own builder is too careful for that.
 /// </summary>
 internal sealed class Blueprint
 {

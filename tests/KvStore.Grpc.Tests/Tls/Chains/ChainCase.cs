@@ -3,8 +3,9 @@ using KvStore.Primitives;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// A client's certificates, and those that the server trusts. The first cases go through all faults, one at a time at each place of a
-/// chain; the others draw several from their number. The same number gives the same case, with fresh keys.
+/// A client's certificates, and those that the server trusts. The first cases go through all faults, one at a time at
+/// each place of a chain; the others draw several from their number. The same number gives the same case, with fresh
+/// keys.
 /// </summary>
 internal sealed class ChainCase
 {
@@ -89,7 +90,8 @@ internal sealed class ChainCase
         ];
         foreach (var (place, (name, apply)) in faults)
         {
-            // A trusted certificate that Go cannot read keeps its server from starting. The name of its issuer is a part of it.
+            // A trusted certificate that Go cannot read keeps its server from starting. The name of its issuer is a
+            // part of it.
             if (
                 name.StartsWith("unreadable", StringComparison.Ordinal)
                 && (IsTrusted(place, depth, trusts) || IsTrusted(place + 1, depth, trusts))

@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Grpc.Tests;
 
 /// <summary>
-/// Whom <see cref="CertificateCheck"/> lets in, against a table of what Go decides on the same certificates. KVSTORE_REWRITE=1 asks etcd,
-/// whose server is Go's, and writes the table anew.
+/// Whom <see cref="CertificateCheck"/> lets in, against a table of what Go decides on the same certificates.
+/// KVSTORE_REWRITE=1 asks etcd, whose server is Go's, and writes the table anew.
 /// </summary>
 public sealed class ChainVerdictTests
 {

@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Asks a real etcd whom it lets in: one server that trusts what all cases trust, and OpenSSL's client, which shows anything.</summary>
+/// <summary>
+/// Asks a real etcd whom it lets in: one server that trusts what all cases trust, and OpenSSL's client, which shows
+/// anything.
+/// </summary>
 internal static class EtcdVerdicts
 {
     private const string Rejection = "rejected connection";

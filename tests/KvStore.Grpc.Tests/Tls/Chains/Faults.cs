@@ -4,7 +4,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>Ways in which a certificate can be unusual or invalid. The table of Go's verdicts says which of them cause a refusal.</summary>
+/// <summary>
+/// Ways in which a certificate can be unusual or invalid. The table of Go's verdicts says which of them cause a
+/// refusal.
+/// </summary>
 internal static class Faults
 {
     private const string BasicConstraints = "2.5.29.19";
@@ -19,7 +22,10 @@ internal static class Faults
     private const string AnyPolicy = "2.5.29.32.0";
     private const string Unknown = "1.3.6.1.4.1.99999.1";
 
-    /// <summary>By name. A trusted certificate must be readable, or Go's server does not start: `unreadable` ones are not for those.</summary>
+    /// <summary>
+    /// By name. A trusted certificate must be readable, or Go's server does not start: `unreadable` ones are not for
+    /// those.
+    /// </summary>
     public static IReadOnlyList<(string Name, Action<Blueprint> Apply)> All { get; } =
     [
         ("expired", print => print.To = DateTimeOffset.UtcNow.AddHours(-1)),

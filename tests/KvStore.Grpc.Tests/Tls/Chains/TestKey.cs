@@ -3,7 +3,9 @@ using System.Security.Cryptography;
 
 namespace KvStore.Grpc.Tests;
 
-/// <summary>A key that signs in any way that is asked for, also in ways that nobody should accept. Made once for all tests.</summary>
+/// <summary>
+/// A key that signs in any way that is asked for, also in ways that nobody should accept. Made once for all tests.
+/// </summary>
 internal sealed class TestKey
 {
     private static readonly Dictionary<string, TestKey> _known = [];

@@ -3,8 +3,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// One seeded sequence over two clusters of three to five members each, which come, go, are promoted and killed, with authentication on
-/// and off. KVSTORE_DIFFERENTIAL and KVSTORE_SEED as in <see cref="DifferentialTests"/>; a step is one request or one scene.
+/// One seeded sequence over two clusters of three to five members each, which come, go, are promoted and killed, with
+/// authentication on and off. KVSTORE_DIFFERENTIAL and KVSTORE_SEED as in <see cref="DifferentialTests"/>; a step is
+/// one request or one scene.
 /// </summary>
 [Trait("Tier", "e2e")]
 public sealed class MembersDifferentialTests(ITestOutputHelper output)

@@ -4,8 +4,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// The seeded sequence: single requests through any member by any caller, and every so often a scene in which members really come, are
-/// promoted, are killed and go. The clusters are brought to rest before each request, so that nothing is left to chance.
+/// The seeded sequence: single requests through any member by any caller, and every so often a scene in which members
+/// really come, are promoted, are killed and go. The clusters are brought to rest before each request, so that nothing
+/// is left to chance.
 /// </summary>
 internal sealed class MembersMix
 {
@@ -30,7 +31,9 @@ internal sealed class MembersMix
     private string _where = "beginning";
     private bool _isAuthOn;
 
-    /// <summary>False after a member has started: etcd counts it as healthy once it was connected for five seconds.</summary>
+    /// <summary>
+    /// False after a member has started: etcd counts it as healthy once it was connected for five seconds.
+    /// </summary>
     private bool _isKnownHealthy;
 
     public MembersMix(TwinClusters clusters, ulong seed)
@@ -134,8 +137,8 @@ internal sealed class MembersMix
     }
 
     /// <summary>
-    /// No scene comes again before all came. The first one finds the three founders, of which one is killed; the second one turns
-    /// authentication on for the others of the first round.
+    /// No scene comes again before all came. The first one finds the three founders, of which one is killed; the second
+    /// one turns authentication on for the others of the first round.
     /// </summary>
     private async Task PlayAsync()
     {
@@ -273,7 +276,9 @@ internal sealed class MembersMix
         await LogInAsync();
     }
 
-    /// <summary>Two of three voters are left. Every member refuses to remove either of them or to add a voter.</summary>
+    /// <summary>
+    /// Two of three voters are left. Every member refuses to remove either of them or to add a voter.
+    /// </summary>
     private async Task AskUnhealthyAsync()
     {
         await UntilRefusedAsync("etcdserver: unhealthy cluster");
@@ -309,8 +314,8 @@ internal sealed class MembersMix
     }
 
     /// <summary>
-    /// Asks each member to add a voter with an address that is there, which changes nothing and is refused for that reason only when all
-    /// voters have been connected for long enough.
+    /// Asks each member to add a voter with an address that is there, which changes nothing and is refused for that
+    /// reason only when all voters have been connected for long enough.
     /// </summary>
     private async Task UntilRefusedAsync(string text)
     {

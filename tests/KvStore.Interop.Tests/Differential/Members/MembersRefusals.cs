@@ -3,7 +3,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>The differences by design that only clusters of several members show, numbered as in docs/internals/testing/differential.md.</summary>
+/// <summary>
+/// The differences by design that only clusters of several members show, numbered as in
+/// docs/internals/testing/differential.md.
+/// </summary>
 internal static class MembersRefusals
 {
     /// <summary>Since 3.6 a cluster with a member down grows while a quorum of the larger one is there.</summary>

@@ -4,7 +4,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Draws requests that leave the members that run where they are: keys, members that never start, refusals, the leader's place.</summary>
+/// <summary>
+/// Draws requests that leave the members that run where they are: keys, members that never start, refusals, the
+/// leader's place.
+/// </summary>
 internal sealed class MembersRequests(Prng random, TwinClusters clusters)
 {
     private const string Cluster = "/etcdserverpb.Cluster/";
@@ -163,8 +166,8 @@ internal sealed class MembersRequests(Prng random, TwinClusters clusters)
     }
 
     /// <summary>
-    /// Members that run are given the addresses that they have. No addresses that do not parse (by design 16), and no learners (by
-    /// design 17).
+    /// Members that run are given the addresses that they have. No addresses that do not parse (by design 16), and no
+    /// learners (by design 17).
     /// </summary>
     private RandomRequest Update()
     {

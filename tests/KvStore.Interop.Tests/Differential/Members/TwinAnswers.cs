@@ -6,8 +6,9 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// Translates between the two clusters. A request names members by numbers and addresses of members that run as "peer:name"; each side is
-/// sent its own. Of an answer everything is shown but what is the server's own: cluster id, raft term and positions, sizes and version.
+/// Translates between the two clusters. A request names members by numbers and addresses of members that run as
+/// "peer:name"; each side is sent its own. Of an answer everything is shown but what is the server's own: cluster id,
+/// raft term and positions, sizes and version.
 /// </summary>
 internal sealed class TwinAnswers(MemberIds ids)
 {
@@ -78,7 +79,9 @@ internal sealed class TwinAnswers(MemberIds ids)
     private string Number(int side, ulong id) =>
         id == 0 ? "none" : ids.NumberOf(side, id).ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>The members are listed by id, which is each side's own: here by number, and whether they were in order.</summary>
+    /// <summary>
+    /// The members are listed by id, which is each side's own: here by number, and whether they were in order.
+    /// </summary>
     private string Show(int side, IReadOnlyList<Member> members)
     {
         var isOrdered = members.Zip(members.Skip(1)).All(pair => pair.First.ID < pair.Second.ID);

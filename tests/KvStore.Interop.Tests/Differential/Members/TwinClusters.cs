@@ -4,8 +4,8 @@ using KvStore.Testing;
 namespace KvStore.Interop.Tests;
 
 /// <summary>
-/// etcd's cluster and ours, whose members have the same names, numbers and parts. Between two requests both are brought to rest: all
-/// members have applied the same and follow the same leader, who has the same name on both sides.
+/// etcd's cluster and ours, whose members have the same names, numbers and parts. Between two requests both are brought
+/// to rest: all members have applied the same and follow the same leader, who has the same name on both sides.
 /// </summary>
 internal sealed class TwinClusters(string folder, string[] programs) : IDisposable
 {
@@ -210,7 +210,9 @@ internal sealed class TwinClusters(string folder, string[] programs) : IDisposab
         );
     }
 
-    /// <summary>The leader of one side when all its members that are up follow it and have applied what it has.</summary>
+    /// <summary>
+    /// The leader of one side when all its members that are up follow it and have applied what it has.
+    /// </summary>
     private async Task<(TwinMember? Leader, string Seen)> LeaderAsync(int side)
     {
         var answers = await Task.WhenAll(

@@ -4,7 +4,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>Asks the same member of both clusters the same, as a message or as JSON, compares the answers and counts the differences by design.</summary>
+/// <summary>
+/// Asks the same member of both clusters the same, as a message or as JSON, compares the answers and counts the
+/// differences by design.
+/// </summary>
 internal sealed class TwinComparison(Prng random, TwinAnswers answers)
 {
     private const int JsonOneIn = 3;

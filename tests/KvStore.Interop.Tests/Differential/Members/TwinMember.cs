@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Interop.Tests;
 
-/// <summary>One member of etcd's cluster and the one of ours that has its name: started, killed and asked together. 0 is etcd.</summary>
+/// <summary>
+/// One member of etcd's cluster and the one of ours that has its name: started, killed and asked together. 0 is etcd.
+/// </summary>
 internal sealed class TwinMember(ulong number, ServerProcess[] processes) : IDisposable
 {
     /// <summary>The number that replaces this member's id on both sides.</summary>

@@ -11,7 +11,10 @@ internal static partial class AnsibleManual
         .SelectMany(page => Fence().Matches(File.ReadAllText(page)))
         .ToLookup(block => block.Groups[1].Value, block => block.Groups[2].Value, StringComparer.Ordinal);
 
-    /// <summary>Pages that repeat a block must have the same. The playbook takeover has none: it runs like create, as the manual says.</summary>
+    /// <summary>
+    /// Pages that repeat a block must have the same. The playbook takeover has none: it runs like create, as the manual
+    /// says.
+    /// </summary>
     public static string Block(string name) =>
         name == "takeover"
             ? Block("create").Replace("create", name, StringComparison.Ordinal)

@@ -69,7 +69,9 @@ public sealed class AnsibleMemberTests(Releases releases)
         await room.ExpectMembersAsync(2, 3, 4);
     }
 
-    /// <summary>The other way round: replace gets a member that runs and leads, and remove one whose machine is lost.</summary>
+    /// <summary>
+    /// The other way round: replace gets a member that runs and leads, and remove one whose machine is lost.
+    /// </summary>
     private static async Task MoveAndShrinkAsync(AnsibleRoom room)
     {
         await room.AddServerAsync(1);

@@ -15,7 +15,9 @@ public sealed class AnsibleRollingTests(Releases releases)
         dpkg-query --show --showformat='${Version}' kvstore
         """;
 
-    /// <summary>Between unpacking and configuring a package, kills all processes of the ssh connection that installs it.</summary>
+    /// <summary>
+    /// Between unpacking and configuring a package, kills all processes of the ssh connection that installs it.
+    /// </summary>
     private const string CutInstallation = """
         cat > /root/cut.sh <<'END'
         [ "$DPKG_HOOK_ACTION" = configure ] || exit 0
@@ -177,7 +179,9 @@ public sealed class AnsibleRollingTests(Releases releases)
         await room.ExpectMembersAsync(1, 2, 3);
     }
 
-    /// <summary>Each of these members must have served again before the next stopped. The machines have one clock.</summary>
+    /// <summary>
+    /// Each of these members must have served again before the next stopped. The machines have one clock.
+    /// </summary>
     private static async Task ExpectRestartsInTurnAsync(AnsibleRoom room, params int[] numbers)
     {
         var times = await room.OnEachAsync(
@@ -190,7 +194,9 @@ public sealed class AnsibleRollingTests(Releases releases)
             .BeInAscendingOrder();
     }
 
-    /// <summary>The secrets must be in no output, no log, and no file on the servers that the user of ssh can read without sudo.</summary>
+    /// <summary>
+    /// The secrets must be in no output, no log, and no file on the servers that the user of ssh can read without sudo.
+    /// </summary>
     private static async Task ExpectHiddenAsync(AnsibleRoom room, string output, params string[] secrets)
     {
         var patterns = string.Concat(secrets.Select(secret => $" -e '{secret}'"));

@@ -3,8 +3,8 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// An administrator with Ansible, and servers that accept only that ordinary user over ssh. Their network has the manual's addresses
-/// and no route to anywhere else: it is a bridge inside the administrator's machine.
+/// An administrator with Ansible, and servers that accept only that ordinary user over ssh. Their network has the
+/// manual's addresses and no route to anywhere else: it is a bridge inside the administrator's machine.
 /// </summary>
 internal sealed class AnsibleRoom : IAsyncDisposable
 {
@@ -18,7 +18,10 @@ internal sealed class AnsibleRoom : IAsyncDisposable
 
         """;
 
-    /// <summary>Only to save processor time: no compression, no search for Python, no busy waiting, and one connection to each server.</summary>
+    /// <summary>
+    /// Only to save processor time: no compression, no search for Python, no busy waiting, and one connection to each
+    /// server.
+    /// </summary>
     private const string Frugality = """
         [defaults]
         interpreter_python = /usr/bin/python3
@@ -122,7 +125,9 @@ internal sealed class AnsibleRoom : IAsyncDisposable
 
     public Task SaveAsync(string file, string text) => ShellAsync($"cat > {file} <<'END'\n{text}\nEND");
 
-    /// <summary>Runs a playbook to its end, and returns its output. <paramref name="variables"/> are those of the shell.</summary>
+    /// <summary>
+    /// Runs a playbook to its end, and returns its output. <paramref name="variables"/> are those of the shell.
+    /// </summary>
     public Task<string> PlayAsync(string name, string variables = "") => ShellAsync(Command(name, variables));
 
     /// <summary>Runs a playbook that must change nothing, and restart no member.</summary>

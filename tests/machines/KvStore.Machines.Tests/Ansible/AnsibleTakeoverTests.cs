@@ -77,7 +77,10 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         await room.OnEachAsync("kvctl takeover finish --data-dir /var/lib/etcd");
     }
 
-    /// <summary>etcd runs as root, but the folders of its data and its certificates are open only to the user etcd. Members use TLS too.</summary>
+    /// <summary>
+    /// etcd runs as root, but the folders of its data and its certificates are open only to the user etcd. Members use
+    /// TLS too.
+    /// </summary>
     private static async Task StartAsKubesprayAsync(AnsibleRoom room)
     {
         await room.ShellAsync("kvctl cluster create member1=10.0.0.1 member2=10.0.0.2 member3=10.0.0.3");
@@ -130,7 +133,9 @@ public sealed class AnsibleTakeoverTests(Releases releases)
         await room.OnEachAsync("systemctl start etcd");
     }
 
-    /// <summary>Debian's unit of etcd, with TLS for clients. Some of its settings are variables, and some are flags.</summary>
+    /// <summary>
+    /// Debian's unit of etcd, with TLS for clients. Some of its settings are variables, and some are flags.
+    /// </summary>
     private static async Task StartEtcdAsync(AnsibleRoom room)
     {
         var unit = Path.GetFullPath("../lib/systemd/system/etcd.service", Path.GetDirectoryName(Checkout.Etcd)!);

@@ -3,8 +3,13 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The files and blocks of docs/operate/compose.md. podman-compose stands in for <c>docker compose</c>.</summary>
-/// <remarks>The tests put Debian's etcd into an image of their own, with the user, paths and defaults from the source of Bitnami's image for 3.5.</remarks>
+/// <summary>
+/// The files and blocks of docs/operate/compose.md. podman-compose stands in for <c>docker compose</c>.
+/// </summary>
+/// <remarks>
+/// The tests put Debian's etcd into an image of their own, with the user, paths and defaults from the source of
+/// Bitnami's image for 3.5.
+/// </remarks>
 public sealed class ComposeTests : IAsyncLifetime
 {
     private const string OurImage = "localhost/kvstore-etcd:latest";

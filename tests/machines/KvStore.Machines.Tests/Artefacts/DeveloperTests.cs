@@ -3,7 +3,9 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>A machine with the .NET SDK and an empty NuGet cache. It has no network: the host's packages stand in for nuget.org.</summary>
+/// <summary>
+/// A machine with the .NET SDK and an empty NuGet cache. It has no network: the host's packages stand in for nuget.org.
+/// </summary>
 public sealed class DeveloperTests : IAsyncLifetime
 {
     /// <summary>The SDK's package would bring ICU; this machine has only the SDK's folder.</summary>
@@ -56,7 +58,10 @@ public sealed class DeveloperTests : IAsyncLifetime
             .Should()
             .Be(ShellText.PutAndGetOutput);
 
-    /// <summary>Starts the entry point that the tool chooses on macOS and Windows, with the tool's own files but without native libraries.</summary>
+    /// <summary>
+    /// Starts the entry point that the tool chooses on macOS and Windows, with the tool's own files but without native
+    /// libraries.
+    /// </summary>
     [Fact]
     public async Task ToolsMemberForOtherSystems_Serves()
     {

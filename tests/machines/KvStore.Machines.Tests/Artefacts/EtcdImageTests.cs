@@ -11,7 +11,9 @@ public sealed class EtcdImageTests : IAsyncLifetime
 
     public async ValueTask DisposeAsync() => await Podman.RemoveAsync(_name);
 
-    /// <summary>An entry point would come before a compose file's command, and a variable would stand beside its flags.</summary>
+    /// <summary>
+    /// An entry point would come before a compose file's command, and a variable would stand beside its flags.
+    /// </summary>
     [Fact]
     public async Task Settings_AreThoseOfEtcdsImage()
     {
@@ -40,7 +42,10 @@ public sealed class EtcdImageTests : IAsyncLifetime
         (await ShellAsync("etcdutl snapshot status /tmp/a.db -w json")).Should().Contain("\"revision\":2,");
     }
 
-    /// <summary>As a pod with fsGroup: a numeric user without a name, on a volume of root, with the command and variables of a manifest.</summary>
+    /// <summary>
+    /// As a pod with fsGroup: a numeric user without a name, on a volume of root, with the command and variables of a
+    /// manifest.
+    /// </summary>
     [Fact]
     public async Task AsAnyUser_OnAVolumeOfRoot_Serves()
     {

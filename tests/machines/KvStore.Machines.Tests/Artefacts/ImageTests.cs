@@ -68,7 +68,9 @@ public sealed class ImageTests : IAsyncLifetime
         (await Podman.AttemptAsync("healthcheck", "run", _name)).ExitCode.Should().Be(1);
     }
 
-    /// <summary>Runs the commands at the top of the file. Only the published ports are changed, to free ones on loopback.</summary>
+    /// <summary>
+    /// Runs the commands at the top of the file. Only the published ports are changed, to free ones on loopback.
+    /// </summary>
     [Fact]
     public async Task Compose_StartsThreeMembersWithTls()
     {

@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>Members under systemd archive to a shared directory. A restore from it goes wrong, and then all data is lost.</summary>
+/// <summary>
+/// Members under systemd archive to a shared directory. A restore from it goes wrong, and then all data is lost.
+/// </summary>
 public sealed class ArchiveTests(Releases releases)
 {
     private const string Url = "file:///post/archive";

@@ -1,6 +1,9 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>A backup and a restore go wrong, the majority is lost, and then all data. Authentication is on, and nobody can log in without a majority.</summary>
+/// <summary>
+/// A backup and a restore go wrong, the majority is lost, and then all data. Authentication is on, and nobody can log
+/// in without a majority.
+/// </summary>
 public sealed class DisasterTests(Releases releases)
 {
     private const string LoseData =

@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>etcd 3.5 where the guide expects it, with a CA of its own, authentication, 2,000 keys, and a key with a lease.</summary>
+/// <summary>
+/// etcd 3.5 where the guide expects it, with a CA of its own, authentication, 2,000 keys, and a key with a lease.
+/// </summary>
 internal static class EtcdServer
 {
     public const int Number = 9;

@@ -74,7 +74,8 @@ public sealed class LifeTests(Releases releases)
         await room.SendMemberFileAsync(2);
         await room.ShellAsync("systemd-run --unit other --socket-property ListenStream=2379 sleep infinity", on: 2);
         (await room.FailBlockAsync("first-start", on: 2)).Should().Contain("address already in use");
-        // The socket goes first. A writer's connection would otherwise start its service again, which then keeps the port.
+        // The socket goes first. A writer's connection would otherwise start its service again, which then keeps the
+        // port.
         await room.ShellAsync("systemctl stop other.socket; systemctl stop 'other.*'", on: 2);
         await room.ShellAsync(
             "cmp /etc/kvstore/kvstore.env /usr/share/kvstore/kvstore.env; [ ! -e /etc/kvstore/certs ]",

@@ -3,15 +3,18 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// An administrator's machine and servers. Their network has the guide's addresses and no route to anywhere else: it is a bridge inside the
-/// administrator's machine. So rooms run side by side, and blocks run without any change. Files travel through the shared folder /post.
+/// An administrator's machine and servers. Their network has the guide's addresses and no route to anywhere else: it is
+/// a bridge inside the administrator's machine. So rooms run side by side, and blocks run without any change. Files
+/// travel through the shared folder /post.
 /// </summary>
 internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
 {
     /// <summary>The number of the administrator's machine.</summary>
     public const int Admin = 100;
 
-    /// <summary>Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs twenty machines.</summary>
+    /// <summary>
+    /// Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs twenty machines.
+    /// </summary>
     public const string Session = """
         export KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=40s
         for file in cluster/kvctl.env session.sh; do [ ! -f $file ] || . ./$file; done
@@ -34,7 +37,10 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     /// <summary>The machine at 10.0.0.number.</summary>
     public Machine this[int number] => _machines[number];
 
-    /// <summary>A shell function that runs the program, and kills it or its child as <see cref="KillBlockAsync"/> says. Scripts inherit it.</summary>
+    /// <summary>
+    /// A shell function that runs the program, and kills it or its child as <see cref="KillBlockAsync"/> says. Scripts
+    /// inherit it.
+    /// </summary>
     public static string Killing(string program, string calls = Renames, int count = 1, string? path = null) =>
         $$"""
             {{program}}() {
@@ -166,7 +172,9 @@ internal sealed class MachineRoom(Releases releases) : IAsyncDisposable
     public Task SendMemberFileAsync(int number, string? name = null) =>
         SendAsync($"cluster/{name ?? $"member{number}"}.member", number, "given.member");
 
-    /// <summary>Pastes a block of the guide into a shell without options. It must succeed. Returns its standard output.</summary>
+    /// <summary>
+    /// Pastes a block of the guide into a shell without options. It must succeed. Returns its standard output.
+    /// </summary>
     public Task<string> RunBlockAsync(string name, string variables = "", int on = Admin) =>
         ShellAsync(Pasted(name, variables), on);
 

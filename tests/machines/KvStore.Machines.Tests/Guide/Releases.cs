@@ -4,7 +4,10 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>Two Debian packages with different versions, both of the native programs in .cache. They are made when the first test asks.</summary>
+/// <summary>
+/// Two Debian packages with different versions, both of the native programs in .cache. They are made when the first
+/// test asks.
+/// </summary>
 public sealed class Releases : IDisposable
 {
     public const string OldVersion = "1.0.1";

@@ -1,6 +1,9 @@
 namespace KvStore.Machines.Tests;
 
-/// <summary>Certificates and programs are replaced while clients write. The cluster's CA and first certificates are those of make-certs.sh.</summary>
+/// <summary>
+/// Certificates and programs are replaced while clients write. The cluster's CA and first certificates are those of
+/// make-certs.sh.
+/// </summary>
 public sealed class RollingTests(Releases releases)
 {
     private static readonly int[] Members = [1, 2, 3];

@@ -1,8 +1,9 @@
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Clients that write during a procedure. One repeats each put until it is acknowledged, as an application would, and notes its key. Four others
-/// overwrite keys 20 times a second over connections that stay open. They end with the room at the latest.
+/// Clients that write during a procedure. One repeats each put until it is acknowledged, as an application would, and
+/// notes its key. Four others overwrite keys 20 times a second over connections that stay open. They end with the room
+/// at the latest.
 /// </summary>
 internal sealed class Writers(MachineRoom room)
 {
@@ -22,7 +23,10 @@ internal sealed class Writers(MachineRoom room)
         kill -0 $! && rm stop-writing
         """;
 
-    /// <summary>Returns when some puts are acknowledged. The client is <c>kvctl</c> or <see cref="EtcdServer"/>'s <c>at_etcd</c>.</summary>
+    /// <summary>
+    /// Returns when some puts are acknowledged. The client is <c>kvctl</c> or <see cref="EtcdServer"/>'s
+    /// <c>at_etcd</c>.
+    /// </summary>
     public async Task StartAsync(string client = "kvctl")
     {
         await room.ShellAsync(

@@ -2,7 +2,9 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>A fresh Debian server in a container, with systemd and ssh running. Disposal is a loss of power and of the disk.</summary>
+/// <summary>
+/// A fresh Debian server in a container, with systemd and ssh running. Disposal is a loss of power and of the disk.
+/// </summary>
 internal sealed class Machine : IAsyncDisposable
 {
     private Machine() { }
@@ -12,7 +14,10 @@ internal sealed class Machine : IAsyncDisposable
     /// <summary>The host's number for the machine's first process, which names the machine's namespaces.</summary>
     public string ProcessId { get; private set; } = "";
 
-    /// <summary>Boots a machine. Further options are those of <c>podman run</c>; without <c>--network</c>, the machine has only loopback.</summary>
+    /// <summary>
+    /// Boots a machine. Further options are those of <c>podman run</c>; without <c>--network</c>, the machine has only
+    /// loopback.
+    /// </summary>
     public static async Task<Machine> StartAsync(string suite = Podman.DefaultSuite, params string[] options)
     {
         var machine = new Machine();
@@ -21,7 +26,8 @@ internal sealed class Machine : IAsyncDisposable
             : ["--network=none"];
         try
         {
-            // Without SYS_ADMIN, systemd silently leaves out a unit's ProtectSystem, PrivateTmp and their like. SYS_PTRACE lets root see a service's program.
+            // Without SYS_ADMIN, systemd silently leaves out a unit's ProtectSystem, PrivateTmp and their like.
+            // SYS_PTRACE lets root see a service's program.
             await Podman.CommandAsync([
                 .. Podman.Run,
                 "--detach",

@@ -8,8 +8,8 @@ internal static class Podman
     public const string DefaultSuite = "bookworm";
 
     /// <summary>
-    /// Begins the arguments that start a container. podman's own limits are higher than some hosts allow. The timeout removes the containers
-    /// of a test run that was killed.
+    /// Begins the arguments that start a container. podman's own limits are higher than some hosts allow. The timeout
+    /// removes the containers of a test run that was killed.
     /// </summary>
     public static IReadOnlyList<string> Run { get; } =
     ["run", "--rm", "--pull=never", "--timeout=1800", "--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];

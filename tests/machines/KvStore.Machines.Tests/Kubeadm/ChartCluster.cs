@@ -3,10 +3,12 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>Nodes that run ordinary pods, and a shell with Helm on the first, for the blocks of docs/operate/kubernetes.md.</summary>
+/// <summary>
+/// Nodes that run ordinary pods, and a shell with Helm on the first, for the blocks of docs/operate/kubernetes.md.
+/// </summary>
 /// <remarks>
-/// The volumes are folders that all nodes share, so they follow their pods as a cloud's do. There is no kube-proxy, so clients connect to
-/// the pods' names and not to the Service's address.
+/// The volumes are folders that all nodes share, so they follow their pods as a cloud's do. There is no kube-proxy, so
+/// clients connect to the pods' names and not to the Service's address.
 /// </remarks>
 internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
 {
@@ -14,7 +16,10 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
         """REVISION=$(helm history kvstore -o json | jq '.[] | select(.status == "deployed").revision')""";
     public const string Pods = "kubectl get pod kvstore-{0,1,2} -o 'jsonpath={.items[*].metadata.uid}'";
 
-    /// <summary>`kv` runs kvctl in the first pod. `outside` runs it on the node, with the certificate that `fetch` has taken from a Secret.</summary>
+    /// <summary>
+    /// `kv` runs kvctl in the first pod. `outside` runs it on the node, with the certificate that `fetch` has taken
+    /// from a Secret.
+    /// </summary>
     private const string Functions = """
         chart=kvstore-$VERSION.tgz
         kv() { kubectl exec kvstore-0 -- kvctl --command-timeout 40s "$@"; }
@@ -41,7 +46,9 @@ internal sealed partial class ChartCluster(int nodes) : IAsyncDisposable
 
     public HashSet<string> BlocksRun { get; } = [];
 
-    /// <summary>With <paramref name="isIpv6"/>, pods, Services and the control plane have only such addresses.</summary>
+    /// <summary>
+    /// With <paramref name="isIpv6"/>, pods, Services and the control plane have only such addresses.
+    /// </summary>
     public async Task StartAsync(bool isIpv6 = false)
     {
         string[] forwarding = isIpv6

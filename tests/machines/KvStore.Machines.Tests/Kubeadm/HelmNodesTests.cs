@@ -3,7 +3,10 @@ using static KvStore.Machines.Tests.ChartCluster;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The chart on three real nodes, with a writer. It begins as the chart of the release 4a0f3bc5, which runs today's image.</summary>
+/// <summary>
+/// The chart on three real nodes, with a writer. It begins as the chart of the release 4a0f3bc5, which runs today's
+/// image.
+/// </summary>
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmNodesTests : IAsyncDisposable
 {
@@ -88,7 +91,9 @@ public sealed class HelmNodesTests : IAsyncDisposable
         ];
     }
 
-    /// <summary>With the earlier values, and then with new ones. The user and the group are those that OpenShift would set.</summary>
+    /// <summary>
+    /// With the earlier values, and then with new ones. The user and the group are those that OpenShift would set.
+    /// </summary>
     private async Task UpgradeAsync()
     {
         await _cluster.BlockAsync("upgrade");
@@ -118,7 +123,9 @@ public sealed class HelmNodesTests : IAsyncDisposable
         (await ShellAsync("kubectl exec kvstore-0 -- cat /proc/1/status")).Should().Contain("Uid:\t1000650000");
     }
 
-    /// <summary>Only the last member's node has the new image. So that member is upgraded, and the next one stays down.</summary>
+    /// <summary>
+    /// Only the last member's node has the new image. So that member is upgraded, and the next one stays down.
+    /// </summary>
     private async Task FailAnUpgradeAsync()
     {
         var last = await ShellAsync(NodeOf + "node_of 2");
@@ -159,7 +166,9 @@ public sealed class HelmNodesTests : IAsyncDisposable
         await ShouldRunTheReleaseAsync();
     }
 
-    /// <summary>What the script is for: Kubernetes alone stops a sound member, or with the feature gate replaces none.</summary>
+    /// <summary>
+    /// What the script is for: Kubernetes alone stops a sound member, or with the feature gate replaces none.
+    /// </summary>
     private async Task RollBackWithoutTheScriptAsync()
     {
         const string RollBack = """

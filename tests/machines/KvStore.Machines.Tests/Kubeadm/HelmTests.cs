@@ -2,10 +2,13 @@ using static KvStore.Machines.Tests.ChartCluster;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>The blocks of docs/operate/kubernetes.md on one real node with only IPv6. Two releases live side by side in one namespace.</summary>
+/// <summary>
+/// The blocks of docs/operate/kubernetes.md on one real node with only IPv6. Two releases live side by side in one
+/// namespace.
+/// </summary>
 /// <remarks>
-/// The objects for cert-manager and the Prometheus operator, the NetworkPolicy and the settings for S3 are only rendered and read.
-/// A change of the CA is not tested. <see cref="HelmNodesTests"/> has what needs several nodes.
+/// The objects for cert-manager and the Prometheus operator, the NetworkPolicy and the settings for S3 are only
+/// rendered and read. A change of the CA is not tested. <see cref="HelmNodesTests"/> has what needs several nodes.
 /// </remarks>
 [Collection(nameof(KubeadmTests))]
 public sealed class HelmTests : IAsyncDisposable
@@ -116,7 +119,10 @@ public sealed class HelmTests : IAsyncDisposable
         (await ShellAsync(Pods)).Split(' ').Should().StartWith(untouched);
     }
 
-    /// <summary>The settings restart the members. Kubernetes, a shell or kvctl would change the odd texts, if one of them read them.</summary>
+    /// <summary>
+    /// The settings restart the members. Kubernetes, a shell or kvctl would change the odd texts, if one of them read
+    /// them.
+    /// </summary>
     private async Task UpgradeAsync()
     {
         await ShellAsync(
@@ -178,7 +184,9 @@ public sealed class HelmTests : IAsyncDisposable
         await ShouldServeAsync(members: 3);
     }
 
-    /// <summary>One member with given Secrets and an archive. Its first client certificate is no administrator's.</summary>
+    /// <summary>
+    /// One member with given Secrets and an archive. Its first client certificate is no administrator's.
+    /// </summary>
     private async Task SecondReleaseAsync()
     {
         var name = (
@@ -237,7 +245,9 @@ public sealed class HelmTests : IAsyncDisposable
         await RefusedAsync(install, "its volumes are gone");
     }
 
-    /// <summary>Also waits for a further write of the load, so that each procedure has writes before and after it.</summary>
+    /// <summary>
+    /// Also waits for a further write of the load, so that each procedure has writes before and after it.
+    /// </summary>
     private async Task ShouldServeAsync(int members)
     {
         await ShellAsync("kubectl rollout status statefulset/kvstore");

@@ -3,12 +3,12 @@ using System.Globalization;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// The blocks of docs/operate/kubeadm.md on real nodes. Control planes are costly and have timeouts of their own, so each test takes one
-/// through several procedures, and no other test runs meanwhile.
+/// The blocks of docs/operate/kubeadm.md on real nodes. Control planes are costly and have timeouts of their own, so
+/// each test takes one through several procedures, and no other test runs meanwhile.
 /// </summary>
 /// <remarks>
-/// The nodes are containers without systemd, pod network, load balancer or registry, so some preflight checks are skipped. The upgrades stay
-/// at one version of Kubernetes. The takeover of an external etcd is not tested.
+/// The nodes are containers without systemd, pod network, load balancer or registry, so some preflight checks are
+/// skipped. The upgrades stay at one version of Kubernetes. The takeover of an external etcd is not tested.
 /// </remarks>
 [CollectionDefinition(nameof(KubeadmTests), DisableParallelization = true)]
 [Collection(nameof(KubeadmTests))]
@@ -188,7 +188,9 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         (await CreateAsync(cluster.First, "restored")).Should().BeGreaterThan(last + 1_000_000_000);
     }
 
-    /// <summary>First the file is damaged. Then the shell is killed when the node has neither its old data nor the new.</summary>
+    /// <summary>
+    /// First the file is damaged. Then the shell is killed when the node has neither its old data nor the new.
+    /// </summary>
     private static async Task SpoilRestoreAsync(Node node, string variables)
     {
         await node.ShellAsync("mv backup.db whole.db; head -c 5000 whole.db > backup.db");
@@ -200,7 +202,9 @@ public sealed class KubeadmTests(Releases releases, ITestOutputHelper output)
         await node.ShellAsync("[ ! -e $DATA/member ]; ls -d $DATA/{before-*,restored}/member");
     }
 
-    /// <summary>Creates a ConfigMap, and returns its resource version. It repeats the request while the members elect a leader.</summary>
+    /// <summary>
+    /// Creates a ConfigMap, and returns its resource version. It repeats the request while the members elect a leader.
+    /// </summary>
     private static async Task<long> CreateAsync(Node node, string name)
     {
         await node.UntilAsync($"kubectl create configmap {name} || kubectl get configmap {name}");

@@ -2,13 +2,17 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>A node of Kubernetes at 10.0.0.number, as tests/machines/kubeadm/nodes.sh starts it, with the files of the release.</summary>
+/// <summary>
+/// A node of Kubernetes at 10.0.0.number, as tests/machines/kubeadm/nodes.sh starts it, with the files of the release.
+/// </summary>
 internal sealed class Node(int number) : IAsyncDisposable
 {
     /// <summary>The checks of kubeadm that depend on the host's kernel.</summary>
     public const string IgnoredChecks = "SystemVerification,FileContent--proc-sys-net-ipv4-ip_forward";
 
-    /// <summary>Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs three control planes.</summary>
+    /// <summary>
+    /// Begins every command. kvctl's limits of 2 and 5 s are too short for a host that runs three control planes.
+    /// </summary>
     private const string Session = """
         export KVCTL_DIAL_TIMEOUT=10s KVCTL_COMMAND_TIMEOUT=40s
         [ ! -f settings.sh ] || . ./settings.sh
@@ -27,7 +31,10 @@ internal sealed class Node(int number) : IAsyncDisposable
 
     public static string Block(string name) => Blocks[name];
 
-    /// <summary>Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own. The options are podman's.</summary>
+    /// <summary>
+    /// Boots the node. Its network is the bridge in the container <paramref name="hub"/>, which may be its own. The
+    /// options are podman's.
+    /// </summary>
     public async Task StartAsync(string hub, params string[] options)
     {
         await Host.RunAsync(
@@ -47,7 +54,9 @@ internal sealed class Node(int number) : IAsyncDisposable
         );
     }
 
-    /// <summary>Completes the kubeadm.yaml that a block has written, and founds the control plane. Returns kubeadm's output.</summary>
+    /// <summary>
+    /// Completes the kubeadm.yaml that a block has written, and founds the control plane. Returns kubeadm's output.
+    /// </summary>
     /// <param name="address">The API server's, if it is not <see cref="Address"/>.</param>
     public async Task<string> InitAsync(string? address = null)
     {

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Creates ConfigMaps and Deployments, one after another, at any API server that answers, and keeps each response. For each Deployment,
-/// Kubernetes' own controller writes a ReplicaSet and a status.
+/// Creates ConfigMaps and Deployments, one after another, at any API server that answers, and keeps each response. For
+/// each Deployment, Kubernetes' own controller writes a ReplicaSet and a status.
 /// </summary>
 internal sealed class ObjectWriter(Node node)
 {

@@ -2,7 +2,9 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>Three control-plane nodes with a member each. There is no load balancer: the endpoint is the first node.</summary>
+/// <summary>
+/// Three control-plane nodes with a member each. There is no load balancer: the endpoint is the first node.
+/// </summary>
 internal sealed partial class StackedCluster : IAsyncDisposable
 {
     public IReadOnlyList<Node> Nodes { get; } = [new(1), new(2), new(3)];
@@ -36,7 +38,9 @@ internal sealed partial class StackedCluster : IAsyncDisposable
 
     public Task<string[]> ProgramsAsync() => Task.WhenAll(Nodes.Select(node => node.ProgramAsync()));
 
-    /// <summary>Gives all nodes the backup of the first. Returns the variables for step 2 of the guide's restore.</summary>
+    /// <summary>
+    /// Gives all nodes the backup of the first. Returns the variables for step 2 of the guide's restore.
+    /// </summary>
     public async Task<string> PrepareRestoreAsync()
     {
         foreach (var node in Nodes.Skip(1))

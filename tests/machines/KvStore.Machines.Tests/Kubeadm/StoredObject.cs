@@ -5,7 +5,9 @@ namespace KvStore.Machines.Tests;
 /// <summary>An object of Kubernetes: its key in the store, and the resource version of its creation.</summary>
 internal readonly record struct StoredObject(string Key, long Created)
 {
-    /// <summary>Kubernetes deletes these itself: they expire, mirror a manifest, or are kubeadm's health check.</summary>
+    /// <summary>
+    /// Kubernetes deletes these itself: they expire, mirror a manifest, or are kubeadm's health check.
+    /// </summary>
     private static readonly string[] ShortLived =
     [
         "/registry/jobs/",

@@ -2,7 +2,10 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>Kubernetes' own API server, controllers and scheduler, on loopback. The API server keeps its data in a KvStore member.</summary>
+/// <summary>
+/// Kubernetes' own API server, controllers and scheduler, on loopback. The API server keeps its data in a KvStore
+/// member.
+/// </summary>
 internal sealed class ControlPlane : IDisposable
 {
     private static readonly string Programs = Path.Combine(Checkout.Root, ".cache/kubernetes/bin");

@@ -2,8 +2,14 @@ using KvStore.Testing;
 
 namespace KvStore.Machines.Tests;
 
-/// <summary>Runs the blocks of docs/reference/manifests.md in the life of one cluster. Only <c>kubectl exec</c> goes to podman instead of the API server.</summary>
-/// <remarks>A real kubelet, cluster DNS, a first start that fails, and the commands that give the nodes the image are not tested.</remarks>
+/// <summary>
+/// Runs the blocks of docs/reference/manifests.md in the life of one cluster. Only <c>kubectl exec</c> goes to podman
+/// instead of the API server.
+/// </summary>
+/// <remarks>
+/// A real kubelet, cluster DNS, a first start that fails, and the commands that give the nodes the image are not
+/// tested.
+/// </remarks>
 public sealed class KubernetesTests : IAsyncLifetime
 {
     private const string Script = "deploy/kubernetes/members.sh";

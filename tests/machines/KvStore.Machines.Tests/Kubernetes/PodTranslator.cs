@@ -7,8 +7,8 @@ using System.Text.RegularExpressions;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Makes podman's arguments from a pod as the API server has it. Volumes are folders below <paramref name="folder"/>. A hosts file stands
-/// in for the cluster's DNS: pod n of the StatefulSet has the address <paramref name="subnet"/>.10n.
+/// Makes podman's arguments from a pod as the API server has it. Volumes are folders below <paramref name="folder"/>. A
+/// hosts file stands in for the cluster's DNS: pod n of the StatefulSet has the address <paramref name="subnet"/>.10n.
 /// </summary>
 internal sealed class PodTranslator(HttpClient api, string folder, string subnet)
 {

@@ -7,8 +7,9 @@ using KvStore.Testing;
 namespace KvStore.Machines.Tests;
 
 /// <summary>
-/// Stands in for the kubelet of one small node. It runs each scheduled pod in podman, starts it again when it has exited, reports it ready
-/// when all of its probes succeed, and stops it when it is deleted. The pods' network has no way out.
+/// Stands in for the kubelet of one small node. It runs each scheduled pod in podman, starts it again when it has
+/// exited, reports it ready when all of its probes succeed, and stops it when it is deleted. The pods' network has no
+/// way out.
 /// </summary>
 internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
 {
@@ -123,7 +124,8 @@ internal sealed class SimulatedNode(ControlPlane control) : IAsyncDisposable
         if (process is null || !Directory.Exists("/proc/" + process))
         {
             await Podman.CommandAsync("restart", container);
-            // This fails if the pod's process ends at that moment. Like one that has ended, it gets no process, and is started again in the next round.
+            // This fails if the pod's process ends at that moment. Like one that has ended, it gets no process, and is
+            // started again in the next round.
             var inspected = await Podman.AttemptAsync("inspect", "--format={{.State.Pid}}", container);
             _processes[name] = process = inspected.Errors.Contains("no such process", StringComparison.Ordinal)
                 ? "0"

@@ -1,6 +1,8 @@
 namespace KvStore.Ctl;
 
-/// <summary>The commands for the archive of --archive-url, which etcd does not have. Only `revert` needs a cluster.</summary>
+/// <summary>
+/// The commands for the archive of --archive-url, which etcd does not have. Only `revert` needs a cluster.
+/// </summary>
 internal static class ArchiveCommands
 {
     private const string Time = "a time with its zone, such as 2026-03-01T10:01:30Z, or 10m ago";

@@ -6,7 +6,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Ctl;
 
-/// <summary>Prints a line for each changed key, lease, user, role or limit, and for each compaction. It never shows a password's hash.</summary>
+/// <summary>
+/// Prints a line for each changed key, lease, user, role or limit, and for each compaction. It never shows a password's
+/// hash.
+/// </summary>
 internal sealed class ArchiveLogCommand(Invocation call, bool isJson, List<ByteString> prefixes)
 {
     private readonly ValueDisplay? _display = ValueDisplay.Of(call.Line, call);

@@ -8,8 +8,8 @@ using KvStore.RocksDb;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Creates a member's data directory, or a snapshot, from an archived moment. Standard output gets only the flags with which the other
-/// members reach the same state, so that a script can pass them on.
+/// Creates a member's data directory, or a snapshot, from an archived moment. Standard output gets only the flags with
+/// which the other members reach the same state, so that a script can pass them on.
 /// </summary>
 internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archive, long? givenBump)
 {
@@ -161,7 +161,9 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         }
     }
 
-    /// <summary>The state is built in a store beside the file, because a snapshot is written in the order of its keys.</summary>
+    /// <summary>
+    /// The state is built in a store beside the file, because a snapshot is written in the order of its keys.
+    /// </summary>
     private string ToSnapshot(string path)
     {
         var files = new OsFileSystem();
@@ -215,7 +217,9 @@ internal sealed class ArchiveRestoreCommand(Invocation call, OpenedArchive archi
         );
     }
 
-    /// <summary>Clients may also have seen the revisions of a cluster that was restored from this archive earlier.</summary>
+    /// <summary>
+    /// Clients may also have seen the revisions of a cluster that was restored from this archive earlier.
+    /// </summary>
     private Revision HighestRevision() =>
         givenBump is null
             ? archive.Histories.Max(history => ArchiveSpans.HighestRevision(archive.ReaderOf(history)))

@@ -6,8 +6,8 @@ using KvStore.Grpc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes archived keys back to a running cluster, as ordinary transactions. It is not atomic, and keeps no state: a second run compares
-/// again, and so finds only what is left. Standard output has a line for each key that differs.
+/// Writes archived keys back to a running cluster, as ordinary transactions. It is not atomic, and keeps no state: a
+/// second run compares again, and so finds only what is left. Standard output has a line for each key that differs.
 /// </summary>
 internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
 {

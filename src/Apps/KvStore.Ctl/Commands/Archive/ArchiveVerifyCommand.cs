@@ -3,7 +3,9 @@ using KvStore.Archive;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads every wanted history back. The exit code says whether all is well; each fault gets a line on standard error.</summary>
+/// <summary>
+/// Reads every wanted history back. The exit code says whether all is well; each fault gets a line on standard error.
+/// </summary>
 internal static class ArchiveVerifyCommand
 {
     public static async Task RunAsync(Invocation call)

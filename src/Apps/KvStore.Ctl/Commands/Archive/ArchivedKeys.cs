@@ -4,7 +4,10 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Some keys as they were at an archived moment. It reads the whole base and the changes after it, and keeps only these keys.</summary>
+/// <summary>
+/// Some keys as they were at an archived moment. It reads the whole base and the changes after it, and keeps only these
+/// keys.
+/// </summary>
 internal static class ArchivedKeys
 {
     public static Dictionary<ByteString, KeyValue> Read(ArchiveReplay replay, Func<ReadOnlySpan<byte>, bool> isWanted)

@@ -3,7 +3,9 @@ using KvStore.Decoding;
 
 namespace KvStore.Ctl;
 
-/// <summary>What `archive revert --dry-run --decode` adds to the line of a key: the changes from now to then, or the only value.</summary>
+/// <summary>
+/// What `archive revert --dry-run --decode` adds to the line of a key: the changes from now to then, or the only value.
+/// </summary>
 internal static class DecodedRevert
 {
     public static void WriteRevert(this ValueDisplay display, TextWriter output, RevertStep step)

@@ -6,7 +6,9 @@ using KvStore.Primitives;
 
 namespace KvStore.Ctl;
 
-/// <summary>The archive that a command line names, with its keys, its history and its moment. Its methods wait for the store.</summary>
+/// <summary>
+/// The archive that a command line names, with its keys, its history and its moment. Its methods wait for the store.
+/// </summary>
 internal sealed class OpenedArchive : IDisposable
 {
     private readonly Invocation _call;
@@ -58,7 +60,9 @@ internal sealed class OpenedArchive : IDisposable
         }
     }
 
-    /// <summary>The reader of the only wanted history. Nobody but the operator knows which of several is the right one.</summary>
+    /// <summary>
+    /// The reader of the only wanted history. Nobody but the operator knows which of several is the right one.
+    /// </summary>
     public ArchiveReader Reader =>
         Wanted is [var only]
             ? ReaderOf(only)
@@ -66,7 +70,9 @@ internal sealed class OpenedArchive : IDisposable
                 $"{Url} has several histories: {Names(Histories)}; choose one with --history (`kvctl archive list` shows their times)"
             );
 
-    /// <summary>Runs a command's work, and shows its progress. A fault of the archive ends the program with one line.</summary>
+    /// <summary>
+    /// Runs a command's work, and shows its progress. A fault of the archive ends the program with one line.
+    /// </summary>
     public static async Task<T> WithAsync<T>(
         Invocation call,
         int arguments,
@@ -96,7 +102,9 @@ internal sealed class OpenedArchive : IDisposable
         }
     }
 
-    /// <summary>True for -w json. The commands whose answers are no messages of etcd have only this and the simple format.</summary>
+    /// <summary>
+    /// True for -w json. The commands whose answers are no messages of etcd have only this and the simple format.
+    /// </summary>
     public static bool WantsJson(Invocation call) =>
         call.Line.GetRequiredValue<string>("--write-out") switch
         {

@@ -2,7 +2,9 @@ using KvStore.Platform;
 
 namespace KvStore.Ctl;
 
-/// <summary>An archive's store for one reader. It fetches announced objects meanwhile, and a signal ends each wait.</summary>
+/// <summary>
+/// An archive's store for one reader. It fetches announced objects meanwhile, and a signal ends each wait.
+/// </summary>
 internal sealed class ReadAheadStore(IArchiveStore store, CancellationToken stopping) : IArchiveStore, IDisposable
 {
     /// <summary>Twice as many as a reader announces. Those that it never reads are forgotten.</summary>

@@ -26,8 +26,9 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
     public List<ByteString> EmptyPrefixes { get; } = [];
 
     /// <summary>
-    /// The differences. Deletions come first, and make room under a limit. The others are in the order in which their keys were created.
-    /// So an owner in Kubernetes is back before its dependents, which would otherwise be collected as garbage.
+    /// The differences. Deletions come first, and make room under a limit. The others are in the order in which their
+    /// keys were created. So an owner in Kubernetes is back before its dependents, which would otherwise be collected
+    /// as garbage.
     /// </summary>
     /// <param name="then">The archived keys. It is emptied.</param>
     /// <param name="prefixes">None is a prefix of another.</param>
@@ -100,7 +101,9 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
         return _leasesAlive[lease] = answer.TTL >= 0;
     }
 
-    /// <summary>The pages need no common revision, which a compaction could take away: each write compares its own key.</summary>
+    /// <summary>
+    /// The pages need no common revision, which a compaction could take away: each write compares its own key.
+    /// </summary>
     private async IAsyncEnumerable<KeyValue> ReadAsync(ByteString prefix)
     {
         var request = new RangeRequest
@@ -121,7 +124,10 @@ internal sealed class RevertPlan(KvClient client, bool deletesNewer, bool putsWi
     }
 }
 
-/// <summary>What happens to one key. It is written only if its revision is still the one that was seen; zero means that it is missing.</summary>
+/// <summary>
+/// What happens to one key. It is written only if its revision is still the one that was seen; zero means that it is
+/// missing.
+/// </summary>
 internal sealed record RevertStep(RevertAction Action, ByteString Key, long SeenRevision)
 {
     /// <summary>Null for a newer key.</summary>

@@ -2,7 +2,10 @@ using KvStore.Archive;
 
 namespace KvStore.Ctl;
 
-/// <summary>Finds the archived moment for a revert, and makes sure that it is one of the running cluster. It waits for the store.</summary>
+/// <summary>
+/// Finds the archived moment for a revert, and makes sure that it is one of the running cluster. It waits for the
+/// store.
+/// </summary>
 internal static class RevertSource
 {
     /// <summary>Three seconds in all. A working archive has each change after one.</summary>

@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Writes the steps of a revert in their order, many in one transaction. A key that cannot be written for a reason of its own holds up no
-/// other. No key is written that has changed since the plan saw it.
+/// Writes the steps of a revert in their order, many in one transaction. A key that cannot be written for a reason of
+/// its own holds up no other. No key is written that has changed since the plan saw it.
 /// </summary>
 /// <param name="client">The cluster.</param>
 /// <param name="putsWithoutLease">For keys whose lease ends during the revert.</param>
@@ -32,7 +32,9 @@ internal sealed class RevertWriter(
     /// <summary>The first step of the last transaction that was sent.</summary>
     public RevertStep? Current { get; private set; }
 
-    /// <exception cref="GrpcException">The cluster has failed, or refused what it would refuse for other keys too.</exception>
+    /// <exception cref="GrpcException">
+    /// The cluster has failed, or refused what it would refuse for other keys too.
+    /// </exception>
     public async Task WriteAsync(List<RevertStep> steps)
     {
         for (var next = 0; next < steps.Count; )
@@ -92,7 +94,10 @@ internal sealed class RevertWriter(
         return [];
     }
 
-    /// <summary>Waits at a rate limit. With several keys it gives up: other writers may never leave enough of the allowance for them.</summary>
+    /// <summary>
+    /// Waits at a rate limit. With several keys it gives up: other writers may never leave enough of the allowance for
+    /// them.
+    /// </summary>
     private async Task<TxnResponse> SendAsync(List<RevertStep> batch)
     {
         for (var waits = 0; ; waits++)
@@ -130,7 +135,10 @@ internal sealed class RevertWriter(
             : throw new CtlException(ExitCode.Error, "the cluster has refused a transaction, but shows no changed key");
     }
 
-    /// <summary>The limit of the member, of its gRPC server, or of kvctl. The client gives an answer that is too large another code.</summary>
+    /// <summary>
+    /// The limit of the member, of its gRPC server, or of kvctl. The client gives an answer that is too large another
+    /// code.
+    /// </summary>
     private static bool IsTooLarge(GrpcException refused) =>
         refused.Status.Message == EtcdErrors.RequestTooLarge.Text
         || (

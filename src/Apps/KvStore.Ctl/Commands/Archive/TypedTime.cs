@@ -20,7 +20,9 @@ internal static partial class TypedTime
 
     /// <param name="text">What was typed.</param>
     /// <param name="now">In UTC.</param>
-    /// <param name="earliest">The archive's first moment. A time without a day or a year is taken only if it has come once since then.</param>
+    /// <param name="earliest">
+    /// The archive's first moment. A time without a day or a year is taken only if it has come once since then.
+    /// </param>
     /// <returns>In UTC.</returns>
     /// <exception cref="FormatException">The text is no time, or could be several.</exception>
     public static DateTime Parse(string text, DateTime now, Func<DateTime?> earliest)

@@ -3,7 +3,9 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads the zone of a <see cref="TypedTime"/>: an offset, a place, or an abbreviation that has one meaning.</summary>
+/// <summary>
+/// Reads the zone of a <see cref="TypedTime"/>: an offset, a place, or an abbreviation that has one meaning.
+/// </summary>
 internal static partial class TypedZone
 {
     private const string Choices = "Z for UTC, an offset such as +01:00, or a place such as Europe/Berlin";
@@ -36,7 +38,9 @@ internal static partial class TypedZone
     }
 
     /// <summary>People write CET or EST all year, and in summer mean an hour earlier than that says.</summary>
-    /// <exception cref="FormatException">The zone is an abbreviation that does not fit the season of the time.</exception>
+    /// <exception cref="FormatException">
+    /// The zone is an abbreviation that does not fit the season of the time.
+    /// </exception>
     public static void CheckSeason(string text, DateTime time)
     {
         if (
@@ -51,7 +55,10 @@ internal static partial class TypedZone
         }
     }
 
-    /// <summary>With a place that has it for a part of the year. AST, BST, CDT, CST, IST and PST are missing: each means several zones.</summary>
+    /// <summary>
+    /// With a place that has it for a part of the year. AST, BST, CDT, CST, IST and PST are missing: each means several
+    /// zones.
+    /// </summary>
     private static (double Hours, string? Place)? Abbreviation(string text) =>
         text.ToUpperInvariant() switch
         {

@@ -38,7 +38,8 @@ internal sealed class BenchConnections : IDisposable
 
     public static async Task<BenchConnections> OpenAsync(Invocation call, int count, GrpcChannelOptions? options = null)
     {
-        OpenFiles.RaiseLimit(); // other commands do not, because the programs that `lock` and `watch` start would inherit the limit
+        // other commands do not, because the programs that `lock` and `watch` start would inherit the limit
+        OpenFiles.RaiseLimit();
         var connections = new BenchConnections(call.ClientOptions, count, options ?? new GrpcChannelOptions());
         if (call.ClientOptions is { User: { } user, Password: { } password })
         {

@@ -166,7 +166,9 @@ internal static class BenchKubernetesCommand
             );
     }
 
-    /// <summary>Among other keys there is no last compaction, because it would leave their watchers no history at all.</summary>
+    /// <summary>
+    /// Among other keys there is no last compaction, because it would leave their watchers no history at all.
+    /// </summary>
     private static async Task<bool> TryCleanUpAsync(Invocation call, KubernetesRun run)
     {
         try

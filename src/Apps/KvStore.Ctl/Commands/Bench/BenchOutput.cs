@@ -8,7 +8,10 @@ using KvStore.Load;
 
 namespace KvStore.Ctl;
 
-/// <summary>Shows the progress of a run on a terminal, then the result as text or JSON. With `--report`, also writes a page with charts.</summary>
+/// <summary>
+/// Shows the progress of a run on a terminal, then the result as text or JSON. With `--report`, also writes a page with
+/// charts.
+/// </summary>
 internal sealed class BenchOutput
 {
     private readonly Invocation _call;
@@ -20,7 +23,9 @@ internal sealed class BenchOutput
         _isJson = isJson;
     }
 
-    /// <summary>Checks the output format and the file of the page before the run, so that an error does not waste it.</summary>
+    /// <summary>
+    /// Checks the output format and the file of the page before the run, so that an error does not waste it.
+    /// </summary>
     public static BenchOutput Of(Invocation call)
     {
         if (ReportOf(call) is { Length: > 0 } file)
@@ -101,7 +106,9 @@ internal sealed class BenchOutput
 [JsonSerializable(typeof(KubernetesResult))]
 internal sealed partial class BenchJson : JsonSerializerContext;
 
-/// <summary>A self-contained HTML page with the figures, the calls per second and the latency of each percentile.</summary>
+/// <summary>
+/// A self-contained HTML page with the figures, the calls per second and the latency of each percentile.
+/// </summary>
 internal static class BenchPage
 {
     private const int Width = 720;

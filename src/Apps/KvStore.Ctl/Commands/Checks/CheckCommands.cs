@@ -4,7 +4,9 @@ using KvStore.Load;
 
 namespace KvStore.Ctl;
 
-/// <summary>`check`: puts a load on a cluster and checks its performance or memory. Deletes its keys afterwards.</summary>
+/// <summary>
+/// `check`: puts a load on a cluster and checks its performance or memory. Deletes its keys afterwards.
+/// </summary>
 internal static class CheckCommands
 {
     private const double Megabyte = 1024 * 1024;
@@ -149,7 +151,9 @@ internal static class CheckCommands
         throw new CtlException(ExitCode.Error, "");
     }
 
-    /// <summary>Deletes the keys, also after a failed run. A failure to delete them is reported, but does not change the result.</summary>
+    /// <summary>
+    /// Deletes the keys, also after a failed run. A failure to delete them is reported, but does not change the result.
+    /// </summary>
     private static async Task CleanUpAsync(Invocation call, CheckedCluster cluster, CheckKeys keys)
     {
         try

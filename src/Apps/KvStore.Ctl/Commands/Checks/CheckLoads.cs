@@ -11,7 +11,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Puts new keys, as an application does: each client has its own connections, and uses another member if one does not answer.
+/// Puts new keys, as an application does: each client has its own connections, and uses another member if one does not
+/// answer.
 /// </summary>
 internal sealed class CheckPuts(IReadOnlyList<KvClient> clients, CheckKeys keys) : IWorkload
 {

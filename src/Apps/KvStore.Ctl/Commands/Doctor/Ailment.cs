@@ -1,6 +1,8 @@
 namespace KvStore.Ctl;
 
-/// <summary>A kind of finding. Scripts rely on the names, which are those of deploy/monitoring/alerts.yml where it has one.</summary>
+/// <summary>
+/// A kind of finding. Scripts rely on the names, which are those of deploy/monitoring/alerts.yml where it has one.
+/// </summary>
 /// <param name="Name">For the output and `--ignore`.</param>
 internal sealed record Ailment(string Name)
 {

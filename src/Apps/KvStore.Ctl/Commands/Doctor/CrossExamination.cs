@@ -2,15 +2,19 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Gathers the facts that only several servers together can give: whether their revisions, keys and tokens agree.</summary>
+/// <summary>
+/// Gathers the facts that only several servers together can give: whether their revisions, keys and tokens agree.
+/// </summary>
 internal static class CrossExamination
 {
-    /// <summary>etcd commits nothing to its file while it hashes. At this size, that takes a fraction of a second.</summary>
+    /// <summary>
+    /// etcd commits nothing to its file while it hashes. At this size, that takes a fraction of a second.
+    /// </summary>
     public const long HashBytesMax = 64_000_000;
 
     /// <summary>
-    /// Reads from one server after the other, twice around. A linearizable read never shows a lower revision than one that has ended before it,
-    /// so this finds a server that lacks revisions also in a cluster that never stands still.
+    /// Reads from one server after the other, twice around. A linearizable read never shows a lower revision than one
+    /// that has ended before it, so this finds a server that lacks revisions also in a cluster that never stands still.
     /// </summary>
     public static async Task ReadInTurnAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
@@ -45,7 +49,10 @@ internal static class CrossExamination
         }
     }
 
-    /// <summary>One server at a time, so that a majority is never held up. Hashes are comparable only at one revision, after the same compaction.</summary>
+    /// <summary>
+    /// One server at a time, so that a majority is never held up. Hashes are comparable only at one revision, after the
+    /// same compaction.
+    /// </summary>
     public static async Task HashAsync(IReadOnlyList<MemberVisit> visits, Hashing hashing, CancellationToken stopping)
     {
         if (visits.Count < 2)
@@ -70,7 +77,8 @@ internal static class CrossExamination
             )
         )
             return;
-        // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd have kept an older hash.
+        // A compaction has come between. Or the revision is that of the last one, for which only some members of etcd
+        // have kept an older hash.
         if (able.Count > 1 && await TryHashAsync(able, revision: 0, hashing, stopping))
             return;
         await CompareCompactionsAsync(
@@ -86,7 +94,10 @@ internal static class CrossExamination
         );
     }
 
-    /// <summary>After a linearizable read, a server has applied every compaction that another one showed before. Only a hash tells the last one.</summary>
+    /// <summary>
+    /// After a linearizable read, a server has applied every compaction that another one showed before. Only a hash
+    /// tells the last one.
+    /// </summary>
     private static async Task CompareCompactionsAsync(
         List<MemberVisit> visits,
         Hashing hashing,

@@ -2,7 +2,10 @@ using System.Text.Json;
 
 namespace KvStore.Ctl;
 
-/// <summary>The result of <see cref="Doctor"/>. Its texts are normal .NET strings, and contain names and errors that servers have sent.</summary>
+/// <summary>
+/// The result of <see cref="Doctor"/>. Its texts are normal .NET strings, and contain names and errors that servers
+/// have sent.
+/// </summary>
 /// <param name="Summary">The cluster in a few words.</param>
 /// <param name="Findings">The worst first.</param>
 /// <param name="Unchecked">What could not be looked at, and why.</param>

@@ -1,12 +1,17 @@
 namespace KvStore.Ctl;
 
-/// <summary>Turns what an <see cref="Examination"/> has read into findings. The checks are functions of the facts alone.</summary>
+/// <summary>
+/// Turns what an <see cref="Examination"/> has read into findings. The checks are functions of the facts alone.
+/// </summary>
 internal static class Doctor
 {
     /// <summary>Long enough to see steady writers, and short enough for someone who waits.</summary>
     public static readonly TimeSpan IntervalDefault = TimeSpan.FromSeconds(1);
 
-    /// <summary>Only reads, with clients of its own. A cluster that is down or refuses is a finding, not an exception. Any thread.</summary>
+    /// <summary>
+    /// Only reads, with clients of its own. A cluster that is down or refuses is a finding, not an exception. Any
+    /// thread.
+    /// </summary>
     public static async Task<Diagnosis> ExamineAsync(Invocation call, CancellationToken stopping) =>
         Judge(await Examination.RunAsync(call, IntervalDefault, Hashing.Never, stopping), ignored: []);
 
@@ -142,5 +147,8 @@ internal static class Doctor
     }
 }
 
-/// <summary>What one check has seen, at one member or (null) in the whole cluster. Equal symptoms of several members make one finding.</summary>
+/// <summary>
+/// What one check has seen, at one member or (null) in the whole cluster. Equal symptoms of several members make one
+/// finding.
+/// </summary>
 internal sealed record Symptom(Ailment Ailment, Severity Severity, string? Member, string Text, string Advice);

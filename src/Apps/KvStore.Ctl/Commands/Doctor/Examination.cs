@@ -6,12 +6,15 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads a cluster in three rounds: the given endpoints, the members that those have not shown in full, and after an interval all of them again.
-/// A round asks its addresses at once, so frozen members cost one call timeout for each round at most. Then the servers are compared.
+/// Reads a cluster in three rounds: the given endpoints, the members that those have not shown in full, and after an
+/// interval all of them again. A round asks its addresses at once, so frozen members cost one call timeout for each
+/// round at most. Then the servers are compared.
 /// </summary>
 internal sealed class Examination(Invocation call) : IDisposable
 {
-    /// <summary>Servers that disagree are asked again for this long. It is enough for an election, or a change of the members.</summary>
+    /// <summary>
+    /// Servers that disagree are asked again for this long. It is enough for an election, or a change of the members.
+    /// </summary>
     private static readonly TimeSpan SettlingMax = TimeSpan.FromSeconds(3);
 
     private readonly List<MemberVisit> _visits = [];
@@ -111,7 +114,10 @@ internal sealed class Examination(Invocation call) : IDisposable
             ?.Members
         ?? [];
 
-    /// <summary>Prefers the member's own answer, and of those the fullest. Otherwise what one of its advertised addresses has given.</summary>
+    /// <summary>
+    /// Prefers the member's own answer, and of those the fullest. Otherwise what one of its advertised addresses has
+    /// given.
+    /// </summary>
     private MemberVisit? BestVisit(Member member, ulong? clusterId) =>
         _visits
             .Where(visit => IsOf(visit.Reading, member, clusterId))
@@ -150,7 +156,10 @@ internal sealed class Examination(Invocation call) : IDisposable
         }
     }
 
-    /// <summary>A chain ends with its first certificate that expires. A file of CAs may hold old ones, so there the last one counts.</summary>
+    /// <summary>
+    /// A chain ends with its first certificate that expires. A file of CAs may hold old ones, so there the last one
+    /// counts.
+    /// </summary>
     private static IEnumerable<(string File, DateTimeOffset Expires)> OwnCertificates(TlsClientOptions? tls)
     {
         if (tls?.CertificateFile is { } own && Ends(own) is { Count: > 0 } chain)

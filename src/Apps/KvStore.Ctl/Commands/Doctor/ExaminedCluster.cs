@@ -17,18 +17,26 @@ internal sealed record ExaminedCluster(
     /// <summary>The files of `--cert` and `--cacert`, and when they expire.</summary>
     public IReadOnlyList<(string File, DateTimeOffset Expires)> OwnCertificates { get; init; } = [];
 
-    /// <summary>One for each address at which a server of this cluster has given its status. Several may have the same member ID.</summary>
+    /// <summary>
+    /// One for each address at which a server of this cluster has given its status. Several may have the same member
+    /// ID.
+    /// </summary>
     public IReadOnlyList<MemberReading> Compared { get; init; } = [];
 
     public Prescriptions Advice => new(this);
 
-    /// <summary>One for each member that has answered. Without a list of members, those of the given endpoints.</summary>
+    /// <summary>
+    /// One for each member that has answered. Without a list of members, those of the given endpoints.
+    /// </summary>
     public IEnumerable<MemberReading> Readings =>
         Members.Count > 0
             ? Members.Where(static member => member.HasAnswered).Select(static member => member.Reading!)
             : Strays.Where(static stray => stray.Id is not null).DistinctBy(static stray => stray.Id);
 
-    /// <summary>Null unless the member is behind. Older releases and etcd say only in their metrics that they send it a snapshot.</summary>
+    /// <summary>
+    /// Null unless the member is behind. Older releases and etcd say only in their metrics that they send it a
+    /// snapshot.
+    /// </summary>
     public CatchUpLine? CatchUpOf(ulong id) =>
         CatchUpLines.About(id, Readings.Select(static reading => reading.Status))
         ?? (
@@ -60,10 +68,15 @@ internal sealed record ExaminedCluster(
             : $"{id:x}";
 }
 
-/// <summary>A member, and the best reading of its addresses, if it has a usable one. That may be a failure, or the answer of another member.</summary>
+/// <summary>
+/// A member, and the best reading of its addresses, if it has a usable one. That may be a failure, or the answer of
+/// another member.
+/// </summary>
 internal sealed record ExaminedMember(Member Member, MemberReading? Reading)
 {
-    /// <summary>The answer is from another cluster. A member that was founded alone by mistake has the right member ID there.</summary>
+    /// <summary>
+    /// The answer is from another cluster. A member that was founded alone by mistake has the right member ID there.
+    /// </summary>
     public bool IsForeign { get; init; }
 
     /// <summary>The reading is that of one of --endpoints.</summary>

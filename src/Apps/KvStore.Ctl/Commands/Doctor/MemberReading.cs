@@ -7,8 +7,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// What one address has answered. Any part may be missing: metrics need no log-in, so they are there without a quorum, and a port that serves
-/// only gRPC has a status but no metrics.
+/// What one address has answered. Any part may be missing: metrics need no log-in, so they are there without a quorum,
+/// and a port that serves only gRPC has a status but no metrics.
 /// </summary>
 internal sealed record MemberReading(EndpointName Name)
 {
@@ -53,7 +53,9 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>The members at which a linearizable read showed a higher revision than a later one here.</summary>
     public IReadOnlyList<ulong> LowerThan { get; init; } = [];
 
-    /// <summary>Set only if it has stayed another one than at other servers, across linearizable reads at all of them.</summary>
+    /// <summary>
+    /// Set only if it has stayed another one than at other servers, across linearizable reads at all of them.
+    /// </summary>
     public long? OddCompaction { get; init; }
 
     /// <summary>Reads are refused for this user, so they show no revision.</summary>
@@ -72,12 +74,17 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>The time since <see cref="Earlier"/>, at least.</summary>
     public TimeSpan Watched { get; init; }
 
-    /// <summary>In bytes per second. Zero unless the data grew in both halves of the interval, so that one large write is no trend.</summary>
+    /// <summary>
+    /// In bytes per second. Zero unless the data grew in both halves of the interval, so that one large write is no
+    /// trend.
+    /// </summary>
     public double Growth { get; init; }
 
     public ulong? Id => Status?.Header.MemberId ?? Metrics?.MemberId;
 
-    /// <summary>A majority has confirmed a linearizable read. Servers ask it before they look at the user's permissions.</summary>
+    /// <summary>
+    /// A majority has confirmed a linearizable read. Servers ask it before they look at the user's permissions.
+    /// </summary>
     public bool HasRead => Status is { IsLearner: false } or { IsReadReplica: true } && ReadFailure is null;
 
     public bool IsEtcd => Release?.StartsWith("etcd", StringComparison.Ordinal) == true;
@@ -101,14 +108,18 @@ internal sealed record MemberReading(EndpointName Name)
     /// <summary>Why there is no status.</summary>
     public string Error => Words(StatusFailure);
 
-    /// <summary>A frozen process gives no answer of any kind, while a wrong address or certificate gives an error.</summary>
+    /// <summary>
+    /// A frozen process gives no answer of any kind, while a wrong address or certificate gives an error.
+    /// </summary>
     public bool IsSilent =>
         StatusFailure?.GetBaseException()
             is SocketException { SocketErrorCode: SocketError.TimedOut }
                 or OperationCanceledException
                 or GrpcException { Code: StatusCode.DeadlineExceeded };
 
-    /// <summary>Only this shows that nothing runs at the address. A name or a route may be missing only from here.</summary>
+    /// <summary>
+    /// Only this shows that nothing runs at the address. A name or a route may be missing only from here.
+    /// </summary>
     public bool IsRefused =>
         StatusFailure?.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 

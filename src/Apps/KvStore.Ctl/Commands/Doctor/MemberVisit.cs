@@ -9,8 +9,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks one address everything at once, and later what has changed. Each step ends at about the call timeout, and keeps its failures
-/// in the reading. One caller at a time.
+/// Asks one address everything at once, and later what has changed. Each step ends at about the call timeout, and keeps
+/// its failures in the reading. One caller at a time.
 /// </summary>
 internal sealed class MemberVisit(string endpoint, KvClientOptions options, TimeProvider time) : IDisposable
 {
@@ -78,7 +78,10 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         };
     }
 
-    /// <summary>Reads the status in the middle of the interval, and the status and metrics at its end. What fails now stays as it was.</summary>
+    /// <summary>
+    /// Reads the status in the middle of the interval, and the status and metrics at its end. What fails now stays as
+    /// it was.
+    /// </summary>
     public async Task WatchAsync(TimeSpan interval, CancellationToken stopping)
     {
         if (Reading.Status is not { } first)
@@ -114,7 +117,10 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         };
     }
 
-    /// <summary>The revision of a linearizable read, which must be at least those <paramref name="seen"/> at any member. Null if it fails.</summary>
+    /// <summary>
+    /// The revision of a linearizable read, which must be at least those <paramref name="seen"/> at any member. Null if
+    /// it fails.
+    /// </summary>
     public async Task<long?> ReadRevisionAsync(IReadOnlyDictionary<ulong, long> seen, CancellationToken stopping)
     {
         using var limit = Limited(TimeSpan.Zero, stopping);

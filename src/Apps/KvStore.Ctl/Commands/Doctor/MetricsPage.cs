@@ -3,7 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Ctl;
 
-/// <summary>The samples of a /metrics page in Prometheus' text format. Lines that are not samples with a finite value are skipped.</summary>
+/// <summary>
+/// The samples of a /metrics page in Prometheus' text format. Lines that are not samples with a finite value are
+/// skipped.
+/// </summary>
 internal sealed partial class MetricsPage(string text)
 {
     private readonly ILookup<string, MetricSample> _samples = text.Split('\n')
@@ -82,7 +85,9 @@ internal sealed record Timings((double Seconds, double Count)[] Buckets)
 {
     public double Count => Buckets.Length > 0 ? Buckets[^1].Count : 0;
 
-    /// <summary>The samples that certainly took longer. Those in the bucket that contains the limit do not count.</summary>
+    /// <summary>
+    /// The samples that certainly took longer. Those in the bucket that contains the limit do not count.
+    /// </summary>
     public double Above(double seconds) =>
         Count - Buckets.FirstOrDefault(bucket => bucket.Seconds >= seconds, (Seconds: seconds, Count)).Count;
 

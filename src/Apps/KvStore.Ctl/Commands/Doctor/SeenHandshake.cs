@@ -11,12 +11,14 @@ namespace KvStore.Ctl;
 
 /// <summary>What a TLS handshake shows of a server, and neither its status nor etcd's metrics do.</summary>
 /// <param name="Expires">When the server's certificate expires.</param>
-/// <param name="RequiresCertificate">Whether it asks for the client's certificate. etcd and KvStore ask only if they require one.</param>
+/// <param name="RequiresCertificate">
+/// Whether it asks for the client's certificate. etcd and KvStore ask only if they require one.
+/// </param>
 internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertificate)
 {
     /// <summary>
-    /// Null if no certificate arrived. Nothing is sent on the connection, so the certificate is not verified. The handshake is finished, with the
-    /// client's certificate, because members log those that fail.
+    /// Null if no certificate arrived. Nothing is sent on the connection, so the certificate is not verified. The
+    /// handshake is finished, with the client's certificate, because members log those that fail.
     /// </summary>
     public static async Task<SeenHandshake?> RunAsync(
         EndpointName name,
@@ -45,7 +47,8 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
                     CertificateChainPolicy = HandshakePolicy.Create(),
                     RemoteCertificateValidationCallback = (_, shown, _, _) =>
                         (expires = shown is X509Certificate2 leaf ? EndOf(leaf) : null) is not null,
-                    // .NET calls this before the handshake, and again with the server's certificate if the server asks for ours.
+                    // .NET calls this before the handshake, and again with the server's certificate if the server asks
+                    // for ours.
                     LocalCertificateSelectionCallback = (_, _, _, server, issuers) =>
                         (isAsked |= server is not null || issuers.Length > 0) ? own! : null!,
                 },

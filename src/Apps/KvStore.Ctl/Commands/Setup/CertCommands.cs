@@ -1,6 +1,8 @@
 namespace KvStore.Ctl;
 
-/// <summary>Commands for the certificates in a cluster's folder. They change no member: `member install` does that.</summary>
+/// <summary>
+/// Commands for the certificates in a cluster's folder. They change no member: `member install` does that.
+/// </summary>
 internal static class CertCommands
 {
     private const int WithinDaysMax = 100_000;

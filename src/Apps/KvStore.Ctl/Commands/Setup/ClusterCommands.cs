@@ -2,7 +2,10 @@ using System.Net.Sockets;
 
 namespace KvStore.Ctl;
 
-/// <summary>Commands that keep a cluster's folder. `add` and `remove` change the cluster first, so a run after a kill only has to repeat the rest.</summary>
+/// <summary>
+/// Commands that keep a cluster's folder. `add` and `remove` change the cluster first, so a run after a kill only has
+/// to repeat the rest.
+/// </summary>
 internal static class ClusterCommands
 {
     private static readonly TimeSpan ConnectMax = TimeSpan.FromSeconds(1);
@@ -118,7 +121,10 @@ internal static class ClusterCommands
         return isNew ? outcome with { Text = outcome.Text + Next } : outcome;
     }
 
-    /// <summary>A member that waits for a majority has opened only its peer port, and a firewall may leave only the client port open to this machine.</summary>
+    /// <summary>
+    /// A member that waits for a majority has opened only its peer port, and a firewall may leave only the client port
+    /// open to this machine.
+    /// </summary>
     private static bool IsListening(RecordedMember member) =>
         member
             .PeerUrls.Concat(member.ClientUrls)
@@ -143,7 +149,10 @@ internal static class ClusterCommands
     private static bool Is(RecordedMember known, MemberAddress member) =>
         known.Name == member.Name && known.IsAt([member.PeerUrl]);
 
-    /// <summary>Only a warning, because the members may run a newer release than this machine. `member install` refuses what they do not know.</summary>
+    /// <summary>
+    /// Only a warning, because the members may run a newer release than this machine. `member install` refuses what
+    /// they do not know.
+    /// </summary>
     private static void WarnOfSettings(Invocation call, ClusterFolder folder)
     {
         if (folder.Read(ClusterRecord.OwnSettings) is null || ServerCheck.Find(call) is not { } check)
@@ -217,14 +226,17 @@ internal static class ClusterCommands
             : files;
     }
 
-    /// <summary>Takes the replaced member out of the folder. Its name may be unknown only if an earlier run has done that.</summary>
+    /// <summary>
+    /// Takes the replaced member out of the folder. Its name may be unknown only if an earlier run has done that.
+    /// </summary>
     private static void MakeRoom(ClusterFolder folder, ClusterRecord record, string replaced, MemberAddress member)
     {
         var added = record.Members.Find(known => Is(known, member));
         var old = record.Members.Find(known => known.Name == replaced);
         if (old is null && added is null)
             throw Outcome.Refusal($"{replaced} is not a member; {folder.Shown} has {record.InitialCluster}");
-        // A member that replaces itself needs a file for an empty machine, which those that were added without the folder lack.
+        // A member that replaces itself needs a file for an empty machine, which those that were added without the
+        // folder lack.
         if (old is null || (old == added && old.Settings.Count > 0))
             return;
         DropFiles(folder, replaced);

@@ -6,7 +6,9 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Ctl;
 
-/// <summary>Commands that change the settings and certificates of the member on this machine. They never start or stop it.</summary>
+/// <summary>
+/// Commands that change the settings and certificates of the member on this machine. They never start or stop it.
+/// </summary>
 internal static class MemberMachineCommands
 {
     private static readonly Option<string[]> Unset = Flag.Repeated("--unset", "Remove this variable; can be repeated");

@@ -9,7 +9,8 @@ using KvStore.RocksDb;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Makes a stopped member a cluster of one after its majority is lost. It is a restore whose source is the member's own data.
+/// Makes a stopped member a cluster of one after its majority is lost. It is a restore whose source is the member's own
+/// data.
 /// </summary>
 internal static class MemberRecoverCommand
 {

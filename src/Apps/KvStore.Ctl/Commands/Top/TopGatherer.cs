@@ -6,8 +6,8 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks every member for its report: first the given endpoints, then the other members at the URLs that they advertise. It keeps its
-/// connections, and the previous report to measure growth. Any thread.
+/// Asks every member for its report: first the given endpoints, then the other members at the URLs that they advertise.
+/// It keeps its connections, and the previous report to measure growth. Any thread.
 /// </summary>
 internal sealed class TopGatherer(Invocation call) : IDisposable
 {

@@ -4,7 +4,9 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Ctl;
 
 /// <summary>A prefix, user or client, summed over the members.</summary>
-/// <param name="newest">Its row from the member with the highest revision. Sizes are not summed, because every member has all keys.</param>
+/// <param name="newest">
+/// Its row from the member with the highest revision. Sizes are not summed, because every member has all keys.
+/// </param>
 internal sealed class TopLine(TopRow newest)
 {
     public ByteString Name => newest.Name;
@@ -34,7 +36,9 @@ internal sealed class TopLine(TopRow newest)
 
     public TopFigure ReadBytes { get; private set; }
 
-    /// <summary>Adds a member's row. Each member has its own window, so rates are summed separately from counts.</summary>
+    /// <summary>
+    /// Adds a member's row. Each member has its own window, so rates are summed separately from counts.
+    /// </summary>
     public void Add(TopRow row, long windowMicros)
     {
         Watchers += row.Watchers;

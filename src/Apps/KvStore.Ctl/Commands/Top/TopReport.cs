@@ -56,7 +56,10 @@ internal sealed class TopReport
 
     public TopLine Total { get; }
 
-    /// <summary>Whether one row has most keys, and is the prefix of Kubernetes or of OpenShift. Their kinds of objects are one part deeper.</summary>
+    /// <summary>
+    /// Whether one row has most keys, and is the prefix of Kubernetes or of OpenShift. Their kinds of objects are one
+    /// part deeper.
+    /// </summary>
     public bool IsOfKubernetes =>
         _prefixes.Values.Any(line =>
             line.Name.ToStringUtf8() is "/registry/" or "/kubernetes.io/" && line.Keys * 2 > Total.Keys
@@ -77,7 +80,8 @@ internal sealed class TopReport
         var lines = new Dictionary<ByteString, TopLine>();
         foreach (var answer in _answers)
         {
-            // If the newest answer is complete and lacks a row, that row's keys are deleted. A member that is behind still has them.
+            // If the newest answer is complete and lacks a row, that row's keys are deleted. A member that is behind
+            // still has them.
             var hasSizes = ReferenceEquals(answer, _answers[0]) || _answers[0].Truncated;
             foreach (var row in table(answer))
             {

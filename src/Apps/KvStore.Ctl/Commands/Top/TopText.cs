@@ -4,7 +4,10 @@ using static System.FormattableString;
 
 namespace KvStore.Ctl;
 
-/// <summary>A report as lines of text that fit a width and a height. The lines are normal .NET strings without control characters.</summary>
+/// <summary>
+/// A report as lines of text that fit a width and a height. The lines are normal .NET strings without control
+/// characters.
+/// </summary>
 internal static class TopText
 {
     /// <summary>Columns are left out before names get shorter than this.</summary>

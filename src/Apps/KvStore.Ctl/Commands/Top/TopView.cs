@@ -2,7 +2,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>The live view of `top`. It reacts to keys also while a member is slow to answer, and outlasts an outage of the cluster.</summary>
+/// <summary>
+/// The live view of `top`. It reacts to keys also while a member is slow to answer, and outlasts an outage of the
+/// cluster.
+/// </summary>
 internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport first, TimeSpan interval)
 {
     private TopReport _report = first;

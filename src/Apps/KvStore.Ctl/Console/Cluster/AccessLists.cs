@@ -7,13 +7,18 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads users and roles for the console. Only root may list them, but every user may read its own entry and roles.</summary>
+/// <summary>
+/// Reads users and roles for the console. Only root may list them, but every user may read its own entry and roles.
+/// </summary>
 internal sealed class AccessLists(KvClient client)
 {
     /// <summary>For one role. It keeps a page of roles at a few megabytes.</summary>
     private const int PermissionsMax = 100;
 
-    /// <summary>The name from `--user`, or else from the certificate. Null if there is none, or if only the server can read it from a token.</summary>
+    /// <summary>
+    /// The name from `--user`, or else from the certificate. Null if there is none, or if only the server can read it
+    /// from a token.
+    /// </summary>
     public string? OwnName { get; } =
         client.Options.Token is null ? client.Options.User ?? CommonName(client.Options.Tls?.CertificateFile) : null;
 

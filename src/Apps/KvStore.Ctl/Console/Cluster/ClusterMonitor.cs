@@ -7,7 +7,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>Samples the cluster while the console runs, so that charts survive a reload and more tabs cause no more calls. Any thread may read.</summary>
+/// <summary>
+/// Samples the cluster while the console runs, so that charts survive a reload and more tabs cause no more calls. Any
+/// thread may read.
+/// </summary>
 internal sealed class ClusterMonitor(KvClient client) : IDisposable
 {
     /// <summary>One hour.</summary>
@@ -62,8 +65,8 @@ internal sealed class ClusterMonitor(KvClient client) : IDisposable
     public void Dispose() => _survey.Dispose();
 
     /// <summary>
-    /// Listing alarms adds an entry to etcd's log. A status names the alarms among its errors, so they are listed only when those change. Returns the
-    /// error of the call, or null.
+    /// Listing alarms adds an entry to etcd's log. A status names the alarms among its errors, so they are listed only
+    /// when those change. Returns the error of the call, or null.
     /// </summary>
     private async Task<string?> UpdateAlarmsAsync(IReadOnlyList<SurveyedMember> members, CancellationToken stopping)
     {

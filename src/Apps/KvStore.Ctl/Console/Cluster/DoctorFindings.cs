@@ -4,7 +4,10 @@ using System.Text.Json.Nodes;
 
 namespace KvStore.Ctl;
 
-/// <summary>Gives the console's page the JSON of `kvctl doctor`. Tabs that ask at the same time share one examination. Any thread.</summary>
+/// <summary>
+/// Gives the console's page the JSON of `kvctl doctor`. Tabs that ask at the same time share one examination. Any
+/// thread.
+/// </summary>
 internal sealed class DoctorFindings(Invocation call)
 {
     private readonly Lock _lock = new();

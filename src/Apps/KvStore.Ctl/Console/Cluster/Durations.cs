@@ -7,7 +7,10 @@ internal sealed record Durations(double MeanMillis, double P99Millis)
 {
     private const double Percentile = 0.99;
 
-    /// <summary>Adds up a histogram over all its labels. Null if nothing happened, or if the member has restarted and counts anew.</summary>
+    /// <summary>
+    /// Adds up a histogram over all its labels. Null if nothing happened, or if the member has restarted and counts
+    /// anew.
+    /// </summary>
     public static Durations? Between(MetricsPage earlier, MetricsPage later, string histogram)
     {
         var added = (

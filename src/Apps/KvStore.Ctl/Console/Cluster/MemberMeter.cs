@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads what a status does not have: a member's release, and how long its reads, calls and syncs take. It works between the samples, so
-/// a port that serves no metrics delays nothing. One caller at a time.
+/// Reads what a status does not have: a member's release, and how long its reads, calls and syncs take. It works
+/// between the samples, so a port that serves no metrics delays nothing. One caller at a time.
 /// </summary>
 internal sealed class MemberMeter(KvClient client)
 {
@@ -17,7 +17,9 @@ internal sealed class MemberMeter(KvClient client)
     private MeterReading _latest = new();
     private MetricsPage? _metrics;
 
-    /// <summary>Returns the reading that the last call began, and begins the next. While it still runs, there are no durations.</summary>
+    /// <summary>
+    /// Returns the reading that the last call began, and begins the next. While it still runs, there are no durations.
+    /// </summary>
     public async Task<MeterReading> TakeAsync(CancellationToken cancellation)
     {
         if (_reading is { IsCompleted: false })
@@ -44,7 +46,9 @@ internal sealed class MemberMeter(KvClient client)
         };
     }
 
-    /// <summary>A linearizable list of members waits for a majority as a read of a key does, but needs no permission for one.</summary>
+    /// <summary>
+    /// A linearizable list of members waits for a majority as a read of a key does, but needs no permission for one.
+    /// </summary>
     private async Task<double?> TimeReadAsync(CancellationToken cancellation)
     {
         var startedAt = client.Options.Time.GetTimestamp();

@@ -6,8 +6,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks all members for their status at once. A member that answers at one of `--endpoints` is asked only there, because its advertised address may be
-/// unreachable, as behind a tunnel. One caller at a time.
+/// Asks all members for their status at once. A member that answers at one of `--endpoints` is asked only there,
+/// because its advertised address may be unreachable, as behind a tunnel. One caller at a time.
 /// </summary>
 internal sealed class MemberSurvey(KvClient client) : IDisposable
 {

@@ -5,8 +5,8 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks one endpoint for its status, again and again. After a failure, it repeats that failure while the next call runs, so that a member that is
-/// down does not delay the news about the other members. One caller at a time.
+/// Asks one endpoint for its status, again and again. After a failure, it repeats that failure while the next call
+/// runs, so that a member that is down does not delay the news about the other members. One caller at a time.
 /// </summary>
 internal sealed class StatusProbe(string endpoint, KvClientOptions options) : IDisposable
 {

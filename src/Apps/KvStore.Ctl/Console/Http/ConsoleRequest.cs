@@ -5,7 +5,10 @@ using Google.Protobuf;
 
 namespace KvStore.Ctl;
 
-/// <summary>The arguments of a call from the page: a JSON object of strings, in the forms of <see cref="PageJson"/>. A missing argument is empty or zero.</summary>
+/// <summary>
+/// The arguments of a call from the page: a JSON object of strings, in the forms of <see cref="PageJson"/>. A missing
+/// argument is empty or zero.
+/// </summary>
 internal sealed class ConsoleRequest(Dictionary<string, string> fields)
 {
     /// <summary>Enough for two keys of 1.5 MiB in base64.</summary>

@@ -6,17 +6,25 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>The console's web server on 127.0.0.1 (ADR 0037). GET returns a file of the page, and POST /api/NAME makes a call of <see cref="ConsoleApi"/>.</summary>
+/// <summary>
+/// The console's web server on 127.0.0.1 (ADR 0037). GET returns a file of the page, and POST /api/NAME makes a call of
+/// <see cref="ConsoleApi"/>.
+/// </summary>
 internal sealed class ConsoleServer : IDisposable
 {
-    /// <summary>Calls and watches at one time. A browser opens six connections, but the calls that it gave up still run for a moment.</summary>
+    /// <summary>
+    /// Calls and watches at one time. A browser opens six connections, but the calls that it gave up still run for a
+    /// moment.
+    /// </summary>
     private const int CallsMax = 32;
 
     private const string ApiPath = "/api/";
     private const string JsonType = "application/json";
     private const int PortAttemptsMax = 10;
 
-    /// <summary>For one body or line on loopback. A tab that the browser has frozen loses its watch after this time.</summary>
+    /// <summary>
+    /// For one body or line on loopback. A tab that the browser has frozen loses its watch after this time.
+    /// </summary>
     private static readonly TimeSpan TransferTimeMax = TimeSpan.FromMinutes(1);
 
     private readonly HttpListener _listener;
@@ -62,7 +70,9 @@ internal sealed class ConsoleServer : IDisposable
 
     public void Dispose() => _listener.Close();
 
-    /// <summary>HttpListener cannot choose a port itself, and another program may take the one that was just free.</summary>
+    /// <summary>
+    /// HttpListener cannot choose a port itself, and another program may take the one that was just free.
+    /// </summary>
     private static HttpListener Listen(int port)
     {
         for (var attempt = 1; ; attempt++)

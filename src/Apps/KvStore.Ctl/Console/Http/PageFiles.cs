@@ -2,7 +2,10 @@ using System.Net;
 
 namespace KvStore.Ctl;
 
-/// <summary>The files of Console/Page, which are embedded in the program. They contain no data of the cluster, so they need no token.</summary>
+/// <summary>
+/// The files of Console/Page, which are embedded in the program. They contain no data of the cluster, so they need no
+/// token.
+/// </summary>
 internal static class PageFiles
 {
     public static (string Type, byte[] Content) Read(string path)

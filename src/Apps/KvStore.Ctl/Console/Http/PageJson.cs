@@ -5,7 +5,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>The forms of values in the console's answers. IDs and revisions are strings, because a JavaScript number has only 53 bits.</summary>
+/// <summary>
+/// The forms of values in the console's answers. IDs and revisions are strings, because a JavaScript number has only 53
+/// bits.
+/// </summary>
 internal static class PageJson
 {
     /// <summary>A list shows one line of a value.</summary>

@@ -5,13 +5,18 @@ using KvStore.Primitives;
 
 namespace KvStore.Ctl;
 
-/// <summary>Finds when a key was deleted. Only a watch from the oldest revision tells that, and the member reads its whole history for it.</summary>
+/// <summary>
+/// Finds when a key was deleted. Only a watch from the oldest revision tells that, and the member reads its whole
+/// history for it.
+/// </summary>
 internal static class DeletionSearch
 {
     /// <summary>About as long as a person waits.</summary>
     private static readonly TimeSpan SearchTimeMax = TimeSpan.FromMinutes(1);
 
-    /// <summary>etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.</summary>
+    /// <summary>
+    /// etcd ignores a request for progress while the watcher is behind, and lets watchers catch up every 100 ms.
+    /// </summary>
     private static readonly TimeSpan ProgressPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The revisions of the last deletions up to a revision, oldest first.</summary>

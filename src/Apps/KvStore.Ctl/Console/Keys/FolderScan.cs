@@ -6,12 +6,14 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads one page of a folder's keys and subfolders. It reads a batch of keys; if the batch ends inside a subfolder, it counts that subfolder and
-/// continues behind it. So the number of calls depends on the length of the page, not on the number of keys.
+/// Reads one page of a folder's keys and subfolders. It reads a batch of keys; if the batch ends inside a subfolder, it
+/// counts that subfolder and continues behind it. So the number of calls depends on the length of the page, not on the
+/// number of keys.
 /// </summary>
 /// <remarks>
-/// etcd visits every key of a range to count it, whatever the limit. Asking for "the rest of the folder" after each of a hundred subfolders would visit
-/// a million keys a hundred times. So the scan first asks for short ranges in which the next name probably is. A wrong guess costs a call, never a key.
+/// etcd visits every key of a range to count it, whatever the limit. Asking for "the rest of the folder" after each of
+/// a hundred subfolders would visit a million keys a hundred times. So the scan first asks for short ranges in which
+/// the next name probably is. A wrong guess costs a call, never a key.
 /// </remarks>
 internal sealed class FolderScan(
     KeyReader read,
@@ -27,10 +29,16 @@ internal sealed class FolderScan(
     /// <summary>Ends a page of very long keys early.</summary>
     private const int PathBytesMax = 2 * 1024 * 1024;
 
-    /// <summary>A later delimiter makes no subfolder: a request for a folder contains its name twice, and must stay below the server's limit.</summary>
+    /// <summary>
+    /// A later delimiter makes no subfolder: a request for a folder contains its name twice, and must stay below the
+    /// server's limit.
+    /// </summary>
     private const int FolderBytesMax = 4096;
 
-    /// <summary>The batch after a large subfolder, because its neighbour is probably large too, and etcd reads the value of each key that it returns.</summary>
+    /// <summary>
+    /// The batch after a large subfolder, because its neighbour is probably large too, and etcd reads the value of each
+    /// key that it returns.
+    /// </summary>
     private const int BatchKeysMin = 8;
 
     /// <summary>Visiting fewer keys takes etcd about as long as one more call.</summary>
@@ -56,7 +64,8 @@ internal sealed class FolderScan(
         ByteString? cursor = from;
         while (cursor is not null && new ScanRange(cursor, null).Within(readable).FirstOrDefault() is { } rest)
         {
-            // Time does not end a page of one child: the tree opens an only child by itself, and must know that it is the only one.
+            // Time does not end a page of one child: the tree opens an only child by itself, and must know that it is
+            // the only one.
             if (IsFull || (_children.Count > 1 && time.GetElapsedTime(started) > PageTime))
                 return new(_children, cursor);
             var guess = GuessedEnds()
@@ -67,7 +76,9 @@ internal sealed class FolderScan(
         return new(_children, Next: null);
     }
 
-    /// <summary>Ends of growing ranges behind the last name, beginning at the byte in which the last two names differ.</summary>
+    /// <summary>
+    /// Ends of growing ranges behind the last name, beginning at the byte in which the last two names differ.
+    /// </summary>
     private IEnumerable<ByteString> GuessedEnds()
     {
         if (!_isLarge || _children is not [.., var before, { Path.Length: <= FolderBytesMax } last])

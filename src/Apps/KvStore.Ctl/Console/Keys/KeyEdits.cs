@@ -8,8 +8,9 @@ using KvStore.Protocol.Etcd;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Changes or deletes one key, if its last change is still the `revision` that the page showed. So it overwrites nothing that the operator
-/// has not seen, creates no key, and is safe to repeat. <see cref="ConsoleApi"/> creates it only with `--edit`.
+/// Changes or deletes one key, if its last change is still the `revision` that the page showed. So it overwrites
+/// nothing that the operator has not seen, creates no key, and is safe to repeat. <see cref="ConsoleApi"/> creates it
+/// only with `--edit`.
 /// </summary>
 internal sealed class KeyEdits(KvClient client)
 {

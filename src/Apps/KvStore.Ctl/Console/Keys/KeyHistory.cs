@@ -8,8 +8,9 @@ using KvStore.Protocol.Mvcc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Reads the versions of a key, newest first: each is the key at the revision before the next one. This chain ends where the key did not exist. It
-/// continues there only if the request has `search`, because a <see cref="DeletionSearch"/> is expensive for the member.
+/// Reads the versions of a key, newest first: each is the key at the revision before the next one. This chain ends
+/// where the key did not exist. It continues there only if the request has `search`, because a
+/// <see cref="DeletionSearch"/> is expensive for the member.
 /// </summary>
 internal sealed class KeyHistory(KeyReader read, KvClient client)
 {
@@ -95,7 +96,10 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
         }
     }
 
-    /// <summary>A version may outlive the compaction of its own revision, so the page also gets a revision at which it can be read.</summary>
+    /// <summary>
+    /// A version may outlive the compaction of its own revision, so the page also gets a revision at which it can be
+    /// read.
+    /// </summary>
     private static JsonObject Describe(KeyValue entry, ShownValue? shown, long readAt) =>
         new()
         {

@@ -3,7 +3,10 @@ using KvStore.Grpc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Answers the page's request for a folder. A user who may not read all of the folder gets the parts that the user's roles allow.</summary>
+/// <summary>
+/// Answers the page's request for a folder. A user who may not read all of the folder gets the parts that the user's
+/// roles allow.
+/// </summary>
 internal sealed class KeyTree(KeyReader read, AccessLists access, TimeProvider time)
 {
     public async Task<JsonObject> ListAsync(ConsoleRequest request, CancellationToken cancellation)

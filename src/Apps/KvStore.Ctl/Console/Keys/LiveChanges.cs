@@ -40,7 +40,9 @@ internal static class LiveChanges
         }
     }
 
-    /// <summary>The next batch, or null if none arrives in time. The watch keeps a later batch for the next read.</summary>
+    /// <summary>
+    /// The next batch, or null if none arrives in time. The watch keeps a later batch for the next read.
+    /// </summary>
     public static async Task<WatchBatch?> ReadWithinAsync(
         this KeyWatch watch,
         TimeSpan limit,

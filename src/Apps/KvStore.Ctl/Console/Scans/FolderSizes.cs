@@ -7,12 +7,16 @@ using KvStore.Protocol.Tops;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Asks KvStore's Top service for the sizes of folders, which it knows without reading a value. The answer leaves out what Top cannot tell:
-/// all folders on etcd or without the root role, and those with long names. <see cref="KeyScans.MeasureAsync"/> can read those.
+/// Asks KvStore's Top service for the sizes of folders, which it knows without reading a value. The answer leaves out
+/// what Top cannot tell: all folders on etcd or without the root role, and those with long names.
+/// <see cref="KeyScans.MeasureAsync"/> can read those.
 /// </summary>
 internal sealed class FolderSizes(KvClient client, ScanPace pace)
 {
-    /// <summary>Nothing stops a call when its page has left, so it asks about only this many folders that the parent's report lacks.</summary>
+    /// <summary>
+    /// Nothing stops a call when its page has left, so it asks about only this many folders that the parent's report
+    /// lacks.
+    /// </summary>
     public const int OwnReportsMax = 10;
 
     public static JsonObject Describe(ByteString path, long bytes) =>

@@ -6,8 +6,8 @@ using KvStore.Grpc;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// The calls of the page that read many keys: the search for a part of a key, and measuring folders. They answer with lines that tell their
-/// progress. The page stops one by closing the connection, which makes a later line fail.
+/// The calls of the page that read many keys: the search for a part of a key, and measuring folders. They answer with
+/// lines that tell their progress. The page stops one by closing the connection, which makes a later line fail.
 /// </summary>
 internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace, TimeProvider time)
 {
@@ -20,7 +20,9 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     /// <summary>Often enough for a progress bar, and to stop soon when the page has gone.</summary>
     private static readonly TimeSpan LinePause = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>Finds the keys under `prefix`, from `from` on, that contain `part`. ASCII letters match in either case.</summary>
+    /// <summary>
+    /// Finds the keys under `prefix`, from `from` on, that contain `part`. ASCII letters match in either case.
+    /// </summary>
     public async IAsyncEnumerable<JsonObject> SearchAsync(
         ConsoleRequest request,
         [EnumeratorCancellation] CancellationToken cancellation
@@ -71,7 +73,9 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
         }
     }
 
-    /// <summary>Adds up the keys and values of each of the `folders`. A key is read once, also if it is in several of them.</summary>
+    /// <summary>
+    /// Adds up the keys and values of each of the `folders`. A key is read once, also if it is in several of them.
+    /// </summary>
     public async IAsyncEnumerable<JsonObject> MeasureAsync(
         ConsoleRequest request,
         [EnumeratorCancellation] CancellationToken cancellation

@@ -7,11 +7,15 @@ using KvStore.Protocol.Mvcc;
 
 namespace KvStore.Ctl;
 
-/// <summary>Reads all keys of some ranges in small batches. It is no snapshot, so a compaction cannot end it. One caller at a time.</summary>
+/// <summary>
+/// Reads all keys of some ranges in small batches. It is no snapshot, so a compaction cannot end it. One caller at a
+/// time.
+/// </summary>
 /// <remarks>
-/// etcd visits every key of a range to count it, whatever the limit. Asking a thousand times for "the rest" of a million keys would visit
-/// 500 million. So a call asks only for the keys that share some first bytes with the cursor: more bytes after a range that proved large,
-/// and fewer after one that ran out. A wrong choice costs a call, never a key.
+/// etcd visits every key of a range to count it, whatever the limit. Asking a thousand times for "the rest" of a
+/// million keys would visit 500 million. So a call asks only for the keys that share some first bytes with the cursor:
+/// more bytes after a range that proved large, and fewer after one that ran out. A wrong choice costs a call, never a
+/// key.
 /// </remarks>
 internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
 {
@@ -29,7 +33,9 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     /// <summary>A request has the shared bytes twice, and must stay below the server's limit.</summary>
     private const int SharedBytesMax = 4096;
 
-    /// <summary>etcd reads each value even if it returns only keys. Then only the time of a call shows that values are large.</summary>
+    /// <summary>
+    /// etcd reads each value even if it returns only keys. Then only the time of a call shows that values are large.
+    /// </summary>
     private static readonly TimeSpan BatchTimeMax = TimeSpan.FromMilliseconds(400);
 
     private int _batchKeys = FolderScan.ChildrenMax;
@@ -55,7 +61,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
                 }
                 else if (batch.Count >= NarrowFromKeys)
                 {
-                    // From the key before the batch: a batch that is one whole folder would give a range with nothing left in it.
+                    // From the key before the batch: a batch that is one whole folder would give a range with nothing
+                    // left in it.
                     var common = (lastKey ?? batch.Kvs[0].Key).Span.CommonPrefixLength(batch.Kvs[^1].Key.Span);
                     sharedBytes = Math.Clamp(common, sharedBytes, SharedBytesMax);
                 }
@@ -75,7 +82,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
         try
         {
             var (batch, took) = await pace.RunAsync(() => read(request, cancellation), cancellation);
-            // How often the batch would fit into the limits. The next one aims at them, and grows slowly because values differ.
+            // How often the batch would fit into the limits. The next one aims at them, and grows slowly because values
+            // differ.
             var room = Math.Min(BatchTimeMax / took, (double)BatchBytesMax / batch.CalculateSize());
             if (batch.More || room < 1)
                 _batchKeys = (int)Math.Clamp(_batchKeys * Math.Min(room, 2), BatchKeysMin, BatchKeysMax);
@@ -89,5 +97,7 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     }
 }
 
-/// <summary>Keys in order. The walk has passed all keys before <paramref name="SeenUntil"/>, or all keys if that is null.</summary>
+/// <summary>
+/// Keys in order. The walk has passed all keys before <paramref name="SeenUntil"/>, or all keys if that is null.
+/// </summary>
 internal sealed record KeyBatch(IReadOnlyList<KeyValue> Entries, ByteString? SeenUntil);

@@ -1,8 +1,9 @@
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Bounds what searches and measurements cost the cluster, however many tabs run them: one call at a time, and after each call a rest
-/// as long as the call. So they take at most half of one processor, and slow down when the cluster does. Any thread.
+/// Bounds what searches and measurements cost the cluster, however many tabs run them: one call at a time, and after
+/// each call a rest as long as the call. So they take at most half of one processor, and slow down when the cluster
+/// does. Any thread.
 /// </summary>
 internal sealed class ScanPace(TimeProvider time) : IDisposable
 {

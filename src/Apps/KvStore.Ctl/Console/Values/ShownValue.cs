@@ -6,8 +6,8 @@ using KvStore.Decoding;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// What the page gets of a value when it asks for `decode`. All such answers are made here, so that there is one place that withholds the
-/// data of Secrets: the stored bytes, their start in a list, and the changed fields.
+/// What the page gets of a value when it asks for `decode`. All such answers are made here, so that there is one place
+/// that withholds the data of Secrets: the stored bytes, their start in a list, and the changed fields.
 /// </summary>
 internal sealed class ShownValue(ByteString key, ByteString value, bool showsSecrets)
 {
@@ -24,7 +24,10 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
 
     public bool HasFields => _decoded.Kind is ValueKind.Kubernetes or ValueKind.Json;
 
-    /// <summary>False for text and plain JSON, which the page shows as they are stored, and for bytes that nothing is known about.</summary>
+    /// <summary>
+    /// False for text and plain JSON, which the page shows as they are stored, and for bytes that nothing is known
+    /// about.
+    /// </summary>
     private bool IsDecoded =>
         _decoded.SecretsHidden
         || _decoded.Kind switch
@@ -59,7 +62,10 @@ internal sealed class ShownValue(ByteString key, ByteString value, bool showsSec
         return excerpt;
     }
 
-    /// <summary>Null unless both values have fields. Those of `metadata` come last, because Kubernetes changes some with each write.</summary>
+    /// <summary>
+    /// Null unless both values have fields. Those of `metadata` come last, because Kubernetes changes some with each
+    /// write.
+    /// </summary>
     public JsonObject? ChangesSince(ShownValue before)
     {
         if (!HasFields || !before.HasFields)

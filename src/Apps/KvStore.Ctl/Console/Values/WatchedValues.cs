@@ -7,14 +7,17 @@ namespace KvStore.Ctl;
 
 /// <summary>Decodes the values of one watch, and finds the fields that changed. One caller at a time.</summary>
 /// <remarks>
-/// It reads the previous value itself. A watch could bring it along, but then the deletion of a large folder would exceed any answer.
+/// It reads the previous value itself. A watch could bring it along, but then the deletion of a large folder would
+/// exceed any answer.
 /// </remarks>
 internal sealed class WatchedValues(KeyReader read, TimeProvider time)
 {
     /// <summary>More than a person can read. Further rows of the same second do not say what changed.</summary>
     public const int ReadsPerSecondMax = 20;
 
-    /// <summary>Rows wait for the reads, so a rest follows slow ones. Otherwise the page would fall behind without end.</summary>
+    /// <summary>
+    /// Rows wait for the reads, so a rest follows slow ones. Otherwise the page would fall behind without end.
+    /// </summary>
     private const int RestPerReading = 4;
 
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
@@ -44,7 +47,8 @@ internal sealed class WatchedValues(KeyReader read, TimeProvider time)
         }
         catch (GrpcException)
         {
-            // The revision was compacted, or the cluster is in trouble. The watch must go on, and not wait for each row.
+            // The revision was compacted, or the cluster is in trouble. The watch must go on, and not wait for each
+            // row.
             hasFailed = true;
         }
 

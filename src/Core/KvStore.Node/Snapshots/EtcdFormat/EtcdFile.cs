@@ -7,8 +7,8 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// The names and encodings in etcd's database file, which has one bucket for each kind of record. KvStore's snapshots are such
-/// files (docs/internals/adr/0012-snapshots-are-etcd-files.md), so this class both reads and writes them.
+/// The names and encodings in etcd's database file, which has one bucket for each kind of record. KvStore's snapshots
+/// are such files (docs/internals/adr/0012-snapshots-are-etcd-files.md), so this class both reads and writes them.
 /// </summary>
 internal static class EtcdFile
 {

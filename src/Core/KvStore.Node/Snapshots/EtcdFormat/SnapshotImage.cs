@@ -8,17 +8,18 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// The snapshot file of a store that no longer changes: etcd's database file, followed by its SHA-256 hash. The file is created
-/// while it is read, a few pages at a time. Its first page contains the position of the last one, so the store is first read once
-/// only to compute the layout. One reader; any thread.
+/// The snapshot file of a store that no longer changes: etcd's database file, followed by its SHA-256 hash. The file is
+/// created while it is read, a few pages at a time. Its first page contains the position of the last one, so the store
+/// is first read once only to compute the layout. One reader; any thread.
 /// </summary>
 public sealed class SnapshotImage
 {
     public const int SumBytes = SHA256.HashSizeInBytes;
 
     /// <summary>
-    /// The storage version, which etcd writes since 3.6 and `snapshot status` shows. An etcd server accepts its own minor version and earlier
-    /// ones. So during a downgrade, the file has the target version instead; the records are the same.
+    /// The storage version, which etcd writes since 3.6 and `snapshot status` shows. An etcd server accepts its own
+    /// minor version and earlier ones. So during a downgrade, the file has the target version instead; the records are
+    /// the same.
     /// </summary>
     public const string StorageVersion = "3.7.0";
 
@@ -38,8 +39,8 @@ public sealed class SnapshotImage
     public long TotalBytes => ((long)_layout.Pages * BoltFormat.PageBytes) + SumBytes;
 
     /// <summary>
-    /// Reads the whole store once, which takes time. Before each record it calls <paramref name="isWanted"/>, and returns null if
-    /// the file is no longer needed. The caller must close the store after the last piece.
+    /// Reads the whole store once, which takes time. Before each record it calls <paramref name="isWanted"/>, and
+    /// returns null if the file is no longer needed. The caller must close the store after the last piece.
     /// </summary>
     public static SnapshotImage? Of(IOrderedStore store, Func<bool> isWanted)
     {
@@ -56,7 +57,10 @@ public sealed class SnapshotImage
         return new SnapshotImage(store, layout);
     }
 
-    /// <summary>The file from start to end, in pieces of about this many bytes. The hash is the last piece. A piece is valid until the next one.</summary>
+    /// <summary>
+    /// The file from start to end, in pieces of about this many bytes. The hash is the last piece. A piece is valid
+    /// until the next one.
+    /// </summary>
     public IEnumerable<ReadOnlyMemory<byte>> Pieces(int bytes)
     {
         using var sum = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -117,7 +121,8 @@ public sealed class SnapshotImage
             file.EndBucket();
         }
 
-        // Leave the cluster version out. A cluster finds its own version, and a later version in the file would keep an older etcd from starting.
+        // Leave the cluster version out. A cluster finds its own version, and a later version in the file would keep an
+        // older etcd from starting.
         WriteEmpty(file, EtcdFile.Cluster);
         file.BeginBucket(Name(EtcdFile.Keys));
         foreach (var _ in WriteKeys(store, file))

@@ -9,12 +9,14 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Copies the records of a snapshot into an empty store. An invalid record causes an error with the name of its bucket, and the
-/// store must then not be used. The old cluster's members, index and version are not copied.
+/// Copies the records of a snapshot into an empty store. An invalid record causes an error with the name of its bucket,
+/// and the store must then not be used. The old cluster's members, index and version are not copied.
 /// </summary>
 internal sealed class SnapshotImport
 {
-    /// <summary>The size of one write in bytes. Large enough to make writes cheap, and small compared to a memory table.</summary>
+    /// <summary>
+    /// The size of one write in bytes. Large enough to make writes cheap, and small compared to a memory table.
+    /// </summary>
     private const int BatchBytes = 1 << 20;
 
     private readonly SnapshotSource _source;
@@ -35,8 +37,10 @@ internal sealed class SnapshotImport
 
     /// <param name="source">The snapshot.</param>
     /// <param name="store">An empty store. The caller must flush it to make it durable.</param>
-    /// <param name="bump">The number that is added to the revision; all lower revisions are then compacted. So watchers of the old
-    /// cluster do not mistake new revisions for ones that they have seen. Zero: keep the revision.</param>
+    /// <param name="bump">
+    /// The number that is added to the revision; all lower revisions are then compacted. So watchers of the old cluster
+    /// do not mistake new revisions for ones that they have seen. Zero: keep the revision.
+    /// </param>
     /// <returns>The revision of the restored data.</returns>
     public static Revision Run(SnapshotSource source, IOrderedStore store, long bump) => Run(source, store.Write, bump);
 
@@ -81,7 +85,8 @@ internal sealed class SnapshotImport
             (_scheduled, _finished) = isScheduled ? (revision.Main, _finished) : (_scheduled, revision.Main);
         }
 
-        // etcd records the end of a compaction even if a later one has already started. The later one is then done again.
+        // etcd records the end of a compaction even if a later one has already started. The later one is then done
+        // again.
         if (_finished > _scheduled)
             _scheduled = _finished;
     }
@@ -122,7 +127,9 @@ internal sealed class SnapshotImport
             Put(bucket, prefix, isRecord, cursor.Key, cursor.Value);
     }
 
-    /// <summary>Copies users or roles, with <see cref="NameText"/> in the key and in the fields that have names.</summary>
+    /// <summary>
+    /// Copies users or roles, with <see cref="NameText"/> in the key and in the fields that have names.
+    /// </summary>
     private void CopyNamed(
         string bucket,
         ReadOnlySpan<byte> prefix,

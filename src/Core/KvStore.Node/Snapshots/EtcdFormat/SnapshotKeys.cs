@@ -4,8 +4,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Reads a range of keys from a snapshot, without a store. The file is in the order of revisions, so each pass over it collects the
-/// next keys that fit into memory, and notes the pages of their values. For one thread.
+/// Reads a range of keys from a snapshot, without a store. The file is in the order of revisions, so each pass over it
+/// collects the next keys that fit into memory, and notes the pages of their values. For one thread.
 /// </summary>
 public sealed class SnapshotKeys
 {
@@ -84,7 +84,9 @@ public sealed class SnapshotKeys
     /// <summary>The key of a record. The record that `--bump-revision` leaves has none.</summary>
     internal static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> pair) => Field(pair, 1, out _);
 
-    /// <summary>Keeps the newest version of the first keys after the one that is done. True if later keys had no room.</summary>
+    /// <summary>
+    /// Keeps the newest version of the first keys after the one that is done. True if later keys had no room.
+    /// </summary>
     private static bool Collect(
         SortedSet<SnapshotKey> found,
         IEnumerable<SnapshotKey> versions,
@@ -92,7 +94,8 @@ public sealed class SnapshotKeys
         long bytesMax
     )
     {
-        // The first key without room only moves down. So a key that is kept at the end was kept for each of its versions.
+        // The first key without room only moves down. So a key that is kept at the end was kept for each of its
+        // versions.
         SnapshotKey? excluded = null;
         var bytes = 0L;
         foreach (var version in versions)

@@ -3,10 +3,15 @@ using KvStore.Platform;
 
 namespace KvStore.Node;
 
-/// <summary>Reads a snapshot file from KvStore or etcd, or the database file of a stopped etcd, which has no hash at its end.</summary>
+/// <summary>
+/// Reads a snapshot file from KvStore or etcd, or the database file of a stopped etcd, which has no hash at its end.
+/// </summary>
 public sealed class SnapshotSource
 {
-    /// <summary>A file whose length is a multiple of this plus the length of the hash has a hash at its end. etcd uses the same rule.</summary>
+    /// <summary>
+    /// A file whose length is a multiple of this plus the length of the hash has a hash at its end. etcd uses the same
+    /// rule.
+    /// </summary>
     private const int SectorBytes = 512;
 
     private const int ReadBytes = 1 << 20;
@@ -32,10 +37,15 @@ public sealed class SnapshotSource
     /// <summary>Whether the file has a hash at its end.</summary>
     public bool HasSum => _file.Length % SectorBytes == SnapshotImage.SumBytes;
 
-    /// <summary>The caller must close the file. Throws <see cref="StorageException"/> if it is not a snapshot.</summary>
+    /// <summary>
+    /// The caller must close the file. Throws <see cref="StorageException"/> if it is not a snapshot.
+    /// </summary>
     public static SnapshotSource Open(IFile file, string name) => Open(file, name, isInUse: false);
 
-    /// <summary>If etcd is using the file, each record is one that etcd has committed, but later ones may be of later transactions.</summary>
+    /// <summary>
+    /// If etcd is using the file, each record is one that etcd has committed, but later ones may be of later
+    /// transactions.
+    /// </summary>
     internal static SnapshotSource Open(IFile file, string name, bool isInUse) =>
         new(file, name, BoltFile.Open(file, name, isInUse));
 

@@ -48,7 +48,10 @@ public sealed record SnapshotStatus(uint Hash, Revision Revision, long TotalKeys
         );
     }
 
-    /// <summary>Adds or removes the key of a record, and returns its revision. The set has digests, so that long keys need no more memory.</summary>
+    /// <summary>
+    /// Adds or removes the key of a record, and returns its revision. The set has digests, so that long keys need no
+    /// more memory.
+    /// </summary>
     private static Revision Replay(BoltCursor record, HashSet<UInt128> keys)
     {
         if (!EtcdFile.TryReadRevision(record.Key, out var revision, out var isTombstone))

@@ -4,12 +4,14 @@ using ZstdSharp;
 namespace KvStore.Node;
 
 /// <summary>
-/// Compresses the chunks of one snapshot, or the reverse. Each chunk is a Zstandard frame of its own. A result is valid until the next
-/// call. One thread.
+/// Compresses the chunks of one snapshot, or the reverse. Each chunk is a Zstandard frame of its own. A result is valid
+/// until the next call. One thread.
 /// </summary>
 internal sealed class ChunkCompression : IDisposable
 {
-    /// <summary>A few bytes can stand for any length, so the receiver needs a limit. No chunk of this release is larger.</summary>
+    /// <summary>
+    /// A few bytes can stand for any length, so the receiver needs a limit. No chunk of this release is larger.
+    /// </summary>
     public const int PlainBytesMax = 1 << 20;
 
     /// <summary>The fastest of the usual levels: the leader compresses while it serves.</summary>

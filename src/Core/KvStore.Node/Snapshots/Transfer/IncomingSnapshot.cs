@@ -6,7 +6,8 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// One snapshot that is being received. The record with the consistent index is written last, because a store without it is incomplete and never used.
+/// One snapshot that is being received. The record with the consistent index is written last, because a store without
+/// it is incomplete and never used.
 /// </summary>
 internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest manifest, string path, IOrderedStore store)
     : IDisposable
@@ -43,7 +44,9 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
 
     public Instant LastProgress { get; set; }
 
-    /// <summary>True for the snapshot of a later leader, and if the sender has given this one up: its IDs rise within a term.</summary>
+    /// <summary>
+    /// True for the snapshot of a later leader, and if the sender has given this one up: its IDs rise within a term.
+    /// </summary>
     public bool GivesWayTo(MemberId sender, SnapshotPart.Manifest other) =>
         other.Term > Term || (other.Term == Term && sender == From && other.Id > Id);
 
@@ -96,8 +99,8 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     }
 
     /// <summary>
-    /// Makes the store durable and complete. False if its data does not match the manifest or could not be read at a start. Such a
-    /// store must never become the member's store, because every later start would fail.
+    /// Makes the store durable and complete. False if its data does not match the manifest or could not be read at a
+    /// start. Such a store must never become the member's store, because every later start would fail.
     /// </summary>
     /// <param name="current">This member's current revision. A snapshot that it needs is not older.</param>
     public bool TryFinish(Revision current)

@@ -5,8 +5,9 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// One snapshot for one member: a manifest, then chunks in a window that advances with the acknowledgements. A lost message stops
-/// the window. After a while, everything after the last acknowledged chunk is sent again, so a new connection continues where the old one broke.
+/// One snapshot for one member: a manifest, then chunks in a window that advances with the acknowledgements. A lost
+/// message stops the window. After a while, everything after the last acknowledged chunk is sent again, so a new
+/// connection continues where the old one broke.
 /// </summary>
 internal sealed class OutgoingSnapshot : IDisposable
 {
@@ -61,7 +62,9 @@ internal sealed class OutgoingSnapshot : IDisposable
 
     public SnapshotMetadata Snapshot { get; }
 
-    /// <summary>Null while the transfer runs, and <see cref="CatchUpProblem.None"/> if the snapshot is delivered.</summary>
+    /// <summary>
+    /// Null while the transfer runs, and <see cref="CatchUpProblem.None"/> if the snapshot is delivered.
+    /// </summary>
     public CatchUpProblem? Outcome { get; private set; }
 
     /// <summary>Before compression.</summary>
@@ -153,7 +156,8 @@ internal sealed class OutgoingSnapshot : IDisposable
         if (_records.WrittenCount == 0)
             ReadRecords();
         var compresses = _sender.Knows(To, PeerFeatures.CompressedSnapshots);
-        // The last record may make a chunk longer than the pace asks for. A large one is split, or it would fill the link's queue.
+        // The last record may make a chunk longer than the pace asks for. A large one is split, or it would fill the
+        // link's queue.
         var rest = _records.WrittenCount - _recordsTaken;
         var length = compresses && rest > 2 * _pace.ChunkBytes ? _pace.ChunkBytes : rest;
         var records = _records.Written(_recordsTaken, Math.Min(length, _options.SnapshotChunkBytesMax));

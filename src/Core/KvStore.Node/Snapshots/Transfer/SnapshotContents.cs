@@ -7,10 +7,14 @@ using KvStore.StateMachine;
 
 namespace KvStore.Node;
 
-/// <summary>Reads a store's metadata, and encodes its records as key length, key, value length, value. Lengths are varints.</summary>
+/// <summary>
+/// Reads a store's metadata, and encodes its records as key length, key, value length, value. Lengths are varints.
+/// </summary>
 internal static class SnapshotContents
 {
-    /// <summary>The last entry in the store, and the membership after it. Read from the same copy that is sent (C9).</summary>
+    /// <summary>
+    /// The last entry in the store, and the membership after it. Read from the same copy that is sent (C9).
+    /// </summary>
     public static SnapshotMetadata ReadMark(IOrderedStore store)
     {
         var (index, term) = MetaRecords.ReadConsistent(store);
@@ -21,8 +25,8 @@ internal static class SnapshotContents
         MembershipCodec.MembershipOf(MemberTable.Load(store));
 
     /// <summary>
-    /// Checks a received store: it must have these members, and a start of the member must be able to read every record. The keys
-    /// themselves are checked elsewhere.
+    /// Checks a received store: it must have these members, and a start of the member must be able to read every
+    /// record. The keys themselves are checked elsewhere.
     /// </summary>
     public static bool IsReadable(IOrderedStore store, Membership members)
     {
@@ -53,7 +57,10 @@ internal static class SnapshotContents
         records.Write(value);
     }
 
-    /// <summary>Removes and returns the first record. If it is incomplete, returns false and leaves <paramref name="records"/> unchanged.</summary>
+    /// <summary>
+    /// Removes and returns the first record. If it is incomplete, returns false and leaves <paramref name="records"/>
+    /// unchanged.
+    /// </summary>
     public static bool TryTake(ref ReadOnlySpan<byte> records, out ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         value = default;

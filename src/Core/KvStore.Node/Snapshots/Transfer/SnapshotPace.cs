@@ -3,23 +3,30 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Chooses the size of a snapshot's chunks, so that they fill the link but not its queue (ADR 0062). Heartbeats and entries have
-/// connections of their own, but they wait in the same queue of a slow link as the chunks do.
+/// Chooses the size of a snapshot's chunks, so that they fill the link but not its queue (ADR 0062). Heartbeats and
+/// entries have connections of their own, but they wait in the same queue of a slow link as the chunks do.
 /// </summary>
 /// <remarks>
-/// A fixed number of chunks is under way. The shortest round trip stands for an empty queue, and the rest of a round trip is time spent in
-/// queues. Chunks grow while that time is below a target, and shrink while it is above. A full link delivers one chunk after the other, so
-/// acknowledgements that come in a bunch have waited for a busy process instead. Smaller chunks would only slow that transfer down.
+/// A fixed number of chunks is under way. The shortest round trip stands for an empty queue, and the rest of a round
+/// trip is time spent in queues. Chunks grow while that time is below a target, and shrink while it is above. A full
+/// link delivers one chunk after the other, so acknowledgements that come in a bunch have waited for a busy process
+/// instead. Smaller chunks would only slow that transfer down.
 /// </remarks>
 internal sealed class SnapshotPace(NodeOptions options)
 {
     /// <summary>About a packet. A whole window of these takes a sixth of a second even at 50 kB a second.</summary>
     private const int ChunkBytesMin = 1024;
 
-    /// <summary>Chunks grow by about this part in each round trip while the queue is empty. With twice as much, the delay overshoots by half (found by a model).</summary>
+    /// <summary>
+    /// Chunks grow by about this part in each round trip while the queue is empty. With twice as much, the delay
+    /// overshoots by half (found by a model).
+    /// </summary>
     private const double GainMax = 0.5;
 
-    /// <summary>Chunks shrink more slowly than they grow, so that occasional pauses of a busy process do not starve the transfer.</summary>
+    /// <summary>
+    /// Chunks shrink more slowly than they grow, so that occasional pauses of a busy process do not starve the
+    /// transfer.
+    /// </summary>
     private const double GainMin = -0.25;
 
     private double _bytes = Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);

@@ -4,29 +4,44 @@ using KvStore.Raft;
 namespace KvStore.Node;
 
 /// <summary>
-/// A message on the snapshot channel. The sender chooses the id, which identifies one transfer. A snapshot is sent as records of
-/// the store, not as files. So members may use different storage engines or versions, and the receiver's store contains no old data.
+/// A message on the snapshot channel. The sender chooses the id, which identifies one transfer. A snapshot is sent as
+/// records of the store, not as files. So members may use different storage engines or versions, and the receiver's
+/// store contains no old data.
 /// </summary>
 internal abstract record SnapshotPart(ulong Id)
 {
-    /// <summary>Leader to member, sent first: the last entry in the snapshot, and the membership at that entry. Term is the leader's.</summary>
+    /// <summary>
+    /// Leader to member, sent first: the last entry in the snapshot, and the membership at that entry. Term is the
+    /// leader's.
+    /// </summary>
     public sealed record Manifest(ulong Id, SnapshotMetadata Snapshot, Term Term) : SnapshotPart(Id);
 
-    /// <summary>Leader to member: the next records. Sequence counts from 0. Sum is the CRC-32C of the records in all chunks up to this one.</summary>
+    /// <summary>
+    /// Leader to member: the next records. Sequence counts from 0. Sum is the CRC-32C of the records in all chunks up
+    /// to this one.
+    /// </summary>
     public sealed record Chunk(ulong Id, ulong Sequence, bool IsLast, uint Sum, ReadOnlyMemory<byte> Records)
         : SnapshotPart(Id)
     {
-        /// <summary>Zero unless the records are compressed. It is then their original length, and Sum is that of the original bytes.</summary>
+        /// <summary>
+        /// Zero unless the records are compressed. It is then their original length, and Sum is that of the original
+        /// bytes.
+        /// </summary>
         public int PlainBytes { get; init; }
     }
 
-    /// <summary>Member to leader: all chunks below Next are stored. This is also the answer to the manifest, with Next = 0.</summary>
+    /// <summary>
+    /// Member to leader: all chunks below Next are stored. This is also the answer to the manifest, with Next = 0.
+    /// </summary>
     public sealed record Received(ulong Id, ulong Next) : SnapshotPart(Id);
 
     /// <summary>Member to leader: the snapshot is complete and durable, or not needed.</summary>
     public sealed record Complete(ulong Id) : SnapshotPart(Id);
 
-    /// <summary>Member to leader: this transfer cannot continue, because another one is in progress or a chunk is missing or invalid.</summary>
+    /// <summary>
+    /// Member to leader: this transfer cannot continue, because another one is in progress or a chunk is missing or
+    /// invalid.
+    /// </summary>
     public sealed record Refused(ulong Id, CatchUpProblem Why = CatchUpProblem.Refused) : SnapshotPart(Id);
 }
 

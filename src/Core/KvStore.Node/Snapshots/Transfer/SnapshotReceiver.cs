@@ -5,8 +5,8 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Receives one snapshot at a time into a store of its own. When the snapshot is complete, checked and durable, it is offered to
-/// raft. Nothing of it is used before that (D11).
+/// Receives one snapshot at a time into a store of its own. When the snapshot is complete, checked and durable, it is
+/// offered to raft. Nothing of it is used before that (D11).
 /// </summary>
 internal sealed class SnapshotReceiver(
     NodeOptions options,
@@ -23,7 +23,10 @@ internal sealed class SnapshotReceiver(
 
     public bool HasWork => _incoming is not null || room.IsPausing;
 
-    /// <summary>While this is set, a store from its source is taken even if it is older than this member's, and raft does not hear of it.</summary>
+    /// <summary>
+    /// While this is set, a store from its source is taken even if it is older than this member's, and raft does not
+    /// hear of it.
+    /// </summary>
     public StoreRepair? Repair { get; set; }
 
     public void OnPart(MemberId from, SnapshotPart part, MvccStore present, LogIndex applied, Instant now)
@@ -44,7 +47,8 @@ internal sealed class SnapshotReceiver(
         }
         catch (StorageException failed) when (failed.Failure == StorageFailure.NoSpace)
         {
-            // The member's own data is old but correct, so it stays. The leader tries again later, when there may be enough space.
+            // The member's own data is old but correct, so it stays. The leader tries again later, when there may be
+            // enough space.
             Abandon("not enough disk space");
             room.OnFull(now);
             Refuse(from, part.Id, CatchUpProblem.MemberDiskFull);

@@ -4,8 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Keeps a learner from fetching snapshot after snapshot into a disk that the last one has filled. It withdraws meanwhile, so the leader sends
-/// none. A voter goes on trying, because the cluster needs it. Owned by the Background lane.
+/// Keeps a learner from fetching snapshot after snapshot into a disk that the last one has filled. It withdraws
+/// meanwhile, so the leader sends none. A voter goes on trying, because the cluster needs it. Owned by the Background
+/// lane.
 /// </summary>
 internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSystem files, Vitals vitals)
 {

@@ -5,10 +5,14 @@ using KvStore.StateMachine;
 namespace KvStore.Node;
 
 /// <summary>
-/// Sends the leader's snapshots: a few at a time, while other requests wait. A request replaces an earlier one for the same member, and only
-/// the last one is answered: raft would take the failure of the earlier one for that of the later one.
+/// Sends the leader's snapshots: a few at a time, while other requests wait. A request replaces an earlier one for the
+/// same member, and only the last one is answered: raft would take the failure of the earlier one for that of the later
+/// one.
 /// </summary>
-/// <remarks>If all places are taken, a transfer gives way to a member of a better <see cref="SnapshotRank"/>, and begins anew later.</remarks>
+/// <remarks>
+/// If all places are taken, a transfer gives way to a member of a better <see cref="SnapshotRank"/>, and begins anew
+/// later.
+/// </remarks>
 internal sealed class SnapshotSender(
     NodeOptions options,
     MemberId self,
@@ -22,7 +26,9 @@ internal sealed class SnapshotSender(
     /// <summary>The pause for a member with a full disk grows to about a minute.</summary>
     private const int FullsMax = 6;
 
-    /// <summary>A member whose snapshots failed so often in a row interrupts no other. That one may be its successor.</summary>
+    /// <summary>
+    /// A member whose snapshots failed so often in a row interrupts no other. That one may be its successor.
+    /// </summary>
     private const int FailuresMax = 3;
 
     private readonly List<BackgroundMessage.SendSnapshot> _waiting = [];
@@ -118,7 +124,8 @@ internal sealed class SnapshotSender(
 
             if (IsFull && ToGiveWayTo(request) is { } lesser)
                 Postpone(lesser);
-            // The transfer needs its own copy of the store, because the store changes and may be replaced in the meantime.
+            // The transfer needs its own copy of the store, because the store changes and may be replaced in the
+            // meantime.
             if (catalog.TryCopy(store) is not { } copy)
             {
                 Report(to, LogIndex.Zero, CatchUpProblem.LeaderDiskFull, now);

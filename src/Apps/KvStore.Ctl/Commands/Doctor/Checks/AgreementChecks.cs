@@ -4,8 +4,8 @@ using static System.FormattableString;
 namespace KvStore.Ctl;
 
 /// <summary>
-/// Whether the servers are one cluster with one state. Each address counts by itself, because a copy of a member has that member's ID.
-/// Only one difference is reported, because it explains the others.
+/// Whether the servers are one cluster with one state. Each address counts by itself, because a copy of a member has
+/// that member's ID. Only one difference is reported, because it explains the others.
 /// </summary>
 internal static class AgreementChecks
 {
@@ -72,7 +72,10 @@ internal static class AgreementChecks
             ? $"The members have different lists of members: {Describe(cluster, sides)}."
             : null;
 
-    /// <summary>A status reads the entry and the revision one after the other, so they belong together only while they stand still.</summary>
+    /// <summary>
+    /// A status reads the entry and the revision one after the other, so they belong together only while they stand
+    /// still.
+    /// </summary>
     private static Symptom? OfRevisions(ExaminedCluster cluster) =>
         cluster
             .Compared.Where(static reading => reading.IsAtRest)
@@ -86,7 +89,10 @@ internal static class AgreementChecks
             )
             .FirstOrDefault(static symptom => symptom is not null);
 
-    /// <summary>A member that is lower than only one other may be the sound one: under writes, the rest can catch up with that other between two reads.</summary>
+    /// <summary>
+    /// A member that is lower than only one other may be the sound one: under writes, the rest can catch up with that
+    /// other between two reads.
+    /// </summary>
     private static Symptom? OfReads(ExaminedCluster cluster, List<MemberReading> serving) =>
         Difference(
             cluster,

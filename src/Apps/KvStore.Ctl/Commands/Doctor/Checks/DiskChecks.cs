@@ -2,7 +2,9 @@ using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
-/// <summary>How full the members' disks are. Other programs may share them, so the quota says nothing about that.</summary>
+/// <summary>
+/// How full the members' disks are. Other programs may share them, so the quota says nothing about that.
+/// </summary>
 internal static class DiskChecks
 {
     public const string FreeBytes = "kvstore_disk_free_bytes";

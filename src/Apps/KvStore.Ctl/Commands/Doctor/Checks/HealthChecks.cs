@@ -6,7 +6,9 @@ using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
-/// <summary>Whether the members that answer can do their work. The limits are those of the alerts with the same names.</summary>
+/// <summary>
+/// Whether the members that answer can do their work. The limits are those of the alerts with the same names.
+/// </summary>
 internal static partial class HealthChecks
 {
     public const string KeysRatio = "kvstore_memory_keys_ratio";
@@ -89,7 +91,9 @@ internal static partial class HealthChecks
             ? FreeKeyMemory(cluster)
             : cluster.Advice.MakeRoom;
 
-    /// <summary>The part of their memory that the keys use. Without metrics, the status tells only whether it is all.</summary>
+    /// <summary>
+    /// The part of their memory that the keys use. Without metrics, the status tells only whether it is all.
+    /// </summary>
     private static double KeyMemory(MemberReading reading) =>
         reading.Metrics?.Value(KeysRatio)
         ?? (reading.Status?.Errors.Contains(KvStoreErrors.KeysBeyondMemory) == true ? 1 : 0);

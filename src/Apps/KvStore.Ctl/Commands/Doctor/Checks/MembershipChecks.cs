@@ -80,7 +80,9 @@ internal static class MembershipChecks
             );
     }
 
-    /// <summary>Such a member opens its client ports only when it has caught up, and a new one has no name until then.</summary>
+    /// <summary>
+    /// Such a member opens its client ports only when it has caught up, and a new one has no name until then.
+    /// </summary>
     private static Symptom? OfCatchingUp(ExaminedCluster cluster, ExaminedMember member) =>
         cluster.CatchUpOf(member.Member.ID) switch
         {
@@ -210,7 +212,10 @@ internal static class MembershipChecks
     private static bool HasMajority(ExaminedCluster cluster) =>
         Presences.OfVoters(cluster) is var voters && voters.Up >= voters.Majority;
 
-    /// <summary>A shared address may be a balancer's, but not if it is one of loopback. Members that do not answer there are findings of their own.</summary>
+    /// <summary>
+    /// A shared address may be a balancer's, but not if it is one of loopback. Members that do not answer there are
+    /// findings of their own.
+    /// </summary>
     private static IEnumerable<Symptom> OfSharedUrls(ExaminedCluster cluster) =>
         from member in cluster.Members
         where
@@ -235,7 +240,8 @@ internal static class MembershipChecks
         var (voters, up, majority) = Presences.OfVoters(cluster);
         if (up < voters && up <= majority)
         {
-            // A member that refuses connections is down. The others may have been cut off together, from this machine and from those that answer.
+            // A member that refuses connections is down. The others may have been cut off together, from this machine
+            // and from those that answer.
             var silent = cluster.Members.Count(static member =>
                 member is { HasAnswered: false, Member.IsLearner: false, Reading: { IsRefused: false, Id: null } }
             );
@@ -283,7 +289,9 @@ internal static class MembershipChecks
         }
     }
 
-    /// <summary>A committed entry is the same on every member, so the member that knows of the most has the most.</summary>
+    /// <summary>
+    /// A committed entry is the same on every member, so the member that knows of the most has the most.
+    /// </summary>
     private static string MostAdvanced(ExaminedCluster cluster) =>
         cluster
             .Readings.Where(static reading =>
@@ -301,7 +309,9 @@ internal static class MembershipChecks
             )
             : "";
 
-    /// <summary>Only the zones of voters count: read replicas at a second site are no attempt to survive without an operator.</summary>
+    /// <summary>
+    /// Only the zones of voters count: read replicas at a second site are no attempt to survive without an operator.
+    /// </summary>
     private static IEnumerable<Symptom> OfZones(ExaminedCluster cluster)
     {
         var (voters, _, majority) = Presences.OfVoters(cluster);

@@ -1,6 +1,9 @@
 namespace KvStore.Ctl;
 
-/// <summary>Members that cannot connect to each other, in one direction or in both. Only the members can tell: a firewall may keep out this machine alone.</summary>
+/// <summary>
+/// Members that cannot connect to each other, in one direction or in both. Only the members can tell: a firewall may
+/// keep out this machine alone.
+/// </summary>
 internal static class PeerUrlChecks
 {
     private const string ActivePeers = "etcd_network_active_peers";
@@ -29,7 +32,10 @@ internal static class PeerUrlChecks
         }
     }
 
-    /// <summary>Two followers serve without a link between them, until one of them is to lead. A member without a leader is a finding of its own.</summary>
+    /// <summary>
+    /// Two followers serve without a link between them, until one of them is to lead. A member without a leader is a
+    /// finding of its own.
+    /// </summary>
     private static IEnumerable<Symptom> OfPairs(ExaminedCluster cluster)
     {
         var led = cluster
@@ -52,7 +58,9 @@ internal static class PeerUrlChecks
     private static bool IsActive(MemberReading reading, ulong? peer) =>
         Says(reading, ActivePeers, "Remote", peer) || Says(reading.Earlier!, ActivePeers, "Remote", peer);
 
-    /// <summary>A member that has just started is connected in one direction for a moment, so an earlier reading must agree.</summary>
+    /// <summary>
+    /// A member that has just started is connected in one direction for a moment, so an earlier reading must agree.
+    /// </summary>
     private static bool CannotConnect(MemberReading caller, ExaminedMember called) =>
         Says(caller, "kvstore_peer_url_unreachable", "To", called.Member.ID)
         || (

@@ -4,7 +4,10 @@ using KvStore.Protocol.Etcd;
 
 namespace KvStore.Ctl;
 
-/// <summary>The parts of the advice that depend on the server, and on how it was installed. Each continues a sentence, and ends it.</summary>
+/// <summary>
+/// The parts of the advice that depend on the server, and on how it was installed. Each continues a sentence, and ends
+/// it.
+/// </summary>
 internal sealed partial class Prescriptions
 {
     private readonly Installation _installation;
@@ -133,7 +136,9 @@ internal sealed partial class Prescriptions
         return $"run `kvctl member remove {member.ID:x}` and {add}. Start it with an empty data directory, and the settings that this prints.";
     }
 
-    /// <summary>People paste these commands, so a text from a server goes into one only if no shell reads anything into it.</summary>
+    /// <summary>
+    /// People paste these commands, so a text from a server goes into one only if no shell reads anything into it.
+    /// </summary>
     private static string Word(string text, string placeholder) => PlainWord().IsMatch(text) ? text : placeholder;
 
     private string Set(string flag, string value)

@@ -9,7 +9,10 @@ internal enum Presence
     Down,
 }
 
-/// <summary>Whether a member runs. It may be out of reach only from here, as behind a tunnel, so what the other members show counts, too.</summary>
+/// <summary>
+/// Whether a member runs. It may be out of reach only from here, as behind a tunnel, so what the other members show
+/// counts, too.
+/// </summary>
 internal static class Presences
 {
     public static Presence Of(ExaminedCluster cluster, ExaminedMember member)
@@ -40,7 +43,9 @@ internal static class Presences
             : Presence.Unknown;
     }
 
-    /// <summary>A linearizable read proves that a majority is up. It then speaks for the members of which nothing is known, too.</summary>
+    /// <summary>
+    /// A linearizable read proves that a majority is up. It then speaks for the members of which nothing is known, too.
+    /// </summary>
     public static (int All, int Up, int Majority) OfVoters(ExaminedCluster cluster)
     {
         var voters = cluster

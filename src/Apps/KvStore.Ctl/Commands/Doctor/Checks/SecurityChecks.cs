@@ -41,7 +41,9 @@ internal static class SecurityChecks
             );
     }
 
-    /// <summary>KvStore's metrics have all its files. Of other servers, only the certificate of the client port is known.</summary>
+    /// <summary>
+    /// KvStore's metrics have all its files. Of other servers, only the certificate of the client port is known.
+    /// </summary>
     private static List<(string What, double End)> CertificatesOf(MemberReading reading)
     {
         var files = reading
@@ -126,7 +128,10 @@ internal static class SecurityChecks
             "Give all members the same --auth-token, and the same key files for it."
         );
 
-    /// <summary>The address that has answered counts, too: a member that listens on all addresses may still advertise the default, localhost.</summary>
+    /// <summary>
+    /// The address that has answered counts, too: a member that listens on all addresses may still advertise the
+    /// default, localhost.
+    /// </summary>
     private static IEnumerable<EndpointName> ClientUrls(ExaminedMember member) =>
         member.Member.ClientURLs.Select(EndpointName.OfMember).Concat(member.HasAnswered ? [member.Reading!.Name] : []);
 

@@ -78,7 +78,8 @@ internal static class SpaceChecks
             reading.UptimeSeconds(now),
             reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count")
         );
-        // If compactions come in time, only what survives them counts. That is at most what the member has gathered since its start.
+        // If compactions come in time, only what survives them counts. That is at most what the member has gathered
+        // since its start.
         var isCompactedInTime = compactions > 0 && uptime / compactions < free / reading.Growth;
         return free
             / (isCompactedInTime ? Math.Min(reading.Growth, reading.UsedBytes!.Value / uptime!.Value) : reading.Growth);

@@ -2,18 +2,23 @@ using static KvStore.Ctl.Amounts;
 
 namespace KvStore.Ctl;
 
-/// <summary>Slow disks and links, from the members' histograms: during the interval, and otherwise since their start.</summary>
+/// <summary>
+/// Slow disks and links, from the members' histograms: during the interval, and otherwise since their start.
+/// </summary>
 internal static class SpeedChecks
 {
     private const string RoundTrips = "etcd_network_peer_round_trip_time_seconds";
     private const string MoveData = "Look for other users of the disk, or move the data to a faster one.";
 
-    /// <summary>As in the alert LeaderChangesOften. The leader that a member finds at its start does not count.</summary>
+    /// <summary>
+    /// As in the alert LeaderChangesOften. The leader that a member finds at its start does not count.
+    /// </summary>
     private const int LeaderChangesMax = 4;
 
     private static readonly TimeSpan LeaderChangesTime = TimeSpan.FromMinutes(15);
 
-    // The first limit of each is the alert's, moved to the next bound of the buckets. A steadily slow disk never reaches it.
+    // The first limit of each is the alert's, moved to the next bound of the buckets. A steadily slow disk never
+    // reaches it.
     private static readonly Limit[] LogSyncs =
     [
         new(0.512, Share: 0.01, CountMin: 3),
@@ -100,6 +105,9 @@ internal static class SpeedChecks
         ).FirstOrDefault();
     }
 
-    /// <summary>Too slow if more than a share of the samples take longer. The minimum count keeps one slow moment from being a finding.</summary>
+    /// <summary>
+    /// Too slow if more than a share of the samples take longer. The minimum count keeps one slow moment from being a
+    /// finding.
+    /// </summary>
     private readonly record struct Limit(double Seconds, double Share, int CountMin);
 }

@@ -4,13 +4,19 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>Iterates over one tree of a file, from its first key to its last. The spans are valid until the next move.</summary>
+/// <summary>
+/// Iterates over one tree of a file, from its first key to its last. The spans are valid until the next move.
+/// </summary>
 internal sealed class BoltCursor
 {
-    /// <summary>With two children per branch, this depth is enough for 2^48 leaves. A deeper tree must contain a loop.</summary>
+    /// <summary>
+    /// With two children per branch, this depth is enough for 2^48 leaves. A deeper tree must contain a loop.
+    /// </summary>
     private const int DepthMax = 48;
 
-    /// <summary>How many transactions of a file in use one move may try. It needs a few pages, so usually the second one does.</summary>
+    /// <summary>
+    /// How many transactions of a file in use one move may try. It needs a few pages, so usually the second one does.
+    /// </summary>
     private const int TransactionsMax = 100;
 
     private readonly FindRoot _findRoot;
@@ -25,7 +31,10 @@ internal sealed class BoltCursor
 
     public BoltCursor(BoltFile file, FindRoot findRoot) => (_file, _findRoot) = (file, findRoot);
 
-    /// <summary>The root of the tree in one transaction. A small bucket has no page of its own, but is stored inside its parent's.</summary>
+    /// <summary>
+    /// The root of the tree in one transaction. A small bucket has no page of its own, but is stored inside its
+    /// parent's.
+    /// </summary>
     public delegate (ulong Page, byte[]? Inline) FindRoot(BoltFile file);
 
     public ReadOnlySpan<byte> Key => _path[_depth - 1].Buffer.AsSpan(_at.Key, _at.KeyBytes);
@@ -141,7 +150,9 @@ internal sealed class BoltCursor
         return _path[depth];
     }
 
-    /// <summary>One page on the path from the root to the current key. Its buffer is reused for the next page of the same level.</summary>
+    /// <summary>
+    /// One page on the path from the root to the current key. Its buffer is reused for the next page of the same level.
+    /// </summary>
     private sealed class Frame
     {
         public byte[] Buffer = [];
@@ -208,7 +219,9 @@ internal sealed class BoltCursor
         private ReadOnlySpan<byte> Element(int index) =>
             Buffer.AsSpan(BoltFormat.PageHeaderBytes + (index * BoltFormat.ElementBytes), BoltFormat.ElementBytes);
 
-        /// <summary>The start of an element's bytes. They must come after all elements and lie within the page.</summary>
+        /// <summary>
+        /// The start of an element's bytes. They must come after all elements and lie within the page.
+        /// </summary>
         private int Place(BoltFile file, int index, uint position, uint keyBytes, uint valueBytes)
         {
             var at = BoltFormat.PageHeaderBytes + ((long)index * BoltFormat.ElementBytes) + position;

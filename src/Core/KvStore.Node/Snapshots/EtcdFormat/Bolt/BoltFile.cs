@@ -5,12 +5,12 @@ using KvStore.Platform;
 namespace KvStore.Node;
 
 /// <summary>
-/// A bbolt file, opened only for reading. The file is not trusted: every length, position and page number is checked before it is
-/// used. Errors are a <see cref="StorageException"/> with the page number.
+/// A bbolt file, opened only for reading. The file is not trusted: every length, position and page number is checked
+/// before it is used. Errors are a <see cref="StorageException"/> with the page number.
 /// </summary>
 /// <remarks>
-/// An instance shows one transaction. In a file that is in use, a page of it can be overwritten as soon as the next one is committed. So
-/// a read then fails, and the cursor goes on in the newest transaction.
+/// An instance shows one transaction. In a file that is in use, a page of it can be overwritten as soon as the next one
+/// is committed. So a read then fails, and the cursor goes on in the newest transaction.
 /// </remarks>
 internal sealed class BoltFile
 {

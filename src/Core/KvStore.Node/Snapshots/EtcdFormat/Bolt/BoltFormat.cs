@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace KvStore.Node;
 
 /// <summary>
-/// The page format of bbolt, the database file of etcd: a B+tree of pages. The first two pages contain the position of the root.
-/// All numbers are little-endian.
+/// The page format of bbolt, the database file of etcd: a B+tree of pages. The first two pages contain the position of
+/// the root. All numbers are little-endian.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -14,7 +14,8 @@ namespace KvStore.Node;
 /// bucket  root(8) sequence(8)                                                     root 0: its only leaf page follows inline
 /// meta    magic(4) version(4) pageBytes(4) flags(4) root(8) sequence(8) freelist(8) pages(8) txid(8) sum(8)
 /// </code>
-/// Pages 0 and 1 are meta pages; the valid one with the higher transaction id is used. The sum is the FNV-1a hash of the preceding bytes.
+/// Pages 0 and 1 are meta pages; the valid one with the higher transaction id is used. The sum is the FNV-1a hash of
+/// the preceding bytes.
 /// </remarks>
 internal static class BoltFormat
 {
@@ -23,10 +24,16 @@ internal static class BoltFormat
     public const int BucketBytes = 16;
     public const int MetaBytes = 64;
 
-    /// <summary>The page size of files written here, which is also bbolt's default on most machines. Other files may have another page size.</summary>
+    /// <summary>
+    /// The page size of files written here, which is also bbolt's default on most machines. Other files may have
+    /// another page size.
+    /// </summary>
     public const int PageBytes = 4096;
 
-    /// <summary>The smallest page size on machines that support bbolt. A file with a page size outside this range is not a bbolt file.</summary>
+    /// <summary>
+    /// The smallest page size on machines that support bbolt. A file with a page size outside this range is not a bbolt
+    /// file.
+    /// </summary>
     public const int PageBytesMin = 1024;
 
     public const int PageBytesMax = 64 * 1024;

@@ -3,10 +3,13 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>Builds the pages of one level of a tree, from left to right: contains the current page and counts the finished ones.</summary>
+/// <summary>
+/// Builds the pages of one level of a tree, from left to right: contains the current page and counts the finished ones.
+/// </summary>
 internal sealed class BoltPageBuilder(ushort flags)
 {
-    // If keys fill whole pages, branches with one child would make the tree endlessly high. At least two children halve the number of pages in every level.
+    // If keys fill whole pages, branches with one child would make the tree endlessly high. At least two children halve
+    // the number of pages in every level.
     private readonly int _elementsMin = flags == BoltFormat.BranchFlag ? 2 : 1;
     private readonly ByteWriter _data = new(BoltFormat.PageBytes);
     private readonly List<(uint Flags, int KeyBytes, int ValueBytes, ulong Child)> _elements = [];
@@ -29,7 +32,9 @@ internal sealed class BoltPageBuilder(ushort flags)
         _data.Write(value);
     }
 
-    /// <summary>Appends the page, padded to whole pages, and starts the next one. Returns the number of pages used.</summary>
+    /// <summary>
+    /// Appends the page, padded to whole pages, and starts the next one. Returns the number of pages used.
+    /// </summary>
     public int Emit(ByteWriter output, ulong id)
     {
         var used = UsedBytes;

@@ -4,9 +4,9 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Writes a bbolt file from start to end, from sorted buckets with sorted keys. When a page is full, it is written and added to the
-/// page above it. So only one page per level is in memory. The first pages contain the position of the root, which is written last.
-/// So the caller must write the same keys twice, the first time only to get the layout.
+/// Writes a bbolt file from start to end, from sorted buckets with sorted keys. When a page is full, it is written and
+/// added to the page above it. So only one page per level is in memory. The first pages contain the position of the
+/// root, which is written last. So the caller must write the same keys twice, the first time only to get the layout.
 /// </summary>
 internal sealed class BoltWriter
 {
@@ -58,7 +58,8 @@ internal sealed class BoltWriter
     public void EndBucket()
     {
         Check.That(_levels is not null, "only an open bucket is ended");
-        // Every level lists the pages of the level below. The first level with only one page is the root. An empty bucket has one empty leaf.
+        // Every level lists the pages of the level below. The first level with only one page is the root. An empty
+        // bucket has one empty leaf.
         ulong root;
         var level = 0;
         do root = Emit(level);

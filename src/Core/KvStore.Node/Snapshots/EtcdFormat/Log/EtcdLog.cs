@@ -6,8 +6,9 @@ using KvStore.Wal;
 namespace KvStore.Node;
 
 /// <summary>
-/// The write-ahead log of etcd 3.5 to 3.7, as etcd finds it at its start: the last hard state, the last snapshot, and the entries after
-/// it. Reading changes nothing. A torn end is left out, and any other damage is a <see cref="StorageException"/>.
+/// The write-ahead log of etcd 3.5 to 3.7, as etcd finds it at its start: the last hard state, the last snapshot, and
+/// the entries after it. Reading changes nothing. A torn end is left out, and any other damage is a
+/// <see cref="StorageException"/>.
 /// </summary>
 internal sealed class EtcdLog
 {
@@ -24,7 +25,10 @@ internal sealed class EtcdLog
 
     private EtcdLog(NeedsData needsData) => _needsData = needsData;
 
-    /// <summary>Whether the caller needs the data of a normal entry. Most are in etcd's database already, and may fill gigabytes.</summary>
+    /// <summary>
+    /// Whether the caller needs the data of a normal entry. Most are in etcd's database already, and may fill
+    /// gigabytes.
+    /// </summary>
     public delegate bool NeedsData(LogIndex index, ReadOnlySpan<byte> data);
 
     public WalIdentity Identity => _identity!;
@@ -53,7 +57,8 @@ internal sealed class EtcdLog
     }
 
     /// <summary>
-    /// The paths of the newest files without a gap in their numbers, oldest first. They are named SEQUENCE-FIRSTINDEX.wal, in hexadecimal.
+    /// The paths of the newest files without a gap in their numbers, oldest first. They are named
+    /// SEQUENCE-FIRSTINDEX.wal, in hexadecimal.
     /// </summary>
     public static List<string> Segments(IFileSystem files, string directory)
     {
@@ -86,7 +91,9 @@ internal sealed class EtcdLog
 
     /// <param name="files">The disk.</param>
     /// <param name="directory">The directory of the log.</param>
-    /// <param name="applied">The last entry in etcd's database. It is committed, even if the log does not say so yet.</param>
+    /// <param name="applied">
+    /// The last entry in etcd's database. It is committed, even if the log does not say so yet.
+    /// </param>
     /// <param name="needsData">Chooses the entries whose data is kept.</param>
     public static EtcdLog Read(IFileSystem files, string directory, LogIndex applied, NeedsData needsData)
     {
@@ -144,7 +151,9 @@ internal sealed class EtcdLog
         return true;
     }
 
-    /// <summary>An entry replaces the one at its index and all later ones. After a snapshot from the leader, the index jumps.</summary>
+    /// <summary>
+    /// An entry replaces the one at its index and all later ones. After a snapshot from the leader, the index jumps.
+    /// </summary>
     private bool TryAddEntry(EtcdMessage record)
     {
         var (type, term, index) = (record.Number(1), new Term(record.Number(2)), new LogIndex(record.Number(3)));
@@ -200,8 +209,8 @@ internal sealed class EtcdLog
     }
 
     /// <summary>
-    /// Chooses the snapshot. etcd writes the record of a received one before the commit index; if it crashed between them, the snapshot
-    /// does not count.
+    /// Chooses the snapshot. etcd writes the record of a received one before the commit index; if it crashed between
+    /// them, the snapshot does not count.
     /// </summary>
     /// <returns>What is missing, or null.</returns>
     private string? Finish(LogIndex applied)
@@ -235,10 +244,14 @@ internal sealed class EtcdLog
             : null;
 }
 
-/// <summary>An entry of etcd's log. The data of a membership change is a <c>raftpb.ConfChange</c>, that of others a request.</summary>
+/// <summary>
+/// An entry of etcd's log. The data of a membership change is a <c>raftpb.ConfChange</c>, that of others a request.
+/// </summary>
 internal readonly record struct EtcdEntry(Term Term, LogIndex Index, bool IsMembership, byte[] Data);
 
-/// <summary>The position of a snapshot in etcd's log, and the members that its raft had there. etcd 3.4 recorded no members.</summary>
+/// <summary>
+/// The position of a snapshot in etcd's log, and the members that its raft had there. etcd 3.4 recorded no members.
+/// </summary>
 internal sealed record EtcdSnapshot(
     LogIndex Index,
     Term Term,

@@ -2,7 +2,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>Reads single fields of etcd's internal protobuf messages, which have no generated code here. The last of repeated fields counts.</summary>
+/// <summary>
+/// Reads single fields of etcd's internal protobuf messages, which have no generated code here. The last of repeated
+/// fields counts.
+/// </summary>
 internal readonly ref struct EtcdMessage
 {
     private readonly ReadOnlySpan<byte> _encoded;

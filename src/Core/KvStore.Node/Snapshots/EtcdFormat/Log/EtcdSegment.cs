@@ -4,7 +4,10 @@ using KvStore.Primitives;
 
 namespace KvStore.Node;
 
-/// <summary>Reads the records of one file of etcd's log. The file is not trusted; damage is a <see cref="StorageException"/> with the offset.</summary>
+/// <summary>
+/// Reads the records of one file of etcd's log. The file is not trusted; damage is a <see cref="StorageException"/>
+/// with the offset.
+/// </summary>
 /// <remarks>
 /// <code>
 /// frame   8 bytes little-endian: bits 0-55 the record's length; if bit 63 is set, bits 56-58 count the padding. Zero ends the file.
@@ -44,7 +47,10 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
             && head[FrameBytes..] is [0x08, (byte)EtcdRecordKind.Checksum];
     }
 
-    /// <summary>Reads the next record, whose data is valid until the next call. False at the end, and at a write that a crash has torn.</summary>
+    /// <summary>
+    /// Reads the next record, whose data is valid until the next call. False at the end, and at a write that a crash
+    /// has torn.
+    /// </summary>
     public bool TryRead(out EtcdRecordKind kind, out ReadOnlySpan<byte> data)
     {
         kind = default;
@@ -54,7 +60,8 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
             _length - _offset < FrameBytes ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(At(_offset, FrameBytes));
         if (frame == 0)
         {
-            // etcd ends at any zero. But if the rest of its sector was written, the zero is damage, and later records would be lost.
+            // etcd ends at any zero. But if the rest of its sector was written, the zero is damage, and later records
+            // would be lost.
             var rest = At(_offset, (int)Math.Min(SectorBytes - (_offset % SectorBytes), _length - _offset));
             var isEnd = _offset > 0 && (rest.Length < FrameBytes || !rest.ContainsAnyExcept((byte)0));
             return isEnd ? false : throw Damaged("a record has no length");
@@ -96,7 +103,9 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
         return true;
     }
 
-    /// <summary>The file is filled with zeros in advance, so a sector that a crash kept from being written has only zeros.</summary>
+    /// <summary>
+    /// The file is filled with zeros in advance, so a sector that a crash kept from being written has only zeros.
+    /// </summary>
     private bool HasUnwrittenSector(ReadOnlySpan<byte> record)
     {
         for (var at = _offset + FrameBytes; !record.IsEmpty; )
@@ -112,8 +121,8 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
     }
 
     /// <summary>
-    /// True if the record itself has another length than its frame. No checksum covers the frame. With a damaged length it reaches into
-    /// the zeros at the end, and etcd takes it for a torn write and drops all later records.
+    /// True if the record itself has another length than its frame. No checksum covers the frame. With a damaged length
+    /// it reaches into the zeros at the end, and etcd takes it for a torn write and drops all later records.
     /// </summary>
     private static bool HasOtherLength(ReadOnlySpan<byte> record, long length)
     {
