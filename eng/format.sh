@@ -21,7 +21,9 @@ lint_format() {
   say "the C# is formatted"
 }
 
-# CSharpier does not wrap comments. Prints each line of over 120 characters that is a comment, or ends in one, but for links.
+# CSharpier does not wrap comments. Prints each line of over 120 characters that has a comment, unless it has a link.
 wide_comments() {
-  LC_ALL=C.UTF-8 git grep --untracked -nP '^(?=.{121})(?!.*https?://)(?:[^"]|"(?:[^"\\]|\\.)*")*?(?<![^ ])//' -- '*.cs' | cut -d: -f1,2 || true
+  local too_wide='(?=.{121})' no_link='(?!.*https?://)' string='"(?:[^"\\]++|\\.)*+"'
+  local code="(?:[^\"/]++|$string|/(?!/))*+"
+  LC_ALL=C.UTF-8 git grep --untracked -nP "^$too_wide$no_link$code//" -- '*.cs' | cut -d: -f1,2 || true
 }
