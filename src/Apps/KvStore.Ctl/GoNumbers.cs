@@ -47,7 +47,8 @@ internal static class GoNumbers
     /// <summary>Go's strconv.ParseUint(text, 0, 64), but only up to the maximum of a signed number.</summary>
     public static bool TryParseUnsigned(string text, out long value, out string error)
     {
-        (value, error) = (0, "");
+        value = 0;
+        error = "";
         if (text.Length > 0 && text[0] is not ('+' or '-') && TryParseInt64(text, RadixOfPrefix, out value, out error))
             return true;
         error = error.EndsWith("range", StringComparison.Ordinal)

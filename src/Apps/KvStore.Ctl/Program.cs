@@ -81,7 +81,8 @@ internal static class Program
         CancellationToken stopping
     )
     {
-        var (output, errors) = (environment.Output, environment.Errors);
+        var output = environment.Output;
+        var errors = environment.Errors;
         try
         {
             if (words is [Completer.Word or Completer.BareWord, ..])

@@ -68,7 +68,8 @@ internal sealed class ArrivedEvents(Tally events)
     {
         if (_count > 0)
             events.Succeeded(_written, _bytes, _count);
-        (_bytes, _count) = (0, 0);
+        _bytes = 0;
+        _count = 0;
     }
 }
 

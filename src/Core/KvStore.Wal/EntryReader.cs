@@ -45,7 +45,8 @@ internal sealed class EntryReader(
                     && bytes + reader.Payload.Length - RecordBuffer.EntryPrefixBytes + LogEntry.OverheadBytes > bytesMax
                 )
                 {
-                    (offset, bytes) = (reader.CurrentOffset, bytesMax);
+                    offset = reader.CurrentOffset;
+                    bytes = bytesMax;
                 }
                 else
                 {

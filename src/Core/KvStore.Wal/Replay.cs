@@ -46,7 +46,8 @@ internal sealed class Replay(long loadedBytesMax)
     /// <summary>Reads all valid records of the next segment, up to its seal.</summary>
     public void Read(SegmentReader reader, SegmentName name, string path)
     {
-        (_segment, _file) = (name, path);
+        _segment = name;
+        _file = path;
         IsSealed = false;
         while (!IsSealed && reader.MoveNext())
         {
@@ -215,7 +216,8 @@ internal sealed class Replay(long loadedBytesMax)
     // seldom moves.
     private void Unload()
     {
-        var (count, bytes) = (0, _loadedBytes);
+        var count = 0;
+        var bytes = _loadedBytes;
         while (count < _entries.Count && _entries[count].Index <= HardState.Commit && bytes > loadedBytesMax / 2)
             bytes -= MemoryOf(_entries[count++]);
         if (count == 0)
@@ -227,7 +229,8 @@ internal sealed class Replay(long loadedBytesMax)
     private void OnEntry(ReadOnlySpan<byte> payload)
     {
         var entry = HeadOf(payload);
-        var (term, index) = (entry.Term, entry.Index);
+        var term = entry.Term;
+        var index = entry.Index;
         MustBeSensible(index);
         if (index <= Snapshot.Index || index <= _unloaded.Index || index > Last.Next)
             throw Damaged($"entry {index} does not follow a log from {Snapshot.Index.Next} to {Last}");

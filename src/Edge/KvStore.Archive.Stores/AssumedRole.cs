@@ -26,7 +26,11 @@ internal sealed class AssumedRole : RefreshingAWSCredentials
         Func<IAmazonSecurityTokenService, CancellationToken, Task<Credentials>> assume
     )
     {
-        (_role, _signer, _tokens, _secrets, _assume) = (role, signer, tokens, secrets, assume);
+        _role = role;
+        _signer = signer;
+        _tokens = tokens;
+        _secrets = secrets;
+        _assume = assume;
         // A third of the shortest session that STS gives.
         PreemptExpiryTime = TimeSpan.FromMinutes(5);
     }

@@ -61,7 +61,8 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
                 UseChunkEncoding = false,
             };
             request.Headers.ContentType = "application/octet-stream";
-            var (client, started) = (_client.Value, Stopwatch.GetTimestamp());
+            var client = _client.Value;
+            var started = Stopwatch.GetTimestamp();
             limit.CancelAfter(Patience.For(name, TimeFor(content.Length)));
             try
             {
@@ -156,7 +157,8 @@ internal sealed class S3ArchiveStore : IArchiveStore, IDisposable
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             MaxErrorRetry = 2,
         };
-        var (endpoint, region) = (url.Endpoint ?? ConfiguredEndpoint.Of(config), url.Region ?? ConfiguredRegion.Find());
+        var endpoint = url.Endpoint ?? ConfiguredEndpoint.Of(config);
+        var region = url.Region ?? ConfiguredRegion.Find();
         config.ForcePathStyle = url.HasPathStyle ?? endpoint is not null;
         if (endpoint is not null)
             (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region ?? ConfiguredRegion.Default);

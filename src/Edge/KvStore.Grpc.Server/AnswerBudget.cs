@@ -329,7 +329,9 @@ public sealed class AnswerBudget
     {
         public Waiter(long bytes, Holder holder, long since)
         {
-            (Bytes, Holder, Since) = (bytes, holder, since);
+            Bytes = bytes;
+            Holder = holder;
+            Since = since;
             Place = new LinkedListNode<Waiter>(this);
         }
 

@@ -63,7 +63,8 @@ public sealed class GrpcMiddleware
         ClientGuard.OnBegun(features);
 
         // CONNECT has no path.
-        var (path, headers) = (request.Path ?? "", request.Headers);
+        var path = request.Path ?? "";
+        var headers = request.Headers;
         string? contentType = headers.ContentType;
         var isMethod = _table.TryFind(path, out var entry);
         if (!GrpcHeaders.IsGrpcContentType(contentType))
@@ -212,7 +213,8 @@ public sealed class GrpcMiddleware
 
     private static bool TryReadTimeout(IHeaderDictionary headers, out TimeSpan? timeout, out GrpcStatus refusal)
     {
-        (timeout, refusal) = (null, default);
+        timeout = null;
+        refusal = default;
         var header = headers.GrpcTimeout;
         if (header.Count == 0 || header[0] is not { } value)
             return true;
@@ -230,7 +232,8 @@ public sealed class GrpcMiddleware
     // check it.
     private static bool TryReadMetadata(IHeaderDictionary headers, out int bytes, out GrpcStatus refusal)
     {
-        (bytes, refusal) = (0, default);
+        bytes = 0;
+        refusal = default;
         foreach (var (name, values) in headers)
         {
             foreach (var value in values)

@@ -76,7 +76,11 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
                 : _hangs ? patience / 10
                 : patience;
             if (_readsSince is { } since && Stopwatch.GetElapsedTime(since) > patience * Math.Pow(2, _abandoned + 1))
-                (_thread, _readsSince, _abandoned) = (null, null, _abandoned + 1);
+            {
+                _thread = null;
+                _readsSince = null;
+                _abandoned = _abandoned + 1;
+            }
             else if (_hangs && _thread is not null)
                 return null;
             if (_thread is null)
@@ -141,7 +145,10 @@ public sealed class BackgroundRead<T>(Func<T?, T> read, TimeSpan patience)
             // The result of an abandoned thread may be older than the last one.
             if (_thread != Thread.CurrentThread)
                 return;
-            (_last, _readsSince, _abandoned, _hangs) = (result ?? _last, null, 0, false);
+            _last = result ?? _last;
+            _readsSince = null;
+            _abandoned = 0;
+            _hangs = false;
             if (failure is null)
                 done.SetResult();
             else

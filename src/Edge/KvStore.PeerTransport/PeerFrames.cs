@@ -110,7 +110,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
             Math.Min(Math.Clamp(frameBytes, ReadBytesMin, Math.Max(BelievedBytes, 4L * arrived)), Array.MaxLength);
         if (arrived == 0)
         {
-            (_start, _end) = (0, 0);
+            _start = 0;
+            _end = 0;
             if (_buffer.Length > KeptBytesMax || _buffer.Length > LargeArrays.Limit?.KeptBytesMax)
                 Release();
         }
@@ -125,7 +126,8 @@ internal sealed class PeerFrames(Stream stream, int lengthMax)
         former.AsSpan(_start, arrived).CopyTo(_buffer);
         if (former != _buffer && former.Length > 0)
             LargeArrays.Pool.Return(former);
-        (_start, _end) = (0, arrived);
+        _start = 0;
+        _end = arrived;
     }
 
     /// <summary>Returns the empty buffer to the pool. The result false means that there are no more frames.</summary>

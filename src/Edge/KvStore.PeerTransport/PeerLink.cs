@@ -205,10 +205,8 @@ internal sealed class PeerLink : IAsyncDisposable
         var headers = Headers(Options.Gate?.Introduce());
         if (isCarried && Counters.IsOneWay)
             headers.Add(PeerHandshake.OneWayHeader, "true");
-        var (begun, limit) = (
-            Options.Time.GetTimestamp(),
-            Options.ProbeInterval > Options.ConnectTimeout ? Options.ProbeInterval : Options.ConnectTimeout
-        );
+        var begun = Options.Time.GetTimestamp();
+        var limit = Options.ProbeInterval > Options.ConnectTimeout ? Options.ProbeInterval : Options.ConnectTimeout;
         try
         {
             await (

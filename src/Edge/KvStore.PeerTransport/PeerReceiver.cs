@@ -223,11 +223,9 @@ internal sealed class PeerReceiver(PeerNetwork transport)
         CancellationToken ended
     )
     {
-        var (inbox, counters, frames) = (
-            transport.Inbox!,
-            transport.CountersOf(from),
-            new PeerFrames(stream, transport.Options.FrameBytesMax)
-        );
+        var inbox = transport.Inbox!;
+        var counters = transport.CountersOf(from);
+        var frames = new PeerFrames(stream, transport.Options.FrameBytesMax);
         while (await frames.MoveNextAsync(ended).ConfigureAwait(false) && !(endsAtEmptyFrame && frames.Current.IsEmpty))
         {
             // Copy the frame, because the buffer belongs to the connection.

@@ -111,7 +111,10 @@ public sealed class ThreadPoolGuard : IDisposable
 
     private void Run()
     {
-        var (lent, calm, stuck, idle) = (0, 0, 0, 0);
+        var lent = 0;
+        var calm = 0;
+        var stuck = 0;
+        var idle = 0;
         var before = (Completed: 0L, Paused: TimeSpan.Zero);
         while (!_isStopped)
         {
@@ -127,7 +130,8 @@ public sealed class ThreadPoolGuard : IDisposable
 
             if (lent == 0 && ThreadPool.PendingWorkItemCount == 0)
             {
-                (before, stuck) = (default, 0);
+                before = default;
+                stuck = 0;
                 idle++;
                 continue;
             }

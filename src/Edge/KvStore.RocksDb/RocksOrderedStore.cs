@@ -189,7 +189,8 @@ public sealed class RocksOrderedStore : IOrderedStore
         // If the disk gets full during the merge, the process ends, because its log needs space. The old files stay
         // until the new ones are written. RocksDB's estimate of live data leaves out recent files, so only the total
         // size is a safe bound.
-        var (needed, free) = (bytes + _options.LogReserveBytes, _options.FreeBytes(_directory));
+        var needed = bytes + _options.LogReserveBytes;
+        var free = _options.FreeBytes(_directory);
         if (free < needed)
             throw new StorageException(
                 StorageFailure.NoSpace,
@@ -215,7 +216,8 @@ public sealed class RocksOrderedStore : IOrderedStore
         _large.OnNextTable();
         if ((wanted, waiting) == (_tables, _waiting))
             return;
-        (_tables, _waiting) = (wanted, waiting);
+        _tables = wanted;
+        _waiting = waiting;
         wanted.ApplyTo(_database, waiting);
     }
 

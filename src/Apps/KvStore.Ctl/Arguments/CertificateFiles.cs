@@ -48,7 +48,8 @@ internal static class CertificateFiles
         try
         {
             using var reader = new StreamReader(file);
-            var (text, block) = (new StringBuilder(), new char[4096]);
+            var text = new StringBuilder();
+            var block = new char[4096];
             while (text.Length <= BytesMax && reader.Read(block) is > 0 and var length)
                 text.Append(block, 0, length);
             return text.Length <= BytesMax

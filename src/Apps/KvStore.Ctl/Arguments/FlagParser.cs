@@ -43,7 +43,8 @@ internal static class Flag
         {
             if (ByteSizes.WithUnit(text) is not { } bytes)
                 return GoNumbers.TryParseInt64(text, GoNumbers.RadixOfPrefix, out value, out error);
-            (value, error) = (bytes, "");
+            value = bytes;
+            error = "";
             return true;
         });
 
@@ -90,13 +91,15 @@ internal static class Flag
 
     private static bool TryText(string text, out string value, out string error)
     {
-        (value, error) = (text, "");
+        value = text;
+        error = "";
         return true;
     }
 
     private static bool TryList(string text, out string[] value, out string error)
     {
-        (value, error) = (Split(text), "");
+        value = Split(text);
+        error = "";
         return true;
     }
 

@@ -29,7 +29,8 @@ internal readonly struct InputLimit(int sendBytesMax)
     public ByteString ReadValue(TextReader input)
     {
         using var value = new MemoryStream();
-        var (characters, bytes) = (new char[64 * 1024], new byte[64 * 1024]);
+        var characters = new char[64 * 1024];
+        var bytes = new byte[64 * 1024];
         while (input.Read(characters) is > 0 and var length)
         {
             if (value.Length + length > BytesMax)

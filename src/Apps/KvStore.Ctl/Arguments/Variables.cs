@@ -55,7 +55,8 @@ internal static class Variables
                 read = CommandLine.Parse(root, extended);
             }
 
-            (line, words) = (read, extended);
+            line = read;
+            words = extended;
         }
 
         return line;

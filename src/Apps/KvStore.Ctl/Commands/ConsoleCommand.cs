@@ -21,7 +21,8 @@ internal static class ConsoleCommand
     private static async Task RunAsync(Invocation call)
     {
         var port = call.Line.GetValue<long>("--port");
-        var (mayWrite, mayEdit) = (call.Line.GetValue<bool>("--write"), call.Line.GetValue<bool>("--edit"));
+        var mayWrite = call.Line.GetValue<bool>("--write");
+        var mayEdit = call.Line.GetValue<bool>("--edit");
         if (call.Arguments.Count != 0)
             throw new CtlException(ExitCode.BadArguments, "console command accepts no arguments");
         if (port is < IPEndPoint.MinPort or > IPEndPoint.MaxPort)

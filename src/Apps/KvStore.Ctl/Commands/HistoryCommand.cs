@@ -62,7 +62,8 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
             }
             catch (CompactedException compacted)
             {
-                (from, _value) = (compacted.CompactRevision.Value, null);
+                from = compacted.CompactRevision.Value;
+                _value = null;
                 await NoteAsync($"revisions before {from} are compacted");
                 if (from > now.Header.Revision)
                     throw new CtlException(
@@ -157,7 +158,9 @@ internal sealed class HistoryCommand(Invocation call, ByteString key, ValueDispl
             ValueDisplay.WriteDetails(call.Output, value is null ? null : _value, value);
         }
 
-        (_printed, _value, _lease) = (revision, value, lease);
+        _printed = revision;
+        _value = value;
+        _lease = lease;
     }
 
     private async Task NoteAsync(string text)

@@ -137,7 +137,8 @@ internal static class ElectCommand
 
     private static async Task CampaignAsync(Invocation call)
     {
-        var (name, value) = (GoText.ToBytes(call.Arguments[0]), GoText.ToBytes(call.Arguments[1]));
+        var name = GoText.ToBytes(call.Arguments[0]);
+        var value = GoText.ToBytes(call.Arguments[1]);
         var place = await Waiting.InLineAsync(call, Waiting.SessionSeconds, "election: not leader", async session =>
             (await session.CampaignAsync(name, value, call.Stopping)).Key
         );

@@ -108,10 +108,8 @@ internal static class MakeMirrorCommand
 
     private static MirrorPlan PlanOf(ParseResult flags)
     {
-        var (prefix, destination) = (
-            flags.GetRequiredValue<string>("--prefix"),
-            flags.GetRequiredValue<string>("--dest-prefix")
-        );
+        var prefix = flags.GetRequiredValue<string>("--prefix");
+        var destination = flags.GetRequiredValue<string>("--dest-prefix");
         var isBare = flags.GetValue<bool>("--no-dest-prefix");
         if (isBare && destination.Length > 0)
             throw new CtlException(

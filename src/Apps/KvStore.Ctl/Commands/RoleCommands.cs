@@ -160,7 +160,8 @@ internal static class RoleCommands
 
     private static KeyArguments Keys(Invocation call, int first)
     {
-        var (prefix, fromKey) = (call.Line.GetValue<bool>("--prefix"), call.Line.GetValue<bool>("--from-key"));
+        var prefix = call.Line.GetValue<bool>("--prefix");
+        var fromKey = call.Line.GetValue<bool>("--from-key");
         var hasEnd = call.Arguments.Count > first + 1;
         if ((prefix || fromKey) && hasEnd)
             throw new CtlException(

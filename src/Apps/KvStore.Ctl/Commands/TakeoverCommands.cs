@@ -56,7 +56,8 @@ internal static class TakeoverCommands
         Required.Check(call, DataDirectory.Flag);
         try
         {
-            var (files, etcd) = (new OsFileSystem(), DataDirectory.Options(call.Line));
+            var files = new OsFileSystem();
+            var etcd = DataDirectory.Options(call.Line);
             var bytes = TakeoverFiles.RemoveEtcdFiles(files, etcd);
             // A short text has taken the place of etcd's database. Like all files there, it must be the member's, and
             // not root's.
@@ -77,7 +78,8 @@ internal static class TakeoverCommands
 
     private static List<string> CheckDirectory(Invocation call)
     {
-        var (files, etcd) = (new OsFileSystem(), DataDirectory.Options(call.Line));
+        var files = new OsFileSystem();
+        var etcd = DataDirectory.Options(call.Line);
         try
         {
             return TakeoverFiles.Find(files, etcd) switch
@@ -101,10 +103,8 @@ internal static class TakeoverCommands
 
     private static List<string> CheckSpace(Invocation call, NodeOptions etcd, EtcdDirectory directory)
     {
-        var (needed, free) = (
-            EtcdDirectory.SpaceFor(directory.DatabaseBytes),
-            new DriveInfo(etcd.StoreDirectory).AvailableFreeSpace
-        );
+        var needed = EtcdDirectory.SpaceFor(directory.DatabaseBytes);
+        var free = new DriveInfo(etcd.StoreDirectory).AvailableFreeSpace;
         Say(
             call,
             $"member {directory.Identity.Member} of cluster {directory.Identity.Cluster}: cluster version {directory.Version}, "

@@ -29,7 +29,8 @@ internal sealed class ConsoleApi : IDisposable
         _top = new TopGatherer(call);
         _doctor = new DoctorFindings(call);
         _pace = new ScanPace(options.Time);
-        (_mayWrite, _mayEdit) = (mayWrite, mayEdit);
+        _mayWrite = mayWrite;
+        _mayEdit = mayEdit;
         Client = new KvClient(options with { ReceiveBytesMax = Math.Min(options.ReceiveBytesMax, ReceiveBytesMax) });
         Monitor = new ClusterMonitor(Client);
         _access = new AccessLists(Client);

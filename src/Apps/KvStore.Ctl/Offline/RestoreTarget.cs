@@ -74,7 +74,8 @@ internal sealed class RestoreTarget
     /// <summary>For a restore that does not replace, with etcdutl's error texts.</summary>
     public NodeOptions EmptyDirectories()
     {
-        var (data, log) = (DataDirectory, this["--wal-dir"]);
+        var data = DataDirectory;
+        var log = this["--wal-dir"];
         if (Path.Exists(GoText.ToUnicode(data)) && !IsEmptyDirectory(GoText.ToUnicode(data)))
             throw new CtlException(ExitCode.Error, $"data-dir {GoText.Quote(data)} not empty or could not be read");
         return log.Length > 0 && Path.Exists(GoText.ToUnicode(log))

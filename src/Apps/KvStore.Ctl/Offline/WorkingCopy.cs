@@ -41,7 +41,8 @@ internal sealed class WorkingCopy : IDisposable
         // Closing a file would give up this process's lock on it.
         foreach (var name in _files.List(from).Where(static name => name is not ("LOCK" or "lost+found")))
         {
-            var (source, target) = (Path.Combine(from, name), Path.Combine(to, name));
+            var source = Path.Combine(from, name);
+            var target = Path.Combine(to, name);
             if (Directory.Exists(source))
                 Copy(source, target);
             else if (name.EndsWith(".sst", StringComparison.Ordinal))

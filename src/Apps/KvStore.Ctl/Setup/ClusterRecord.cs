@@ -91,7 +91,8 @@ internal sealed record ClusterRecord(string Token, List<RecordedMember> Members)
 
     private static List<MemberFile> MemberFiles(ClusterFolder folder, FolderAuthority authority, ClusterRecord? record)
     {
-        var (bundle, own) = (authority.Required(FolderAuthority.Bundle), ReadOwnSettings(folder));
+        var bundle = authority.Required(FolderAuthority.Bundle);
+        var own = ReadOwnSettings(folder);
         return authority
             .Holders.FindAll(name => Certificates.Serves(authority.Find(name)!))
             .ConvertAll(name =>

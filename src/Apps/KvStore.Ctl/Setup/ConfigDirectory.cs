@@ -69,10 +69,8 @@ internal sealed class ConfigDirectory : IDisposable
     /// <returns>The paths of what differs.</returns>
     public List<string> Change(EnvironmentFile settings, IReadOnlyDictionary<string, string> certificates)
     {
-        var (hasSettings, hasCertificates) = (
-            settings.Text != Settings.Text,
-            certificates.Any(file => ReadCertificate(file.Key) != file.Value)
-        );
+        var hasSettings = settings.Text != Settings.Text;
+        var hasCertificates = certificates.Any(file => ReadCertificate(file.Key) != file.Value);
         if (!hasSettings && !hasCertificates)
             return [];
         try
@@ -132,7 +130,8 @@ internal sealed class ConfigDirectory : IDisposable
         File.SetUnixFileMode(to, DirectoryMode);
         foreach (var name in _files.List(from))
         {
-            var (source, target) = (Path.Combine(from, name), Path.Combine(to, name));
+            var source = Path.Combine(from, name);
+            var target = Path.Combine(to, name);
             if (new FileInfo(source).LinkTarget is { } link)
                 File.CreateSymbolicLink(target, link);
             else if (Directory.Exists(source))

@@ -113,7 +113,8 @@ internal sealed class FolderAuthority(ClusterFolder folder, Invocation call)
             ?? throw Outcome.Refusal(
                 "there is no new CA; first run \"kvctl cert new-ca trust\", and install the members' files"
             );
-        var (next, holders) = (Signer(NextKey), OwnHolders);
+        var next = Signer(NextKey);
+        var holders = OwnHolders;
         // openssl signs with the first certificate of the file.
         folder.Set(
             Bundle,

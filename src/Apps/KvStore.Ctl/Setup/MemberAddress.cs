@@ -64,10 +64,8 @@ internal sealed record MemberAddress(string Name, IReadOnlyList<string> Hosts, i
     /// <summary>The settings of deploy/systemd/kvstore.env, for this member.</summary>
     public OrderedDictionary<string, string> Settings(string initialCluster, string token, bool joins)
     {
-        var (certificate, key) = (
-            $"{MemberFile.CertificatesDirectory}/{Name}.crt",
-            $"{MemberFile.CertificatesDirectory}/{Name}.key"
-        );
+        var certificate = $"{MemberFile.CertificatesDirectory}/{Name}.crt";
+        var key = $"{MemberFile.CertificatesDirectory}/{Name}.key";
         var authorities = $"{MemberFile.CertificatesDirectory}/{FolderAuthority.Bundle}";
         return new(StringComparer.Ordinal)
         {

@@ -65,11 +65,9 @@ internal static class ChildProgram
 
     private static int Start(IReadOnlyList<string> words, IReadOnlyList<string> environment, bool hasInput)
     {
-        var (attributes, actions, signals) = (
-            new byte[AttributesBytes],
-            new byte[ActionsBytes],
-            new byte[SignalsBytes]
-        );
+        var attributes = new byte[AttributesBytes];
+        var actions = new byte[ActionsBytes];
+        var signals = new byte[SignalsBytes];
         _ = AttributesInit(attributes);
         _ = ActionsInit(actions);
         try
@@ -84,7 +82,8 @@ internal static class ChildProgram
             _ = SetFlags(attributes, SetDefaultSignals);
             if (!hasInput)
                 _ = AddOpen(actions, 0, "/dev/null\0"u8.ToArray(), 0, 0);
-            var (arguments, variables) = (Terminated(words, out var kept), Terminated(environment, out var alsoKept));
+            var arguments = Terminated(words, out var kept);
+            var variables = Terminated(environment, out var alsoKept);
             var error = Spawn(out var child, arguments[0], actions, attributes, arguments, variables);
             GC.KeepAlive(kept);
             GC.KeepAlive(alsoKept);
@@ -123,7 +122,8 @@ internal static class ChildProgram
                 throw new Win32Exception(error);
         }
 
-        var (signal, code) = (status & 0x7f, (status >> 8) & 0xff);
+        var signal = status & 0x7f;
+        var code = (status >> 8) & 0xff;
         if (signal == 0)
             return code == 0 ? null : new CtlException((ExitCode)code, $"exit status {code}");
         return new CtlException(

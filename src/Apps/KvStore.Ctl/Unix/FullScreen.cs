@@ -116,7 +116,8 @@ internal sealed class FullScreen : IDisposable
         {
             // Function keys and the keypad send "\e[" or "\eO", perhaps numbers, and a letter. That letter is no key:
             // F2 ends with Q.
-            var (previous, isInSequence) = (0, false);
+            var previous = 0;
+            var isInSequence = false;
             while (
                 (OperatingSystem.IsLinux() ? input.Read() : Console.ReadKey(intercept: true).KeyChar)
                     is >= 0

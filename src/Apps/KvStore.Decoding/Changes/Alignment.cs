@@ -19,10 +19,15 @@ internal sealed class Alignment
     public IEnumerable<(int? Before, int? After)> Differences(string[] before, string[] after)
     {
         var start = before.AsSpan().CommonPrefixLength(after);
-        var (endBefore, endAfter) = (before.Length, after.Length);
+        var endBefore = before.Length;
+        var endAfter = after.Length;
         while (endBefore > start && endAfter > start && before[endBefore - 1] == after[endAfter - 1])
-            (endBefore, endAfter) = (endBefore - 1, endAfter - 1);
-        var (b, a) = (start, start);
+        {
+            endBefore = endBefore - 1;
+            endAfter = endAfter - 1;
+        }
+        var b = start;
+        var a = start;
         var common = Common(before[start..endBefore], after[start..endAfter])
             .Select(pair => (start + pair.Before, start + pair.After));
         foreach (var (nextBefore, nextAfter) in common.Append((endBefore, endAfter)))
@@ -34,7 +39,8 @@ internal sealed class Alignment
                     yield return pair;
             }
 
-            (b, a) = (b + 1, a + 1);
+            b = b + 1;
+            a = a + 1;
         }
     }
 
@@ -47,7 +53,8 @@ internal sealed class Alignment
         _cellsLeft -= cells;
         // Numbers in place of the items keep long items from being compared a million times.
         var numbers = new Dictionary<string, int>(StringComparer.Ordinal);
-        var (one, other) = (Array.ConvertAll(before, Number), Array.ConvertAll(after, Number));
+        var one = Array.ConvertAll(before, Number);
+        var other = Array.ConvertAll(after, Number);
         var lengths = new int[one.Length + 1, other.Length + 1];
         for (var b = one.Length - 1; b >= 0; b--)
         {

@@ -199,7 +199,8 @@ public static class ValueChanges
 
     private static IEnumerable<FieldChange> Lines(Alignment alignment, string path, string before, string after)
     {
-        var (breaksBefore, breaksAfter) = (before.AsSpan().Count('\n'), after.AsSpan().Count('\n'));
+        var breaksBefore = before.AsSpan().Count('\n');
+        var breaksAfter = after.AsSpan().Count('\n');
         if (Math.Max(breaksBefore, breaksAfter) > DecodingLimits.PartsMax)
             return
             [
@@ -218,7 +219,8 @@ public static class ValueChanges
                     breaksBefore < breaksAfter ? "\\n" : null
                 ),
             ];
-        var (old, now) = (before.Split('\n'), after.Split('\n'));
+        var old = before.Split('\n');
+        var now = after.Split('\n');
         return alignment
             .Differences(old, now)
             .Select(pair =>

@@ -19,7 +19,8 @@ internal sealed class ProtobufObject(DecodingLimits limits)
     {
         var envelope = WireFields.Of(value[Magic.Length..], limits, depth: 1);
         var names = WireFields.Of((envelope.Take(1) ?? throw WireFields.Damaged()).Bytes, limits, depth: 1);
-        var (version, kind) = (names.TakeText(1), names.TakeText(2));
+        var version = names.TakeText(1);
+        var kind = names.TakeText(2);
         var content = (envelope.Take(2) ?? throw WireFields.Damaged()).Bytes;
         if (envelope.TakeText(3) != "" || envelope.TakeText(4) is not ("" or "application/vnd.kubernetes.protobuf"))
             throw new UndecodableException("an unknown encoding within protobuf");

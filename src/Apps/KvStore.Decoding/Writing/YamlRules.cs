@@ -40,7 +40,8 @@ internal static partial class YamlRules
     {
         if (keys.Count < 2)
             return keys;
-        var (left, right) = (InOrder(keys[..(keys.Count / 2)]), InOrder(keys[(keys.Count / 2)..]));
+        var left = InOrder(keys[..(keys.Count / 2)]);
+        var right = InOrder(keys[(keys.Count / 2)..]);
         var merged = new List<string>(keys.Count);
         for (int l = 0, r = 0; merged.Count < keys.Count; )
             merged.Add(l == left.Count || (r < right.Count && Compare(right[r], left[l]) < 0) ? right[r++] : left[l++]);
@@ -55,7 +56,8 @@ internal static partial class YamlRules
         var same = one.AsSpan().CommonPrefixLength(other);
         if (same == one.Length || same == other.Length)
             return one.Length - other.Length;
-        var (a, b) = (one[same], other[same]);
+        var a = one[same];
+        var b = other[same];
         if (char.IsLetter(a) != char.IsLetter(b))
             return char.IsLetter(a) ? 1 : -1;
         // After a digit other than zero, a zero is not a leading one.
@@ -65,7 +67,8 @@ internal static partial class YamlRules
 
         (long Value, int End) NumberAt(string key)
         {
-            var (value, end) = (isWithinNumber ? 1L : 0L, same);
+            var value = isWithinNumber ? 1L : 0L;
+            var end = same;
             for (; end < key.Length && char.IsAsciiDigit(key[end]); end++)
                 value = unchecked((value * 10) + key[end] - '0');
             return (value, end);

@@ -50,7 +50,8 @@ internal ref struct EncodedFields(ReadOnlySpan<byte> message)
         if (!Wire.TryReadField(ref rest, out var field, out _, out var number, out var bytes))
             throw new GrpcException(StatusCode.Internal, "the answer is not a valid protobuf message");
         _rest = rest;
-        (Field, Number) = (field, (long)number);
+        Field = field;
+        Number = (long)number;
         Bytes = bytes;
         return true;
     }

@@ -34,7 +34,8 @@ internal sealed class KubernetesResource
     )
     {
         (Prefix, End) = (ByteString.CopyFromUtf8(prefix), KeySpace.EndOf(prefix));
-        (ValueBytes, Stored) = (valueBytes, stored);
+        ValueBytes = valueBytes;
+        Stored = stored;
         Keys = new KeyLedger(stored + added, NameOf, tally);
         Changes = isEvents ? null : new ChangeLedger(NameOf, tally);
         // Equal stamps make equal values, which a store could compress better than real ones.

@@ -19,7 +19,9 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
 
     public async Task WriteAsync(DueCall call, long due)
     {
-        var (resource, number, isDelete) = (call.Resource, call.Number, call.Kind == DueKind.Delete);
+        var resource = call.Resource;
+        var number = call.Number;
+        var isDelete = call.Kind == DueKind.Delete;
         var lease = resource.Changes is null ? await leases.TakeAsync() : default;
         var change = isDelete ? ChangeId.OfDelete(number) : new ChangeId(number, resource.NextStamp());
         resource.Changes?.OnSending(change, due);
@@ -69,7 +71,8 @@ internal sealed class ObjectWriter(ServerLink link, EventLeases leases, Kubernet
     /// <summary>Null if the key of a delete does not exist, as after a failed create.</summary>
     private async Task<ChangePlace?> CommitAsync(DueCall call, ByteString key, RequestOp write)
     {
-        var (resource, isDelete) = (call.Resource, call.Kind == DueKind.Delete);
+        var resource = call.Resource;
+        var isDelete = call.Kind == DueKind.Delete;
         var known = resource.Keys[call.Number].Version.Revision;
         var compare = new Compare
         {

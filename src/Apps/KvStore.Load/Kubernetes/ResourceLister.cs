@@ -123,7 +123,8 @@ internal sealed class ResourceLister(ServerLink link, KubernetesPlan plan)
     /// <summary>Next is the start of the following page, or null after the last one.</summary>
     private static (long Revision, ByteString? Next) Read(ReadOnlySpan<byte> answer, Action<EncodedPair> onPair)
     {
-        var (revision, hasMore) = (0L, false);
+        var revision = 0L;
+        var hasMore = false;
         EncodedPair last = default;
         for (var fields = new EncodedFields(answer); fields.MoveNext(); )
         {

@@ -48,7 +48,8 @@ internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
 
             if (keys.CurrentId != _keys.CurrentId)
                 logger.Info("the archive is encrypted with a new key from now on", ("key-id", $"{keys.CurrentId:x16}"));
-            (_keys, _lastProblem) = (keys, null);
+            _keys = keys;
+            _lastProblem = null;
         }
         catch (FormatException invalid)
         {

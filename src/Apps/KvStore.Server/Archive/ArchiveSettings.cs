@@ -32,11 +32,9 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
     /// <summary>Null: the member has no archive.</summary>
     public static ArchiveSettings? Read(Settings settings)
     {
-        var (url, keyFile, time) = (
-            settings.Get(ArchiveUrlFlag),
-            settings.Get(ArchiveKeyFileFlag),
-            settings.WordOrDefault(ArchiveRetentionFlag)
-        );
+        var url = settings.Get(ArchiveUrlFlag);
+        var keyFile = settings.Get(ArchiveKeyFileFlag);
+        var time = settings.WordOrDefault(ArchiveRetentionFlag);
         if (url.Length == 0)
         {
             // An operator who sets one of these believes that there is an archive.
@@ -66,7 +64,8 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
                 ArchiveRetentionFlag,
                 "expected a positive time such as 720h, or 0 to keep everything"
             );
-        var (interval, queueBytes) = (settings.Get(ArchiveIntervalFlag), settings.Get(ArchiveQueueBytesFlag));
+        var interval = settings.Get(ArchiveIntervalFlag);
+        var queueBytes = settings.Get(ArchiveQueueBytesFlag);
         if (interval < IntervalMin || interval > IntervalMax)
             throw settings.Invalid(ArchiveIntervalFlag, "expected a time from 100ms to 20s");
         if (queueBytes < QueueBytesMin)

@@ -50,7 +50,8 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
 
         if (_fails)
             logger.Info("writing the audit log again", ("path", LogOutput.StandardOutput));
-        (_written, _fails) = (0, false);
+        _written = 0;
+        _fails = false;
     }
 
     public void Sync() { }

@@ -16,7 +16,8 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
     /// <summary>Null: the audit trail is off.</summary>
     public static AuditSettings? Read(Settings settings, IReadOnlyList<string> logOutputs)
     {
-        var (file, policy) = (settings.Get(AuditLogFlag), settings.Get(AuditPolicyFileFlag));
+        var file = settings.Get(AuditLogFlag);
+        var policy = settings.Get(AuditPolicyFileFlag);
         var refusesCalls = settings.Word(AuditLogOnFailureFlag) switch
         {
             "drop" => false,

@@ -31,7 +31,8 @@ internal static class CheckCommand
     public static int Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables, TextWriter output)
     {
         var flags = words.ToList();
-        var (file, user) = (Take(flags, FileFlag), Take(flags, UserFlag));
+        var file = Take(flags, FileFlag);
+        var user = Take(flags, UserFlag);
         var report = new CheckReport();
         var result = "";
         report.Try(() =>

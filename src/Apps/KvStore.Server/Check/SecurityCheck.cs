@@ -70,7 +70,8 @@ internal static class SecurityCheck
     /// <summary>Clients may trust another CA than the member does, and may reach it by other names.</summary>
     private static void CheckForClients(ServerOptions options, CheckReport report)
     {
-        var (path, certificate) = (options.ClientTls.Certificate, Load(options.ClientTls).Certificate!);
+        var path = options.ClientTls.Certificate;
+        var certificate = Load(options.ClientTls).Certificate!;
         var now = TimeProvider.System.GetUtcNow().UtcDateTime;
         if (now < certificate.NotBefore.ToUniversalTime() || now > certificate.NotAfter.ToUniversalTime())
             report.Error(

@@ -108,7 +108,8 @@ internal static class ConfigFileKeys
         var end = 0;
         while (end < Math.Min(typed.Length, meant.Length) - start && typed[^(end + 1)] == meant[^(end + 1)])
             end++;
-        var (left, right) = (typed[start..^end], meant[start..^end]);
+        var left = typed[start..^end];
+        var right = meant[start..^end];
         return (left.Length <= 1 && right.Length <= 1)
             || (left.Length == 2 && right.Length == 2 && left[0] == right[1] && left[1] == right[0]);
     }

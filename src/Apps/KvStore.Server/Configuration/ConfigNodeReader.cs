@@ -104,7 +104,8 @@ internal sealed class ConfigNodeReader
         _parser.Consume<MappingStart>();
         while (!_parser.TryConsume<MappingEnd>(out _))
         {
-            var (key, value) = (ReadNode(depth + 1), ReadNode(depth + 1));
+            var key = ReadNode(depth + 1);
+            var value = ReadNode(depth + 1);
             if (key is { IsPlain: true, Text: "<<" })
                 merged.AddRange((value.Items ?? [value]).SelectMany(static block => block.Entries ?? []));
             else

@@ -87,11 +87,9 @@ internal sealed record DiscoverySettings
     private static TlsClientOptions? ReadTls(Settings settings)
     {
         string? File(ServerFlag<string> flag) => settings.Get(flag) is { Length: > 0 } path ? path : null;
-        var (certificate, key, authorities) = (
-            File(DiscoveryCertFlag),
-            File(DiscoveryKeyFlag),
-            File(DiscoveryCacertFlag)
-        );
+        var certificate = File(DiscoveryCertFlag);
+        var key = File(DiscoveryKeyFlag);
+        var authorities = File(DiscoveryCacertFlag);
         if (certificate is null && key is null && authorities is null && settings.Get(DiscoveryInsecureTransportFlag))
             return null;
         if (certificate is null != key is null)
@@ -107,7 +105,8 @@ internal sealed record DiscoverySettings
 
     private static (string User, string Password) ReadUser(Settings settings)
     {
-        var (user, password) = (settings.Get(DiscoveryUserFlag), settings.Get(DiscoveryPasswordFlag));
+        var user = settings.Get(DiscoveryUserFlag);
+        var password = settings.Get(DiscoveryPasswordFlag);
         return password.Length == 0 && user.Split(':', 2) is [var name, var secret] ? (name, secret) : (user, password);
     }
 }

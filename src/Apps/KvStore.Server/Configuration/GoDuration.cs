@@ -72,7 +72,8 @@ internal static class GoDuration
                 : string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.####}ms");
         }
 
-        var (hours, minutes) = ((long)duration.TotalHours, duration.Minutes);
+        var hours = (long)duration.TotalHours;
+        var minutes = duration.Minutes;
         var seconds = string.Create(
             CultureInfo.InvariantCulture,
             $"{duration.Seconds + duration.Ticks % TimeSpan.TicksPerSecond / (decimal)TimeSpan.TicksPerSecond:0.#######}s"

@@ -56,10 +56,8 @@ internal static class ServerOptionsReader
             throw new ConfigurationException(
                 "--advertise-client-urls is required when --listen-client-urls is set explicitly"
             );
-        var (clientTls, peerTls) = (
-            TlsReader.ReadClient(settings, dataDirectory),
-            TlsReader.ReadPeer(settings, dataDirectory)
-        );
+        var clientTls = TlsReader.ReadClient(settings, dataDirectory);
+        var peerTls = TlsReader.ReadPeer(settings, dataDirectory);
         var logOutputs = LogOutput.Read(settings);
         var (minVersion, maxVersion) = TlsReader.ReadVersions(settings);
         var quota = settings.Get(QuotaBackendBytesFlag);
@@ -307,7 +305,8 @@ internal static class ServerOptionsReader
             var equals = pair.IndexOf('=', StringComparison.Ordinal);
             if (equals <= 0)
                 throw new ConfigurationException($"--initial-cluster: \"{pair}\" must have the form name=url");
-            var (member, given) = (pair[..equals], pair[(equals + 1)..]);
+            var member = pair[..equals];
+            var given = pair[(equals + 1)..];
             var url = (
                 member == self
                     ? ServerUrl.Parse("initial-cluster", given)

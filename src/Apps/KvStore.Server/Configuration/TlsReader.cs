@@ -104,10 +104,8 @@ internal static class TlsReader
 
     public static (string Min, string Max) ReadVersions(Settings settings)
     {
-        var (min, max) = (
-            settings.Get(TlsMinVersionFlag).ToUpperInvariant(),
-            settings.Get(TlsMaxVersionFlag).ToUpperInvariant()
-        );
+        var min = settings.Get(TlsMinVersionFlag).ToUpperInvariant();
+        var max = settings.Get(TlsMaxVersionFlag).ToUpperInvariant();
         foreach (var (version, flag) in new[] { (min, TlsMinVersionFlag), (max, TlsMaxVersionFlag) })
         {
             if (version is not ("" or "TLS1.2" or "TLS1.3"))

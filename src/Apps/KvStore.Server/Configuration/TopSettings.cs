@@ -15,11 +15,9 @@ internal static class TopSettings
 
     public static TopOptions Read(Settings settings, MemoryBudget memory)
     {
-        var (bytes, depth, delimiter) = (
-            settings.Get(TopBufferBytesFlag),
-            settings.Get(MetricsPrefixDepthFlag),
-            settings.Get(MetricsPrefixDelimiterFlag)
-        );
+        var bytes = settings.Get(TopBufferBytesFlag);
+        var depth = settings.Get(MetricsPrefixDepthFlag);
+        var delimiter = settings.Get(MetricsPrefixDelimiterFlag);
         if (bytes is not (0 or (>= BufferBytesMin and <= BufferBytesMax)))
             throw settings.Invalid(TopBufferBytesFlag, $"must be 0, or {BufferBytesMin} to {BufferBytesMax}");
         if (depth is < 0 or > TopOptions.DepthMax)

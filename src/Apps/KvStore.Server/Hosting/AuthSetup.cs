@@ -28,7 +28,8 @@ internal sealed class AuthSetup : IDisposable
         var auth = options.Auth;
         _logger = logger;
         _refusals = new LogThrottle(time);
-        (_files, _fingerprint) = (auth.SigningFiles, auth.SigningFingerprint);
+        _files = auth.SigningFiles;
+        _fingerprint = auth.SigningFingerprint;
         if (auth.SigningKey is { } key)
             _signed = new JwtTokens(key, time, auth.SignedLifetime);
         else

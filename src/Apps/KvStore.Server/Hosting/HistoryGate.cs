@@ -43,7 +43,10 @@ internal sealed class HistoryGate : IPeerGate
     /// <exception cref="StorageException">The file is damaged or cannot be written.</exception>
     public HistoryGate(IdentityFile file, OpenedData opened, Func<NodeStatus> status, Prng prng, ILogger logger)
     {
-        (_file, _status, _prng, _logger) = (file, status, prng, logger);
+        _file = file;
+        _status = status;
+        _prng = prng;
+        _logger = logger;
         var stored = opened.IsNew ? null : file.Read();
         _known = new Acquaintances(stored, opened, prng);
         if (!_known.ToStore().Equals(stored))
@@ -122,7 +125,8 @@ internal sealed class HistoryGate : IPeerGate
         {
             var before = _known.LastNewId;
             answer = _ownFault is { } fault ? Refuse(fault) : Answer(_known.Meet(from, peer, _status()), from, peer);
-            (needed, learned) = (_known.NeededFor(from), _known.LastNewId > before ? _known.LastNewId : 0);
+            needed = _known.NeededFor(from);
+            learned = _known.LastNewId > before ? _known.LastNewId : 0;
         }
 
         if (learned > needed)
@@ -210,7 +214,10 @@ internal sealed class HistoryGate : IPeerGate
         Introduction known;
         long changes;
         lock (_lock)
-            (known, changes) = (_known.ToStore(), _known.Changes);
+        {
+            known = _known.ToStore();
+            changes = _known.Changes;
+        }
         try
         {
             _file.Write(known);

@@ -98,7 +98,10 @@ internal sealed class ProcessStop : IDisposable
 
         PosixSignal? before;
         lock (_lock)
-            (before, _first) = (_first, _first ?? context.Signal);
+        {
+            before = _first;
+            _first = _first ?? context.Signal;
+        }
         // The second signal of the same kind ends the process at once. A different one does not: a terminal and a
         // script may both send one.
         if (before == context.Signal)

@@ -69,7 +69,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
         await Task.Delay(node.Status.IsLeader ? TimeSpan.Zero : FollowerPause, stopping);
         for (var (attempt, differences) = (1, 0); ; attempt++)
         {
-            var (self, mark) = (node.Status.Self, attempt == 1 ? node.Applied.Marks.LastOrDefault()?.Id : null);
+            var self = node.Status.Self;
+            var mark = attempt == 1 ? node.Applied.Marks.LastOrDefault()?.Id : null;
             var verdict = await comparison.CompareStateAsync(mark ?? 0, countsCopies: false, stopping);
             if (verdict?.Majority?.Contains(self) == true)
             {

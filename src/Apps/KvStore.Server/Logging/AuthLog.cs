@@ -27,7 +27,8 @@ internal static class AuthLog
     {
         if (!before.HasRole(role))
             logger.Info("created a role", ("role-name", role));
-        var (had, has) = (before.PermissionsOf(role), after.PermissionsOf(role));
+        var had = before.PermissionsOf(role);
+        var has = after.PermissionsOf(role);
         if (had == has)
             return;
         foreach (var granted in has.Except(had))

@@ -57,7 +57,8 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
                 $"{(member.IsStarted ? member.Name : member.Id.ToString())}={string.Join(',', member.PeerUrls)}"
             )
             .ToArray();
-        var (reachable, needed) = (voters.Length - missing.Length, (voters.Length / 2) + 1);
+        var reachable = voters.Length - missing.Length;
+        var needed = (voters.Length / 2) + 1;
         logger.Warn(
             reachable < needed
                 ? "no quorum: this member cannot reach a majority; start the missing members, or check the network"

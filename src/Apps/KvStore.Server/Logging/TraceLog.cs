@@ -15,7 +15,8 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
 
     public void Emit(in TraceEvent traceEvent)
     {
-        var (a, b) = (traceEvent.A, traceEvent.B);
+        var a = traceEvent.A;
+        var b = traceEvent.B;
         switch (traceEvent.Kind)
         {
             case TraceKind.LeaderChanged when b == 0:

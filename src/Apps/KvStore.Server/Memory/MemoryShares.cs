@@ -123,7 +123,8 @@ internal static class MemoryShares
     /// </summary>
     public static void Limit(this MemoryBudget budget, EntryLimits entries, IEnumerable<long> peerBytes)
     {
-        var (heap, deletion) = (budget.HeapBytes, budget.DeletionBytes());
+        var heap = budget.HeapBytes;
+        var deletion = budget.DeletionBytes();
         foreach (var bytes in peerBytes)
         {
             // A peer's number cannot stop all writes, whatever it is.

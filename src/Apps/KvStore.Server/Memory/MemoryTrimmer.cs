@@ -60,7 +60,8 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
     {
         // Clients may connect and disconnect between two ticks.
         _peak = Math.Max(_peak, clients.TakePeak());
-        var (before, open) = (_before, _before = clients.Open);
+        var before = _before;
+        var open = _before = clients.Open;
         var isPaused = _lastForClients is { } last && Stopwatch.GetElapsedTime(last) < _pause;
         if (isPaused || _peak - open < ClosedConnectionsMin || open > _peak / 2 || open < before)
             return false;
@@ -110,7 +111,10 @@ internal sealed class QuietTime(TimeSpan interval)
         var bytes = allocatedBytes - _allocated;
         _allocated = allocatedBytes;
         if (bytes > QuietBytesPerSecond * interval.TotalSeconds)
-            (_loadBytes, _quiet) = (_loadBytes + bytes, TimeSpan.Zero);
+        {
+            _loadBytes = _loadBytes + bytes;
+            _quiet = TimeSpan.Zero;
+        }
         else
             _quiet += interval;
         if (_quiet < _quietMin || _loadBytes < LoadBytesMin)

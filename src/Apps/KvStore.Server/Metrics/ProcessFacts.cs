@@ -28,7 +28,8 @@ internal static class ProcessFacts
             "process_start_time_seconds",
             new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0
         );
-        var (used, limit) = (OpenDescriptors, DescriptorLimit);
+        var used = OpenDescriptors;
+        var limit = DescriptorLimit;
         text.Only("process_open_fds", used);
         text.Only("process_max_fds", limit);
         text.Only("os_fd_used", used);

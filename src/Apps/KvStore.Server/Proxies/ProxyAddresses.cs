@@ -32,7 +32,8 @@ internal sealed class ProxyAddresses
     /// <param name="usesTls">For endpoints without a scheme.</param>
     public ProxyAddresses(ProxyCommandLine line, AddressFlags flags, bool usesTls)
     {
-        (_line, _flags) = (line, flags);
+        _line = line;
+        _flags = flags;
         if (!MemberUrl.TryReadOwn(UrlOf("http", line.Get(flags.ListenAddr)), out var url, out _))
             throw line.Invalid(flags.ListenAddr, "use the form host:port");
         var address =

@@ -71,7 +71,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                 // This interface is synchronous. The work runs on a pool thread, so that it cannot deadlock with the
                 // caller's synchronization context.
                 var held = Task.Run(ReadInTimeAsync).GetAwaiter().GetResult();
-                (failure, isNew) = (Replacement(held), true);
+                failure = Replacement(held);
+                isNew = true;
                 loaded = Replace(held);
             }
             catch (GrpcException failed) when (_options.IsOptional)
@@ -210,7 +211,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
         _followerStop?.Cancel();
         _followerStop?.Dispose();
         _followerStop = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
-        var (previous, stop) = (_follower, _followerStop.Token);
+        var previous = _follower;
+        var stop = _followerStop.Token;
         _follower = Task.Run(async () =>
         {
             // Load cannot wait for the previous follower, because a listener that this follower runs may be the caller
@@ -242,7 +244,8 @@ public sealed class KvStoreConfigurationProvider : ConfigurationProvider, IDispo
                     Publish();
                 }
 
-                (loaded, isReported) = (null, false);
+                loaded = null;
+                isReported = false;
                 await WatchAsync(revision, stop).ConfigureAwait(false);
             }
             catch (CompactedException missed)

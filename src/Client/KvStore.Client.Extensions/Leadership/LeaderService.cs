@@ -33,7 +33,9 @@ public abstract class LeaderService : BackgroundService
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(election);
         ArgumentNullException.ThrowIfNull(logger);
-        (_client, _election, _logger) = (client, election, logger);
+        _client = client;
+        _election = election;
+        _logger = logger;
     }
 
     /// <summary>

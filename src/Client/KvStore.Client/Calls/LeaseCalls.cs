@@ -147,7 +147,8 @@ public sealed class LeaseCalls : ILeaseCalls
     {
         var token = await TokenAsync(() => _sender.Token.CurrentAsync(cancellationToken).AsTask(), cancellationToken)
             .ConfigureAwait(false);
-        var (refusals, pauses) = (0, 0);
+        var refusals = 0;
+        var pauses = 0;
         var period = Timeout.InfiniteTimeSpan;
         for (var isRefused = false; ; )
         {
@@ -179,7 +180,9 @@ public sealed class LeaseCalls : ILeaseCalls
 
                 if (answer is null)
                     break;
-                (isRefused, refusals, pauses) = (false, 0, 0);
+                isRefused = false;
+                refusals = 0;
+                pauses = 0;
                 if (answer.TTL <= 0)
                     yield break;
                 yield return answer;

@@ -86,7 +86,9 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
 
     private async Task RunAsync()
     {
-        var (pauses, refusals, mayRenew) = (0, 0, true);
+        var pauses = 0;
+        var refusals = 0;
+        var mayRenew = true;
         try
         {
             while (true)
@@ -94,7 +96,11 @@ internal sealed class SharedStream(CallSender sender, bool requiresLeader, Refus
                 var (connection, failure) = await ConnectAndReadAsync().ConfigureAwait(false);
                 _closing.Token.ThrowIfCancellationRequested();
                 if (connection is { WasAnswered: true })
-                    (pauses, refusals, mayRenew) = (0, 0, true);
+                {
+                    pauses = 0;
+                    refusals = 0;
+                    mayRenew = true;
+                }
                 if (failure is not null && !failure.MayResume() && !sender.MayTryNext(failure, ref refusals))
                 {
                     if (!mayRenew || connection is null || !sender.Token.Mends(failure.Message, connection.Token))

@@ -61,7 +61,8 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
         {
             if (request.StartRevision == 0)
                 request.StartRevision = answer.Header.Revision + 1;
-            (TokenRefusals, InterruptedAt) = (0, null);
+            TokenRefusals = 0;
+            InterruptedAt = null;
             return !_isConfirmed && (_isConfirmed = true);
         }
 
@@ -93,7 +94,8 @@ internal sealed class Subscription(WatchCreateRequest request, bool requiresLead
     {
         if (IsEnded)
             return;
-        (IsEnded, Failure) = (true, failure);
+        IsEnded = true;
+        Failure = failure;
         _answers.Writer.Complete();
     }
 }

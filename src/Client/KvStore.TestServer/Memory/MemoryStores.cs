@@ -43,7 +43,8 @@ internal sealed class MemoryStores : IOrderedStoreProvider
 
         public Content With(StoreBatch batch)
         {
-            var (pairs, bytes) = (Pairs.ToBuilder(), Bytes);
+            var pairs = Pairs.ToBuilder();
+            var bytes = Bytes;
             for (var records = batch.Read(); records.MoveNext(); )
             {
                 var pair = new Pair(records.Key.ToArray(), records.Value.ToArray());

@@ -138,7 +138,10 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
             (uint)(((command.Request.Value + entry.Term.Value + (entry.Index.Value << 24)) * Scatter) >> 32) | 1;
         var termMark = _last.TermMark;
         if (entry.Term != _terms.Current)
-            (_terms, termMark) = (_terms.Begin(entry.Term, _last), entryMark);
+        {
+            _terms = _terms.Begin(entry.Term, _last);
+            termMark = entryMark;
+        }
         var point = new ChangePoint(entry.Index, ((ulong)termMark << 32) | entryMark, revision);
         var change =
             command.Micros > 0
@@ -173,7 +176,8 @@ public sealed class ChangeFeed(ArchiveOptions options, QueueDirectory directory,
     /// <summary>The queue's thread only.</summary>
     internal void StepQueue(QueueNeeds needs)
     {
-        (_hasQueueThread, _needs) = (true, needs);
+        _hasQueueThread = true;
+        _needs = needs;
         Queue.Step(_head, needs);
     }
 

@@ -133,7 +133,8 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
             options.QueueFileBytesMax,
             Math.Max(least, disk.SpareBytes(_files.Bytes, options.LogSegmentBytes, storeFileBytes))
         );
-        var (seconds, offered) = ((now - _measured.At).TotalSeconds, Ring.End);
+        var seconds = (now - _measured.At).TotalSeconds;
+        var offered = Ring.End;
         // The mean of about ten seconds.
         if (seconds > 0)
             _bytesPerSecond +=
@@ -177,13 +178,15 @@ internal sealed class ChangeQueue(ArchiveOptions options, QueueDirectory directo
     /// <summary>Writes the first change of the ring, and those after it that end up to an offset.</summary>
     private void Append(QueuedChange first, long upTo)
     {
-        var (end, last) = (Ring.Start, first);
+        var end = Ring.Start;
+        var last = first;
         for (var next = first; ; next = Ring.HeadAt(end))
         {
             if (end > Ring.Start && (next.Flags.HasFlag(ChangeTraits.HasOwnFile) || end + next.Bytes > upTo))
                 break;
             Ring.AddSums(end, next);
-            (end, last) = (end + next.Bytes, next);
+            end = end + next.Bytes;
+            last = next;
             if (end >= upTo)
                 break;
         }

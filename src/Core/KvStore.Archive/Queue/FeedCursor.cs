@@ -74,7 +74,9 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
     /// </summary>
     public FrameHeader? Take(FrameHeader before, ByteWriter body, int bytesMax)
     {
-        var (end, time, at) = (before.End, before.Time, _next);
+        var end = before.End;
+        var time = before.Time;
+        var at = _next;
         while (Seek(ref at, end.Index) is { } change)
         {
             var length = body.WrittenCount;
@@ -99,7 +101,8 @@ internal sealed class FeedCursor(ChangeQueue queue) : IDisposable
                 break;
             }
 
-            (end, time) = (change.Point, position.Time);
+            end = change.Point;
+            time = position.Time;
         }
 
         return body.WrittenCount == 0

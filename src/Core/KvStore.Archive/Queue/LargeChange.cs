@@ -54,7 +54,9 @@ internal static class LargeChange
     )
     {
         using var file = files.Create(path);
-        var (length, sum, pieceBytes) = (0, 0u, results.WrittenCount / 2);
+        var length = 0;
+        var sum = 0u;
+        var pieceBytes = results.WrittenCount / 2;
         while (results.WrittenCount > 0)
         {
             if (length + results.WrittenCount > bytesMax)

@@ -49,7 +49,8 @@ internal sealed class QueueReader(QueueDirectory directory) : IDisposable
     public void Dispose()
     {
         _open?.File.Dispose();
-        (_open, _windowLength) = (null, 0);
+        _open = null;
+        _windowLength = 0;
     }
 
     private bool TryRead(in QueueFile file, long offset, Span<byte> bytes)

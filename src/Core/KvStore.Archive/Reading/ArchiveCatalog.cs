@@ -101,7 +101,8 @@ internal sealed class ArchiveCatalog
     /// <summary>The place in <see cref="Changes"/> of the first object that has this segment or a later one.</summary>
     public int PlaceOf(long number)
     {
-        var (low, high) = (0, Changes.Count);
+        var low = 0;
+        var high = Changes.Count;
         while (low < high)
         {
             var middle = (low + high) / 2;
@@ -161,7 +162,8 @@ internal sealed class ArchiveCatalog
     /// </summary>
     private bool IsAbandoned(int place)
     {
-        var (listed, parts) = (Bases[place], Parts.GetValueOrDefault(Bases[place].Id, []).Count);
+        var listed = Bases[place];
+        var parts = Parts.GetValueOrDefault(Bases[place].Id, []).Count;
         return WithdrawnUploads.TryGetValue(listed.Id, out var last)
             ? parts <= last
             : parts == 0 && place > 0 && Bases[place - 1].Span == listed.Span;

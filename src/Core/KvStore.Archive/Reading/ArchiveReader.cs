@@ -30,7 +30,9 @@ public sealed class ArchiveReader : IDisposable
     /// <summary>Does not list the single segments up to a number, which are known to be in merged objects.</summary>
     internal ArchiveReader(IArchiveStore store, ulong history, ArchiveKeys keys, long mergedUpTo)
     {
-        (_store, _keys, _mergedUpTo) = (store, keys, mergedUpTo);
+        _store = store;
+        _keys = keys;
+        _mergedUpTo = mergedUpTo;
         Catalog = ArchiveCatalog.Read(store, history, mergedUpTo);
     }
 
@@ -140,7 +142,8 @@ public sealed class ArchiveReader : IDisposable
                     throw new ArchiveException(
                         $"{segment.Source} does not follow {before.Source}: one of them does not belong here"
                     );
-                (before, next) = (segment, next + 1);
+                before = segment;
+                next = next + 1;
                 yield return segment;
             }
         }

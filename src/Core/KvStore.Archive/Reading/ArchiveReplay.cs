@@ -15,9 +15,14 @@ public sealed class ArchiveReplay
 
     internal ArchiveReplay(ArchiveReader reader, ArchiveMoment moment, ListedBase start, ArchiveSpan span)
     {
-        (_reader, _moment, _base, _span) = (reader, moment, start, span);
+        _reader = reader;
+        _moment = moment;
+        _base = start;
+        _span = span;
         (var header, Manifest) = reader.ReadManifest(start);
-        (_previous, Reached, Compacted) = (header.Previous, start.At, Manifest.Compacted);
+        _previous = header.Previous;
+        Reached = start.At;
+        Compacted = Manifest.Compacted;
         ExpectedBytes = reader.BytesRead + reader.Catalog.BytesOf(start);
         foreach (var listed in reader.Catalog.Changes)
         {

@@ -46,7 +46,8 @@ public static class ArchiveRestore
         Action onStep
     )
     {
-        var (batch, scratch) = (new StoreBatch(), new ByteWriter());
+        var batch = new StoreBatch();
+        var scratch = new ByteWriter();
         replay.Run(
             version =>
             {
@@ -71,7 +72,8 @@ public static class ArchiveRestore
                 WriteWhenFull();
             }
         );
-        var (reached, bump) = (replay.Reached.Revision, bumpOf(replay.Reached));
+        var reached = replay.Reached.Revision;
+        var bump = bumpOf(replay.Reached);
         if (bump > StoredRevisions.RevisionMax.Value - reached.Value)
             throw new ArchiveException("the revision cannot be raised that far; use a smaller --bump-revision");
         var current = new Revision(reached.Value + bump);

@@ -27,7 +27,8 @@ public static class ArchiveSpans
     /// </summary>
     public static List<string> Holes(ArchiveReader reader)
     {
-        var (catalog, holes) = (reader.Catalog, new List<string>());
+        var catalog = reader.Catalog;
+        var holes = new List<string>();
         var next = catalog.Bases is [var oldest, ..] ? oldest.Resume : long.MaxValue;
         foreach (var listed in catalog.Changes[catalog.PlaceOf(next)..])
         {
@@ -53,10 +54,13 @@ public static class ArchiveSpans
 
     private static ArchiveSpan Describe(ArchiveReader reader, List<ListedBase> bases)
     {
-        var (catalog, newest) = (reader.Catalog, bases[^1]);
-        var (end, lastNumber) = (newest.At, newest.Resume - 1);
+        var catalog = reader.Catalog;
+        var newest = bases[^1];
+        var end = newest.At;
+        var lastNumber = newest.Resume - 1;
         // A search by halves, which begins with the last object because most histories have no gap.
-        var (low, high) = (catalog.PlaceOf(newest.Resume), catalog.Changes.Count - 1);
+        var low = catalog.PlaceOf(newest.Resume);
+        var high = catalog.Changes.Count - 1;
         for (var probe = high; low <= high; probe = (low + high + 1) / 2)
         {
             var place = probe;
@@ -72,7 +76,10 @@ public static class ArchiveSpans
                 segments.FindLast(segment => segment.Header.Span == newest.Span)?.Header is { } header
                 && header.Number > lastNumber
             )
-                (end, lastNumber) = (header.Position, header.Number);
+            {
+                end = header.Position;
+                lastNumber = header.Number;
+            }
         }
 
         var start = newest.At;

@@ -44,7 +44,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
     /// </param>
     public IEnumerable<TimeSpan>[] Jobs(ArchiveReader reader, Instant listed)
     {
-        (_uselessBefore, _useless, _listed) = (_useless, [], listed);
+        _uselessBefore = _useless;
+        _useless = [];
+        _listed = listed;
         return [DeleteParts(reader.Catalog), DeleteMerged(reader), DeleteExpired(reader)];
     }
 
@@ -66,7 +68,9 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
     private IEnumerable<TimeSpan> DeleteMerged(ArchiveReader reader)
     {
-        var (verified, isSound, names) = (default(ListedChanges), false, new List<string>());
+        var verified = default(ListedChanges);
+        var isSound = false;
+        var names = new List<string>();
         var due = reader.Catalog.Covered.FindAll(pair => IsDue($"{pair.Covered.Name} in {pair.By.Name}"));
         _dueUpTo = due is [.., var last] ? last.Covered.Last : 0;
         foreach (var (covered, merged) in due)
@@ -81,7 +85,8 @@ internal sealed class ArchiveCleaner(ArchivePlatform platform, ChangeFeed feed, 
 
         foreach (var pause in Delete(names))
             yield return pause;
-        (KeptUpTo, _dueUpTo) = (isSound ? 0 : KeptUpTo, 0);
+        KeptUpTo = isSound ? 0 : KeptUpTo;
+        _dueUpTo = 0;
     }
 
     private bool Verify(ArchiveReader reader, ListedChanges merged)

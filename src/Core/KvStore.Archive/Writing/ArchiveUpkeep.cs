@@ -40,7 +40,10 @@ internal sealed class ArchiveUpkeep : IDisposable
 
     public ArchiveUpkeep(ArchivePlatform platform, ChangeFeed feed, ArchiveWriter writer)
     {
-        (_platform, _feed, _options, _writer) = (platform, feed, feed.Options, writer);
+        _platform = platform;
+        _feed = feed;
+        _options = feed.Options;
+        _writer = writer;
         var buffer = new ByteWriter();
         _codec = new FrameCodec(2 * _options.ObjectBytes);
         _bases = new BaseWriter(platform, feed, writer, _codec, buffer);
@@ -69,7 +72,8 @@ internal sealed class ArchiveUpkeep : IDisposable
     public TimeSpan Step()
     {
         _bases.ReturnCopies();
-        var (state, now) = (_writer.State, _platform.Node.Now);
+        var state = _writer.State;
+        var now = _platform.Node.Now;
         if (!state.IsWriter)
         {
             EndRound();
@@ -82,11 +86,18 @@ internal sealed class ArchiveUpkeep : IDisposable
 
         // If the old key has left the key file, nothing can be restored until there is a base with the new one.
         if (_round is null && state.End!.Header.KeyId != _keyId)
-            (_roundDue, _keyId) = (now, state.End.Header.KeyId);
+        {
+            _roundDue = now;
+            _keyId = state.End.Header.KeyId;
+        }
 
         // The outage that ended the last round is over, and may have left a gap that needs a base.
         if (_problem is not null && state.Problem is null && state.Failures != _writerFailures)
-            (_roundDue, _retryDue, _writerFailures) = (now, now, state.Failures);
+        {
+            _roundDue = now;
+            _retryDue = now;
+            _writerFailures = state.Failures;
+        }
         if (
             _round is null
             && (
@@ -102,11 +113,11 @@ internal sealed class ArchiveUpkeep : IDisposable
             if (_roundProblem is { } problem)
                 OnFailure(problem);
             else
-                (_problem, _roundDue, _retryDue) = (
-                    _basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now),
-                    now + _options.UpkeepInterval,
-                    now + _options.RetryInterval
-                );
+            {
+                _problem = _basePause.ProblemAt(now) ?? _mergePause.ProblemAt(now);
+                _roundDue = now + _options.UpkeepInterval;
+                _retryDue = now + _options.RetryInterval;
+            }
         }
         catch (Exception failed) when (failed is StorageException or ArchiveException)
         {

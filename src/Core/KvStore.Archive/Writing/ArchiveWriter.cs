@@ -144,7 +144,9 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     /// <summary>Before a call of the store that may never return.</summary>
     private void Publish(Duty duty, bool writes, FeedState feedState)
     {
-        var (state, end, mustLook) = (_state, _chain.End, _chain.State == ChainState.Unknown);
+        var state = _state;
+        var end = _chain.End;
+        var mustLook = _chain.State == ChainState.Unknown;
         var isWriter = writes && _chain.IsProbed && end is not null;
         var behindSince = feedState switch
         {
@@ -281,7 +283,8 @@ internal sealed class ArchiveWriter(ArchivePlatform platform, ChangeFeed feed, u
     private void Upload()
     {
         Check.That(!_differs, "AR-7: nothing is added to the history of a copy");
-        var (started, result) = (Now, _chain.Upload());
+        var started = Now;
+        var result = _chain.Upload();
         if (result is UploadResult.Lost or UploadResult.Late)
         {
             _duty.OnDoubtfulUpload(isOurs: result == UploadResult.Late);

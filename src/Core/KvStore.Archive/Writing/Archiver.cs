@@ -26,7 +26,8 @@ public sealed class Archiver : IDisposable
 
     public Archiver(ArchivePlatform platform, ChangeFeed feed)
     {
-        (_platform, _feed) = (platform, feed);
+        _platform = platform;
+        _feed = feed;
         _jobs = JobsFor(feed.History, failures: 0, gaps: 0);
         _upkeep = _jobs.Upkeep;
     }
@@ -37,9 +38,11 @@ public sealed class Archiver : IDisposable
         get
         {
             var (writer, upkeep, failures, gaps) = _jobs;
-            var (state, now) = (writer.State, _feed.WallTime);
+            var state = writer.State;
+            var now = _feed.WallTime;
             var lacksBase = state.IsWriter && state.End!.Header.Span != upkeep.SpanWithBase;
-            var (lag, queue) = (LagOfChanges(state, now), _feed.Queue.View);
+            var lag = LagOfChanges(state, now);
+            var queue = _feed.Queue.View;
             if (
                 lacksBase
                 && now - ArchiveTimes.Later(state.SpanSince, upkeep.BaseLostAt) is var withoutBase
@@ -163,11 +166,13 @@ public sealed class Archiver : IDisposable
 
     private void FollowHistory()
     {
-        var (old, history) = (_jobs.Writer, _feed.History);
+        var old = _jobs.Writer;
+        var history = _feed.History;
         if (history == old.History)
             return;
         // The changes between the copy's first and the new history's base are in neither history.
-        var (health, isBranch) = (Health, old.History != 0 && old.State.Problem is not null);
+        var health = Health;
+        var isBranch = old.History != 0 && old.State.Problem is not null;
         _jobs = JobsFor(history, health.Failures - Volatile.Read(ref _queueFailures), health.Gaps + (isBranch ? 1 : 0));
         old.Dispose();
         if (isBranch)

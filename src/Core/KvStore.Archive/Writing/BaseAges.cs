@@ -21,13 +21,16 @@ internal sealed class BaseAges(ArchiveOptions options)
         foreach (var listed in bases)
             _firstSeen[listed.Name] = before.GetValueOrDefault(listed.Name, now);
         var usualMax = options.TimeBetweenBases + options.UpkeepInterval + options.RestoreGrace;
-        var (proven, later) = (TimeSpan.Zero, date);
+        var proven = TimeSpan.Zero;
+        var later = date;
         for (var place = bases.Count - 1; place >= 0; place--)
         {
-            var (time, seen) = (bases[place].At.Time, now - _firstSeen[bases[place].Name]);
+            var time = bases[place].At.Time;
+            var seen = now - _firstSeen[bases[place].Name];
             if (later > time && later - time <= usualMax)
                 proven += later - time;
-            (proven, later) = (seen > proven ? seen : proven, time);
+            proven = seen > proven ? seen : proven;
+            later = time;
             if (proven >= age && date - time >= age)
                 return place;
         }

@@ -77,7 +77,10 @@ internal sealed class BaseFrames
     {
         _body.Clear(2 * _partBytes);
         while (_table <= RecordTable.MissingLease && CopyTable())
-            (_table, _from) = (_table + 1, null);
+        {
+            _table = _table + 1;
+            _from = null;
+        }
         return _body.WrittenCount > 0;
     }
 

@@ -44,7 +44,8 @@ internal sealed class BaseWriter(
         {
             while (copy.Store is null)
                 yield return Wait(deadline, "the member did not copy its store: is its disk full?");
-            var (index, copied) = (MetaRecords.ReadConsistent(copy.Store).Index, feed.WallTime);
+            var index = MetaRecords.ReadConsistent(copy.Store).Index;
+            var copied = feed.WallTime;
             WriterState state;
             while ((state = writer.State).End?.Header.Span == end.Header.Span && state.Covered < index)
                 yield return Wait(deadline, "the changes before it are not archived yet");
@@ -93,10 +94,12 @@ internal sealed class BaseWriter(
 
     private IEnumerable<TimeSpan> Upload(IEnumerable<ArchiveFrame> frames, Action<long> onWritten)
     {
-        var (earlier, lastBegan) = (Unfinished.Count, default(Instant?));
+        var earlier = Unfinished.Count;
+        var lastBegan = default(Instant?);
         foreach (var frame in frames)
         {
-            var (began, isLast) = (platform.Node.Now, frame.Header.Kind == FrameKind.Base);
+            var began = platform.Node.Now;
+            var isLast = frame.Header.Kind == FrameKind.Base;
             // Another member deletes the parts of an upload that has added none for the whole grace (AR-2).
             var deadline = (lastBegan ?? began) + (_options.DeletionGrace / 2);
             if (isLast)

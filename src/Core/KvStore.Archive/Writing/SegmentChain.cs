@@ -70,7 +70,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
     /// <summary>Finds the last segment. False if it is the one that the last look or upload knew.</summary>
     public bool Look()
     {
-        var (started, hadLooked, before) = (Now, HasLooked, LastNumber);
+        var started = Now;
+        var hadLooked = HasLooked;
+        var before = LastNumber;
         var found = default(ListedChanges);
         foreach (
             var listed in platform.Store.List(
@@ -82,14 +84,19 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         if (found is null)
             (End, LastNumber) = (null, ArchiveCatalog.Read(platform.Store, history).LastNumber);
         else if (found.Last != End?.Header.Number)
-            (End, LastNumber) = (ReadEnd(found), found.Last);
+        {
+            End = ReadEnd(found);
+            LastNumber = found.Last;
+        }
         AwaitMount();
         // Another member may have begun the archive between the two listings.
         _mustLook =
             found is null
             && LastNumber > 0
             && platform.Store.Read(ArchiveNames.OfSegment(history, LastNumber)) is not null;
-        (HasLooked, _confirmed, _unanswered) = (true, started, null);
+        HasLooked = true;
+        _confirmed = started;
+        _unanswered = null;
         return !hadLooked || LastNumber != before;
     }
 
@@ -168,7 +175,10 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
         var segment = _unanswered!;
         if (_mayBeCovered && End is { } end && !IsStored(end))
         {
-            (End, LastNumber, _unanswered, _mayBeCovered) = (null, 0, null, false);
+            End = null;
+            LastNumber = 0;
+            _unanswered = null;
+            _mayBeCovered = false;
             OnObjectsGone();
             return UploadResult.Lost;
         }
@@ -196,7 +206,9 @@ internal sealed class SegmentChain(ArchivePlatform platform, ChangeFeed feed, ul
             );
         if (header.Number == 1)
             feed.NoteArchivedHere(history);
-        (End, LastNumber, _missingSince) = (SegmentEnd.Of(segment), header.Number, null);
+        End = SegmentEnd.Of(segment);
+        LastNumber = header.Number;
+        _missingSince = null;
         _codec.ForgetResult();
         return isGap ? UploadResult.AddedAfterGap : UploadResult.Added;
     }

@@ -86,7 +86,8 @@ internal sealed class SegmentMerger(ArchivePlatform platform, ArchiveOptions opt
     {
         for (var first = 0; first < segments.Count; )
         {
-            var (count, bytes) = (1, segments[first].Bytes);
+            var count = 1;
+            var bytes = segments[first].Bytes;
             while (
                 first + count < segments.Count
                 && count < options.CallsAtOnce

@@ -30,12 +30,10 @@ internal sealed class WriterDuty(ArchiveOptions options)
     {
         if ((status.Term, status.Leader) == _leadership)
             return false;
-        (_leadership, _standsIn, _mayLeaveGap, _checksWithoutProgress) = (
-            (status.Term, status.Leader),
-            false,
-            false,
-            0
-        );
+        _leadership = (status.Term, status.Leader);
+        _standsIn = false;
+        _mayLeaveGap = false;
+        _checksWithoutProgress = 0;
         return true;
     }
 
@@ -46,7 +44,10 @@ internal sealed class WriterDuty(ArchiveOptions options)
     {
         // It has stood in with the changes that it had.
         if (_standsIn && lacksChanges && !_mayLeaveGap)
-            (_standsIn, _checksWithoutProgress) = (false, 0);
+        {
+            _standsIn = false;
+            _checksWithoutProgress = 0;
+        }
         return isBarred ? Duty.Barred
             : _isStopping ? Duty.Stopping
             : status.IsLeader && (_standsIn || !lacksChanges || status.Members.Count == 1) ? Duty.Leading
@@ -79,7 +80,8 @@ internal sealed class WriterDuty(ArchiveOptions options)
     public void Check(Func<bool> look, FeedState feed, bool leads, Instant now)
     {
         var checks = _checksWithoutProgress;
-        (_checkDue, _checksWithoutProgress) = (now + options.CheckInterval, 0);
+        _checkDue = now + options.CheckInterval;
+        _checksWithoutProgress = 0;
         _checksWithoutProgress = look() ? 0 : checks + 1;
         _standsIn =
             _checksWithoutProgress > (feed == FeedState.Continues ? 0 : options.ChecksBeforeGap / (leads ? 2 : 1));

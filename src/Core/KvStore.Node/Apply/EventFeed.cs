@@ -17,7 +17,10 @@ internal sealed class EventFeed(NodeOptions options, Outbox<WatchMessage> watch,
     {
         var batches = watchMeter.Reading.Batches;
         if (batches != _watchBatches)
-            (_watchBatches, _bytesSince) = (batches, 0);
+        {
+            _watchBatches = batches;
+            _bytesSince = 0;
+        }
         if (
             committed.After != committed.Before
             && _bytesSince <= options.BacklogBytesMax

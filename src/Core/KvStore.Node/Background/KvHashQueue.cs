@@ -63,7 +63,8 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
     /// <summary>Null if the request was refused.</summary>
     private Job? Begin(RequestId request, NodeRequest.HashKv hash, MvccStore store)
     {
-        var (at, view) = (hash.At, store.OpenView());
+        var at = hash.At;
+        var view = store.OpenView();
         var error =
             at > view.Current ? EtcdErrors.FutureRevision
             : at > Revision.Zero && at < view.Compacted ? EtcdErrors.Compacted

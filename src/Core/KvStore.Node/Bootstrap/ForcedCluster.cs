@@ -57,7 +57,8 @@ internal static class ForcedCluster
     /// <returns>True if the log has uncommitted membership changes, which are skipped.</returns>
     private static bool ApplyAll(WalRecovery recovered, StartingApplier starting, NodeOptions options)
     {
-        var (applier, passedOver) = (starting.Applier, false);
+        var applier = starting.Applier;
+        var passedOver = false;
         foreach (var entry in recovered.Entries)
         {
             var isPassedOver = entry.Kind == LogEntryKind.Membership && entry.Index > recovered.HardState.Commit;

@@ -231,8 +231,10 @@ internal sealed record MemberRestore
         NodeOptions options
     )
     {
-        var (applier, entries) = (starting.Applier, new List<LogEntry>());
-        var (index, term) = (applier.State.Index, applier.State.Term);
+        var applier = starting.Applier;
+        var entries = new List<LogEntry>();
+        var index = applier.State.Index;
+        var term = applier.State.Term;
         if (index >= log.FirstIndex && index < recovered.Start.Index && log.TermAt(index) != term)
         {
             throw new StorageException(
@@ -276,7 +278,8 @@ internal sealed record MemberRestore
         NodeOptions options
     )
     {
-        var (applied, term) = (applier.State.Index, applier.State.Term);
+        var applied = applier.State.Index;
+        var term = applier.State.Term;
         var membership = MembershipCodec.MembershipOf(applier.Cluster.Members);
         var state = recovered.HardState;
         if (Reaches(recovered, applied, term))

@@ -13,7 +13,9 @@ internal sealed class StartingApplier
 
     public StartingApplier(OpenStore store, Applier applier, IChangeObserver? changes)
     {
-        (_store, Applier, _changes) = (store, applier, changes);
+        _store = store;
+        Applier = applier;
+        _changes = changes;
         changes?.OnStore(store.Store, applier.State.Index, store.Mvcc.Writer.Current);
     }
 

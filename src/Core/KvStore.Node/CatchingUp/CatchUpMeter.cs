@@ -65,7 +65,10 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
         _transfer = null;
         _samples.Clear();
         if (outcome == CatchUpProblem.None)
-            (_delivered, _failure) = (index, null);
+        {
+            _delivered = index;
+            _failure = null;
+        }
         else
             // A single restart of the member only delays it.
             _failure = (
@@ -104,11 +107,9 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
         // The size of a snapshot is an estimate, so its rest may be negative. The trend is right nevertheless.
         var last = new Sample(now, done, snapshotLeft + logLeft);
         var first = Remember(last);
-        var (seconds, received, gained) = (
-            (now - first.Time).TotalSeconds,
-            last.Done - first.Done,
-            first.Left - last.Left
-        );
+        var seconds = (now - first.Time).TotalSeconds;
+        var received = last.Done - first.Done;
+        var gained = first.Left - last.Left;
         var isGaining = gained > received * GainMin;
         return new CatchUp(peer.Member, _stage)
         {
@@ -148,7 +149,8 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
             _logBytesDone += sizes.BytesAfter(_position) - sizes.BytesAfter(position);
         }
 
-        (_stage, _position) = (stage, position);
+        _stage = stage;
+        _position = position;
     }
 
     /// <summary>Returns the oldest sample that counts.</summary>

@@ -36,7 +36,10 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
     public void OnReport(MemberId from, CatchUp report)
     {
         if (from == raft.Leader)
-            (_latest, _due) = ([report], _now + _reportLife);
+        {
+            _latest = [report];
+            _due = _now + _reportLife;
+        }
     }
 
     public void OnSnapshotAdvanced(MemberId to, LogIndex index, long bytes) =>
@@ -101,7 +104,8 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
     /// <summary>An estimate, because only a scan of the whole store could count the bytes of its records.</summary>
     private long StoreBytes()
     {
-        var (applied, index) = (store.Applied, store.Applied.Index);
+        var applied = store.Applied;
+        var index = store.Applied.Index;
         return applied.DatabaseBytes
             + (
                 (index.LiveKeys + index.OldVersions)

@@ -36,7 +36,8 @@ internal sealed class ForwardedProposals(long bytesMax)
     public void Add(in HeldProposal proposal, Term term)
     {
         Check.That(!AreInDoubt(term), "all forwarded commands are of one term");
-        (_term, _ticksSinceAdded) = (term, 0);
+        _term = term;
+        _ticksSinceAdded = 0;
         while (_bytes > bytesMax)
             TakeOldest();
         if (!_requests.Add(proposal.Request))

@@ -35,7 +35,11 @@ internal sealed class LogRetention
 
     public LogRetention(NodeOptions options, RaftCore raft, MemberId self, PublishedStore store, Outbox<LogMessage> log)
     {
-        (_options, _raft, _self, _store, _log) = (options, raft, self, store, log);
+        _options = options;
+        _raft = raft;
+        _self = self;
+        _store = store;
+        _log = log;
         _storeFileBytes = store.Current.Store.Sizes.TotalBytes;
         // Until a leader says otherwise, the log may have been kept for somebody.
         if (options.CatchUpEntries is not { } entries || FirstOfLast(entries) > raft.FirstIndex)
@@ -95,7 +99,8 @@ internal sealed class LogRetention
 
     public void OnFlushed(LogIndex index, long storeFileBytes)
     {
-        (_flushed, _storeFileBytes) = (index, storeFileBytes);
+        _flushed = index;
+        _storeFileBytes = storeFileBytes;
         Trim();
     }
 
@@ -109,7 +114,8 @@ internal sealed class LogRetention
 
     private void Survey()
     {
-        (_forPresent, _forAbsent) = (null, null);
+        _forPresent = null;
+        _forAbsent = null;
         if (!Leads)
             return;
         foreach (var peer in Peers())
@@ -129,7 +135,8 @@ internal sealed class LogRetention
     /// <summary>Null if <see cref="NodeOptions.CatchUpEntries"/> decides for this member.</summary>
     private LogIndex? GoesOnAt(in PeerStatus peer)
     {
-        var (first, follows) = (peer.Match.Next, peer.State == ReplicationState.Replicate);
+        var first = peer.Match.Next;
+        var follows = peer.State == ReplicationState.Replicate;
         if (follows && (_options.CatchUpEntries is not { } entries || first >= FirstOfLast(entries)))
             _catchingUp.Remove(peer.Member);
         if (_catchingUp.TryGetValue(peer.Member, out var assumed))

@@ -38,7 +38,10 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
             : message.Force ? message.Term
             : Term.Zero;
         if (term == raft.Term && term != _transfer.Term)
-            (_transferBefore, _transfer) = (_transfer.Term == Term.Zero ? null : _transfer.At, (term, now));
+        {
+            _transferBefore = _transfer.Term == Term.Zero ? null : _transfer.At;
+            _transfer = (term, now);
+        }
     }
 
     public void Tick(Instant now, IReadOnlyList<PeerStatus> peers)
@@ -69,7 +72,8 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     /// <summary>Among equals the present candidate stays, so that its time counts.</summary>
     private MemberId Best(IReadOnlyList<PeerStatus> peers)
     {
-        var (best, highest) = (MemberId.None, options.Priority);
+        var best = MemberId.None;
+        var highest = options.Priority;
         foreach (var peer in peers)
         {
             var priority = network.PriorityOf(peer.Member);
@@ -78,7 +82,10 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
                 && (priority > highest || (priority == highest && !best.IsNone && peer.Member == _candidate.Member))
                 && IsSound(peer)
             )
-                (best, highest) = (peer.Member, priority);
+            {
+                best = peer.Member;
+                highest = priority;
+            }
         }
 
         return best;

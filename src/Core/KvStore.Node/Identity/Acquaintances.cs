@@ -212,7 +212,8 @@ public sealed class Acquaintances
     /// </summary>
     public bool IsOutvoted(NodeStatus status)
     {
-        var (voters, foreign) = (0, 0);
+        var voters = 0;
+        var foreign = 0;
         foreach (var member in status.Members)
         {
             voters += member.IsLearner ? 0 : 1;
@@ -232,7 +233,8 @@ public sealed class Acquaintances
     {
         if (History != 0 || status.History != 0 || !status.IsLeader)
             return false;
-        var (allAgree, anyIsOlder) = (true, false);
+        var allAgree = true;
+        var anyIsOlder = false;
         foreach (var member in status.Members)
         {
             if (member.Id == _opened.Self)

@@ -90,7 +90,10 @@ internal sealed class LogLane(
 
     private void SendAppends(in DiskAppends request)
     {
-        var (append, sent, bytes, isLost) = (request.First, new List<(LogIndex Last, long Bytes)>(), 0L, false);
+        var append = request.First;
+        var sent = new List<(LogIndex Last, long Bytes)>();
+        var bytes = 0L;
+        var isLost = false;
         while (
             !isLost
             && sent.Count < request.AppendsMax

@@ -16,11 +16,10 @@ internal sealed class LogTrimmer(NodeOptions options, WriteAheadLog log, IFileSy
     /// </summary>
     public bool Trim(LogMessage.Trim trim)
     {
-        var (flushed, start) = (
-            LogIndex.Max(trim.Flushed, log.Mark),
-            LogIndex.Max(trim.Start, log.FirstIndex.Previous)
-        );
-        var (spare, isLong) = (default(long?), false);
+        var flushed = LogIndex.Max(trim.Flushed, log.Mark);
+        var start = LogIndex.Max(trim.Start, log.FirstIndex.Previous);
+        var spare = default(long?);
+        var isLong = false;
         foreach (var cut in log.Cuts())
         {
             if (cut.Index <= start)

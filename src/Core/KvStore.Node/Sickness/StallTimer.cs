@@ -40,7 +40,10 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan patience)
         _last = reading;
         _sinceLate += passed;
         if (IsLate)
-            (_sinceLate, _wasPromptSince) = (TimeSpan.Zero, false);
+        {
+            _sinceLate = TimeSpan.Zero;
+            _wasPromptSince = false;
+        }
         Check.That(Stalled is null || (hasWork && IsSlow), "only a part with work stalls, and it is slow before that");
     }
 }

@@ -95,7 +95,8 @@ internal sealed class Vitals
                 status.HasLeader && status.LastIndex > status.CommitIndex,
                 ((long)status.CommitIndex.Value, 0)
             );
-        var (fitness, stall) = (JudgeFitness(), FirstStall());
+        var fitness = JudgeFitness();
+        var stall = FirstStall();
         Check.That(fitness != Fitness.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
         // A member whose stall makes it only slow must not take the others for better if they are the same.
         var worst =
@@ -118,7 +119,8 @@ internal sealed class Vitals
     /// </summary>
     private Fitness JudgeFitness()
     {
-        var (log, apply) = (Timer(StallKind.Log), Timer(StallKind.Apply));
+        var log = Timer(StallKind.Log);
+        var apply = Timer(StallKind.Apply);
         if (log.Stalled is not null || apply.Stalled is not null)
             return Fitness.Sick;
         return

@@ -40,7 +40,8 @@ internal sealed record EtcdDatabase
     {
         using var file = files.OpenForReading(path);
         var source = SnapshotSource.Open(file, path, isInUse);
-        var (meta, cluster) = (Records(source, EtcdFile.Meta), Records(source, EtcdFile.Cluster));
+        var meta = Records(source, EtcdFile.Meta);
+        var cluster = Records(source, EtcdFile.Cluster);
         var version = cluster.TryGetValue("clusterVersion", out var text) ? Encoding.ASCII.GetString(text) : "3.0";
         var members = new List<Member>();
         foreach (var (id, json) in Records(source, EtcdFile.Members))

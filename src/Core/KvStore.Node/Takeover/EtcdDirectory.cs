@@ -28,7 +28,9 @@ public sealed class EtcdDirectory
 
     private EtcdDirectory(IFileSystem files, NodeOptions etcd, EtcdDatabase database, EtcdLog log)
     {
-        (_files, _etcd, _database) = (files, etcd, database);
+        _files = files;
+        _etcd = etcd;
+        _database = database;
         Identity = log.Identity;
         Members = EtcdMembers.Find(files, etcd, database, log);
         var tail = new List<LogEntry>();

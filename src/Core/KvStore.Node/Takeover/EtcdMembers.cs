@@ -94,7 +94,8 @@ internal static class EtcdMembers
 
     private static bool Agree(List<Member> members, IReadOnlyList<MemberId> voters, IReadOnlyList<MemberId> learners)
     {
-        var (voting, learning) = (new HashSet<MemberId>(), new HashSet<MemberId>());
+        var voting = new HashSet<MemberId>();
+        var learning = new HashSet<MemberId>();
         foreach (var member in members)
             (member.IsLearner ? learning : voting).Add(member.Id);
         return voting.SetEquals(voters) && learning.SetEquals(learners);

@@ -83,7 +83,8 @@ public static class EtcdRemains
     /// </summary>
     internal static string LastStepBack(IFileSystem files, NodeOptions etcd)
     {
-        var (old, database) = (OldDatabaseOf(etcd), TakeoverFiles.DatabaseOf(etcd));
+        var old = OldDatabaseOf(etcd);
+        var database = TakeoverFiles.DatabaseOf(etcd);
         return files.Exists(old) ? $", and rename {old} to {database}"
             : HasNote(files, etcd) ? $", and also {database}"
             : "";

@@ -220,7 +220,8 @@ internal static class EtcdRequests
     {
         if (!EtcdMessage.TryRead(encoded, out var request) || !IsV2Method(request.Bytes(2)))
             throw Unreadable(entry);
-        var (method, path) = (Encoding.ASCII.GetString(request.Bytes(2)), Encoding.UTF8.GetString(request.Bytes(3)));
+        var method = Encoding.ASCII.GetString(request.Bytes(2));
+        var path = Encoding.UTF8.GetString(request.Bytes(3));
         if (method is "PUT" or "POST" && path.Split('/') is ["", "1", ..])
             throw EtcdRefusals.V2Keys(path[2..]);
         if (method != "PUT" || path.Split('/') is not ["", "0", "members", var member, "attributes"])

@@ -54,11 +54,10 @@ public static class TakeoverFiles
     public static DirectoryOwner Find(IFileSystem files, NodeOptions given)
     {
         var own = Converted(given);
-        var (marker, database) = (MarkerOf(given), DatabaseOf(given));
-        var (isMarked, wasTaken) = (
-            files.Exists(marker),
-            files.Exists(TakenIn(own.StoreDirectory)) || files.Exists(TakenIn(own.WalDirectory))
-        );
+        var marker = MarkerOf(given);
+        var database = DatabaseOf(given);
+        var isMarked = files.Exists(marker);
+        var wasTaken = files.Exists(TakenIn(own.StoreDirectory)) || files.Exists(TakenIn(own.WalDirectory));
         if (IsTakenOver(files, given))
         {
             return isMarked || !EtcdLog.Exists(files, given.WalDirectory)

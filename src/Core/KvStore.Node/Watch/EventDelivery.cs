@@ -33,7 +33,8 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     /// <param name="bytesMax">The memory for the encoded events of this pass.</param>
     public void Begin(bool isLive, long bytesMax)
     {
-        (_isLive, _bytesMax) = (isLive, bytesMax);
+        _isLive = isLive;
+        _bytesMax = bytesMax;
         Check.That(_ranges.Count == 0, "the previous pass has ended");
         _pass++;
     }

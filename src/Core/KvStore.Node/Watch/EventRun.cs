@@ -137,10 +137,14 @@ internal sealed class EventRun
     public WatchContent Content(int from, int to, Revision headerRevision)
     {
         if (_content is null || _contentFrom != from || _content.Events.Length != to - from)
-            (_content, _contentFrom) = (
-                new(headerRevision) { Events = _pieces.AsMemory(from, to - from), EventsBytes = Bytes(from, to) },
-                from
-            );
+        {
+            _content = new(headerRevision)
+            {
+                Events = _pieces.AsMemory(from, to - from),
+                EventsBytes = Bytes(from, to),
+            };
+            _contentFrom = from;
+        }
         return _content;
     }
 

@@ -61,7 +61,8 @@ public struct KeptCredit
     public WatchCredit Ask()
     {
         var kept = _kept;
-        (_kept, _isAskedFor) = (default, true);
+        _kept = default;
+        _isAskedFor = true;
         return kept;
     }
 }

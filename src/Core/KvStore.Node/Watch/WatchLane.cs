@@ -163,7 +163,8 @@ public sealed class WatchLane : ILaneHandler<WatchMessage>
 
     private ListedWatcher[] ListWatchers()
     {
-        var (listed, count) = (new ListedWatcher[_watchers], 0);
+        var listed = new ListedWatcher[_watchers];
+        var count = 0;
         foreach (var stream in _streams.Values)
         {
             foreach (var watcher in stream.Watchers.Values)

@@ -254,7 +254,8 @@ internal sealed class Follower(RaftCore core, ulong readEpoch) : IRole
         var all = _proposals.ToArray();
         var term = _areProposalsOfTerm ? core.Term : Term.Zero;
         _proposals.Clear();
-        (_proposalBytes, _areProposalsOfTerm) = (0, false);
+        _proposalBytes = 0;
+        _areProposalsOfTerm = false;
         for (var start = 0; start < all.Length; )
         {
             var end = start;

@@ -77,7 +77,8 @@ internal sealed class Leader(RaftCore core) : IRole
     {
         var log = core.Log;
         _heartbeatElapsed = 0;
-        (_handOverPause, _sickTicks) = (0, 0);
+        _handOverPause = 0;
+        _sickTicks = 0;
         Transferee = MemberId.None;
         _leavesAfter = null;
         _peers.Reset(core.Membership, log.LastIndex);

@@ -100,7 +100,8 @@ internal sealed class AlarmApplier
             member = 0,
             kind = 0;
         action = 0;
-        (alarm, isOfMemory) = (default, false);
+        alarm = default;
+        isOfMemory = false;
         while (!request.IsEmpty)
         {
             if (!Wire.TryReadField(ref request, out var field, out var type, out var number, out _))

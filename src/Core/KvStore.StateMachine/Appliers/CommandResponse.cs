@@ -125,7 +125,8 @@ internal sealed class CommandResponse(MvccReader reader, ApplierOptions options)
 
     private void Drop()
     {
-        (_isWanted, IsDropped) = (false, true);
+        _isWanted = false;
+        IsDropped = true;
         Body = new ByteWriter(InitialBytes);
     }
 }

@@ -56,7 +56,8 @@ internal static class AuthRecords
     {
         var users = new List<AuthUser>();
         var roles = new List<(string, ImmutableArray<Permission>)>();
-        var (isEnabled, revision) = (false, AuthRevision.First);
+        var isEnabled = false;
+        var revision = AuthRevision.First;
         using var scan = store.Scan([Table], [Table + 1]);
         while (scan.MoveNext())
         {

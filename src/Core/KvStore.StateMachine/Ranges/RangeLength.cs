@@ -36,7 +36,9 @@ public readonly record struct RangeLength(long Pairs, long Bytes, int PairBytesM
     /// </summary>
     internal static RangeLength From(KeyCursor cursor, in RangeFields range, long bytesMax)
     {
-        var (pairs, bytes, pairBytesMax) = (0L, 0L, 0);
+        var pairs = 0L;
+        var bytes = 0L;
+        var pairBytesMax = 0;
         do
         {
             var version = cursor.Version;

@@ -27,7 +27,9 @@ public sealed class RangePieces
         var length = RangeLength.Of(reader, range);
         RangeEvaluator.WriteMore(_end, length.HasMore);
         RangeEvaluator.WriteCount(_end, reader.Count(range.Key, range.End, Revision));
-        (_pairsLeft, BytesLeft, PairBytesMax) = (length.Pairs, length.Bytes + _end.WrittenCount, length.PairBytesMax);
+        _pairsLeft = length.Pairs;
+        BytesLeft = length.Bytes + _end.WrittenCount;
+        PairBytesMax = length.PairBytesMax;
     }
 
     /// <summary>The store's revision when the range was measured.</summary>

@@ -51,7 +51,8 @@ public readonly ref struct CompareFields
                     end = bytes;
                     break;
                 case 4 or 5 or 6 or 8 when type == Wire.WireType.Varint:
-                    (operandField, operand) = (field, number);
+                    operandField = field;
+                    operand = number;
                     break;
                 case 7 when type == Wire.WireType.LengthDelimited:
                     operandField = field;

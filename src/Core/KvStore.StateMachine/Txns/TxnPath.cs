@@ -29,7 +29,9 @@ internal sealed class TxnPath
     public bool TryChoose(MvccReader reader, in TxnFields txn)
     {
         _branches.Clear();
-        (Compares, Ranges, Writes) = (0, 0, 0);
+        Compares = 0;
+        Ranges = 0;
+        Writes = 0;
         return TryChoose(reader, txn, 0);
     }
 

@@ -150,7 +150,10 @@ public sealed class AuditQueue : IDisposable
             var isLast = isStopping && !hasMore;
             var isWritten = TryWrite(mustSync: isLast);
             lock (_lock)
-                (_fails, _busySince) = (!isWritten, null);
+            {
+                _fails = !isWritten;
+                _busySince = null;
+            }
             if (isLast || (isStopping && !isWritten))
                 return;
             if (!isWritten)

@@ -22,7 +22,8 @@ public sealed class JwtTokens : ICallerTokens, IDisposable
 
     public JwtTokens(JwtKey key, TimeProvider time, TimeSpan lifetime)
     {
-        (_key, _method) = (key, key.Method);
+        _key = key;
+        _method = key.Method;
         _time = time;
         _lifetime = lifetime;
         _header = Base64Url.EncodeToString(Encoding.ASCII.GetBytes($$"""{"alg":"{{key.Method}}","typ":"JWT"}"""));

@@ -85,7 +85,8 @@ public sealed class KeyMemory(IKvNode node, MemoryOptions options)
 
     private bool MayBeTooLarge(out long free)
     {
-        var (applied, bytesMax) = (node.Applied, options.Entries.DeletionBytesMax);
+        var applied = node.Applied;
+        var bytesMax = options.Entries.DeletionBytesMax;
         free = Math.Max(bytesMax - UsedBy(applied), bytesMax / SmallestDeletionShare);
         return WholeDeletionBytes(applied) > free;
     }

@@ -70,7 +70,10 @@ internal sealed class ProposalGroups(
     {
         Proposal[]? toSend;
         lock (_lock)
-            (toSend, _isQueued) = (_open.Count > 0 ? Close() : null, false);
+        {
+            toSend = _open.Count > 0 ? Close() : null;
+            _isQueued = false;
+        }
         SendFrom(toSend);
     }
 
@@ -83,7 +86,9 @@ internal sealed class ProposalGroups(
             _open.Add(proposal);
             _openBytes += proposal.Command.Length;
             toSend = _open.Count >= CommandsMax || _openBytes >= BytesMax ? Close() : null;
-            (wasQueued, _isQueued, _hasUnsent) = (_isQueued, true, true);
+            wasQueued = _isQueued;
+            _isQueued = true;
+            _hasUnsent = true;
         }
 
         if (!wasQueued)

@@ -72,7 +72,8 @@ internal static class ComparedTables
     public static string? FirstDifference(StateRecords one, StateRecords other)
     {
         var same = one.Records.Zip(other.Records).TakeWhile(static pair => pair.First.Equals(pair.Second)).Count();
-        var (first, second) = (one.Records.ElementAtOrDefault(same), other.Records.ElementAtOrDefault(same));
+        var first = one.Records.ElementAtOrDefault(same);
+        var second = other.Records.ElementAtOrDefault(same);
         return (first is null || other.Records.Any(record => record.Name == first.Name) ? second : first)?.Name;
     }
 

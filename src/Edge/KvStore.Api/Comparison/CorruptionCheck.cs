@@ -72,9 +72,12 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         var started = time.GetTimestamp();
         var verdict = await CompareAsync(atCompaction, stopping).ConfigureAwait(false);
         stopping.ThrowIfCancellationRequested();
-        var (compared, others) = ((verdict?.States.Count ?? 1) - 1, node.Status.Members.Count - 1);
+        var compared = (verdict?.States.Count ?? 1) - 1;
+        var others = node.Status.Members.Count - 1;
         // The alarms come first, because the search for the records takes time.
-        var (raised, differing, areAllTold) = (new List<MemberId>(), new List<MemberId>(), true);
+        var raised = new List<MemberId>();
+        var differing = new List<MemberId>();
+        var areAllTold = true;
         foreach (var corrupt in verdict?.Corrupt ?? [])
         {
             if (corrupt.IsNone && !verdict!.DoVotersDiffer)

@@ -58,10 +58,8 @@ public sealed class MemberComparison(
         var started = time.GetTimestamp();
         if (await KeysAsync(node.Status.Self, at.Value, stopping).ConfigureAwait(false) is not { } own)
             return null;
-        var (states, patience) = (
-            new Dictionary<MemberId, StateHash> { [node.Status.Self] = own },
-            Task.FromResult(PatienceSince(started))
-        );
+        var states = new Dictionary<MemberId, StateHash> { [node.Status.Self] = own };
+        var patience = Task.FromResult(PatienceSince(started));
         await GatherAsync(states, AskAsync, patience, stopping).ConfigureAwait(false);
         // A member that was only a moment behind may now decide who is right.
         if (new Verdict(node.Status, states).Corrupt is [{ IsNone: true }])
@@ -97,7 +95,8 @@ public sealed class MemberComparison(
         )
             return null;
         // All hash at once, so that no compaction comes between them.
-        var (started, states) = (time.GetTimestamp(), new Dictionary<MemberId, StateHash>());
+        var started = time.GetTimestamp();
+        var states = new Dictionary<MemberId, StateHash>();
         var own = AskAsync(node.Status.Self, stopping);
         await GatherAsync(
                 states,
@@ -194,7 +193,8 @@ public sealed class MemberComparison(
     /// <summary>All members have the same users, so their pages have the same names.</summary>
     private async Task<bool> AlignAsync(Verdict verdict, CancellationToken stopping)
     {
-        var (members, users) = (verdict.Groups[0], new List<string>());
+        var members = verdict.Groups[0];
+        var users = new List<string>();
         var revisions = verdict.States.Values.Select(static state => state.AuthRevision).ToHashSet();
         for (var (from, count) = (0L, 1); count > 0; from += count)
         {

@@ -16,7 +16,8 @@ public sealed class Verdict
 
     internal Verdict(NodeStatus status, IReadOnlyDictionary<MemberId, StateHash> states)
     {
-        (_status, States) = (status, states);
+        _status = status;
+        States = states;
         var hasTables = states.Values.All(static state => state.TableHashes.Count > 0);
         IsComplete = hasTables && status.Members.All(member => states.ContainsKey(member.Id));
         // The revision decides how entries are applied, so it may differ only if it can be aligned now. With other

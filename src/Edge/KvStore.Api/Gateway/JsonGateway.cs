@@ -82,10 +82,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
 
     private async Task CallAsync(HttpContext http, MethodDescriptor method, PipeReader body)
     {
-        var (metadata, timeout) = (
-            GatewayHeaders.Metadata(http.Request.Headers),
-            GatewayHeaders.Timeout(http.Request.Headers)
-        );
+        var metadata = GatewayHeaders.Metadata(http.Request.Headers);
+        var timeout = GatewayHeaders.Timeout(http.Request.Headers);
         using var values = new JsonObjectReader(body, _bodyBytesMax) { Hold = HoldFor(http) };
         // A single request is read before the call begins, so an invalid one has no effect.
         ReadOnlyMemory<byte> request = default;
@@ -294,7 +292,8 @@ public sealed class JsonGateway(GrpcMiddleware middleware)
     {
         // Until the client has read it, the line is also in the connection's buffers, and the next message in the
         // call's.
-        var (memory, bytes) = (ConnectionMemory.Of(http), 3L * line.WrittenCount);
+        var memory = ConnectionMemory.Of(http);
+        var bytes = 3L * line.WrittenCount;
         memory?.Add(bytes);
         try
         {

@@ -51,7 +51,8 @@ internal sealed class StoreProbe
     {
         // A range end of one zero byte means all keys.
         var cursor = view.Seek(from, [0], Revision.Zero);
-        var (last, next) = (default(KeyVersion?), from);
+        var last = default(KeyVersion?);
+        var next = from;
         for (var left = Random.Shared.Next(KeysPassedMax); left >= 0; left--)
         {
             if (!cursor.MoveNext())

@@ -119,7 +119,8 @@ internal sealed class KvReads(
                 first.Dispose();
         }
 
-        var (head, pieceBytes) = (headers.Encoded(pieces!.HeaderRevision), options.Memory.PieceBytes);
+        var head = headers.Encoded(pieces!.HeaderRevision);
+        var pieceBytes = options.Memory.PieceBytes;
         if (head.Length + pieces.BytesLeft > MessageBytesMax)
             return new Read(TooLarge(head.Length + pieces.BytesLeft, MessageBytesMax));
         var bytesMax = Math.Max(pieceBytes, pieces.PairBytesMax);
@@ -244,7 +245,8 @@ internal sealed class KvReads(
         using var view = node.OpenView();
         if (!mayUseDisk)
             view.StayInMemory();
-        var (body, reads) = (Bodies.Rent(), 1);
+        var body = Bodies.Rent();
+        var reads = 1;
         var error = RefusalAsCorrupt()
             ?? kind switch
             {

@@ -24,7 +24,8 @@ internal sealed class LargeRange(
     public async ValueTask<EtcdError?> BeginAsync()
     {
         var error = await readPiece(_piece).ConfigureAwait(false);
-        (Body, RestBytes) = (_piece.WrittenMemory, pieces.BytesLeft);
+        Body = _piece.WrittenMemory;
+        RestBytes = pieces.BytesLeft;
         return error;
     }
 

@@ -63,7 +63,8 @@ internal sealed class RangeStreams(
         IServerStreamWriter<EncodedAnswer> responses
     )
     {
-        var (chunk, sent) = (reads.Bodies.Rent(), reads.Bodies.Rent());
+        var chunk = reads.Bodies.Rent();
+        var sent = reads.Bodies.Rent();
         var sending = Task.CompletedTask;
         try
         {

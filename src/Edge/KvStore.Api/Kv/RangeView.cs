@@ -31,7 +31,11 @@ internal sealed class RangeView : IDisposable
     /// <summary>Takes over the view with which the range was measured.</summary>
     public RangeView(MvccView view, RangePieces pieces, IKvNode node, NodeCalls calls, TimeProvider time)
     {
-        (_view, _pieces, _node, _calls, _time) = (view, pieces, node, calls, time);
+        _view = view;
+        _pieces = pieces;
+        _node = node;
+        _calls = calls;
+        _time = time;
         _renewed = time.GetTimestamp();
         lock (_lock)
             _timer = time.CreateTimer(static view => ((RangeView)view!).OnTimer(), this, _period, _period);

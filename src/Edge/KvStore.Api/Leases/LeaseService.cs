@@ -133,7 +133,8 @@ internal sealed class LeaseService(
         using var ending = leaders.Link(call, out var leaderLost);
         try
         {
-            var (leases, ttls) = (new List<LeaseId>(), new List<long>());
+            var leases = new List<LeaseId>();
+            var ttls = new List<long>();
             while (await requests.MoveNext(ending.Token).ConfigureAwait(false))
             {
                 var isMalformed = !TryReadLease(requests.Current.Bytes.Span, out var lease);

@@ -34,10 +34,12 @@ internal sealed class RenewalGroups(Func<NodeRequest.KeepAlives, Task<IReadOnlyL
             if (_open is null || _open.Renewals.Count + leases.Length > RenewalsMax)
             {
                 _open = new Group();
-                (earlier, _lastAnswer) = (_lastAnswer, _open.Answer.Task);
+                earlier = _lastAnswer;
+                _lastAnswer = _open.Answer.Task;
             }
 
-            (group, first) = (_open, _open.Renewals.Count);
+            group = _open;
+            first = _open.Renewals.Count;
             foreach (var lease in leases)
                 group.Renewals.Add(new NodeRequest.KeepAlive(lease, caller));
         }

@@ -97,7 +97,8 @@ internal sealed class LimitAccounts(TimeProvider time)
     {
         lock (_lock)
         {
-            var (account, now) = (Of(limit), Now);
+            var account = Of(limit);
+            var now = Now;
             account.Refusals[(int)kind]++;
             if (kind is LimitKind.Keys or LimitKind.Bytes)
                 account.FullUntil = now + FullFor;

@@ -14,7 +14,8 @@ public sealed class CorruptLeader(IKvNode node, NodeCalls calls)
     /// <summary>Call this once per tick. A transfer that fails is tried again.</summary>
     public void OnTick()
     {
-        var (status, applied) = (node.Status, node.Applied);
+        var status = node.Status;
+        var applied = node.Applied;
         if (!status.IsLeader || !_transfer.IsCompleted || !applied.IsNamedCorrupt(status.Self))
             return;
         var successor = status

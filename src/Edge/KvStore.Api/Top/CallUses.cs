@@ -25,7 +25,8 @@ internal ref struct CallUses(
     /// <summary>Returns the first key; empty if there is none.</summary>
     public ReadOnlySpan<byte> AddAll(OpKind kind, ReadOnlySpan<byte> request)
     {
-        (_failedBranches, _answerBytes) = (EtcdCall.Of(call).FailedBranches, call.AnswerBytes);
+        _failedBranches = EtcdCall.Of(call).FailedBranches;
+        _answerBytes = call.AnswerBytes;
         AddOperation(kind, request, nesting: 0);
         if (!_hasAdded)
             Add(UseKinds.None, default, 0);

@@ -48,7 +48,8 @@ public sealed class StageClock(TimeProvider time)
     /// <summary>The marks of a call whose reply has just come.</summary>
     internal CallMarks OnReplied(CallMarks earlier, long asked, bool isCommand)
     {
-        var (now, batch) = (time.GetTimestamp(), Volatile.Read(ref _batchBegan));
+        var now = time.GetTimestamp();
+        var batch = Volatile.Read(ref _batchBegan);
         // Everything before a command is its preparation. A login first reads, and then checks the password for a long
         // time.
         return new CallMarks(

@@ -33,7 +33,8 @@ internal sealed class TopCount(PrefixRule rule, int rowsMax)
         NameTally[] tallies = [_prefixes, _users, _clients];
         if (tallies.Any(static tally => tally.IsTruncated))
         {
-            (isTruncated, _total) = (true, default);
+            isTruncated = true;
+            _total = default;
             foreach (var tally in tallies)
                 tally.BeginSecondCount();
             Count();

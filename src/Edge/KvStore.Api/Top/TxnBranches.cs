@@ -18,7 +18,8 @@ internal static class TxnBranches
 
     private static uint Failed(ReadOnlySpan<byte> response, ref uint next)
     {
-        var (own, nested) = (next, 0u);
+        var own = next;
+        var nested = 0u;
         next <<= 1;
         while (Wire.TryReadField(ref response, out var field, out _, out var number, out var bytes))
         {

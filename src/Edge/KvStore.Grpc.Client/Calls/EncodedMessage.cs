@@ -31,7 +31,10 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
     public void Encode()
     {
         if (_typed is not null)
-            (Bytes, _typed) = (_typed.ToByteArray(), null);
+        {
+            Bytes = _typed.ToByteArray();
+            _typed = null;
+        }
     }
 
     /// <summary>
@@ -57,7 +60,9 @@ internal sealed class EncodedMessage(ReadOnlyMemory<byte> bytes) : IDisposable
         if (_rented is null)
             return;
         ArrayPool<byte>.Shared.Return(_rented);
-        (Bytes, _rented, _spare) = (default, null, this);
+        Bytes = default;
+        _rented = null;
+        _spare = this;
     }
 
     private static EncodedMessage Read(DeserializationContext context, int receiveBytesMax)

@@ -87,7 +87,8 @@ internal sealed class ReadAheadStream(Stream body, OpenCall? call = null) : Stre
     {
         var ahead = ArrayPool<byte>.Shared.Rent(AheadBytesMax);
         _end = await body.ReadAsync(ahead, cancellationToken).ConfigureAwait(false);
-        (_ahead, _start) = (ahead, 0);
+        _ahead = ahead;
+        _start = 0;
         return Take(buffer.Span);
     }
 

@@ -144,7 +144,9 @@ public sealed class StreamCall : IDisposable
 
     private bool EndRead(bool hasMessage)
     {
-        (_ended, _reading, _current) = (!hasMessage, null, hasMessage ? _call.ResponseStream.Current : null);
+        _ended = !hasMessage;
+        _reading = null;
+        _current = hasMessage ? _call.ResponseStream.Current : null;
         return hasMessage;
     }
 }

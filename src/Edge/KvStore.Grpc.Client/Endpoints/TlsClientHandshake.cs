@@ -63,7 +63,8 @@ internal sealed class TlsClientHandshake(EndpointName name, TlsClientOptions opt
         if (!options.InsecureSkipVerify)
             material = await TlsMaterialSource.WithTrustAsync(material, cancellationToken).ConfigureAwait(false);
         string? refusal = null;
-        var (lacksCertificate, isFinished) = (false, false);
+        var lacksCertificate = false;
+        var isFinished = false;
         var ssl = new DialedTlsStream(clear);
         try
         {

@@ -96,7 +96,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
                 _held = await call
                     .Middleware.Options.Requests!.TakeAsync(call.Http, _waitingBytes, call.CancellationToken)
                     .ConfigureAwait(false);
-                (_heldBytes, _waitingBytes) = (_waitingBytes, 0);
+                _heldBytes = _waitingBytes;
+                _waitingBytes = 0;
             }
             else
             {
@@ -145,7 +146,8 @@ internal sealed class RequestBody(GrpcCall call, PipeReader body) : PipeReader, 
         var head = new SequenceReader<byte>(_rest);
         if (!head.TryRead(out var flag) || !head.TryReadBigEndian(out int announced))
             return false;
-        var (length, max) = ((uint)announced, call.Middleware.Options.ReceiveBytesMax);
+        var length = (uint)announced;
+        var max = call.Middleware.Options.ReceiveBytesMax;
         if (length > max)
             throw new GrpcException(GrpcTexts.TooLarge(length, max));
         if (!TryHold(length))

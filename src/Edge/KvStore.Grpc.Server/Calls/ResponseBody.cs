@@ -266,7 +266,8 @@ internal sealed class ResponseBody(GrpcCall call, IHttpResponseBodyFeature conne
             unflushed = await WritePieceAsync(piece, unflushed).ConfigureAwait(false);
         _later?.Release();
         _last?.OnSent();
-        (_later, _last) = (null, null);
+        _later = null;
+        _last = null;
         return await FlushTurnAsync().ConfigureAwait(false);
     }
 

@@ -54,7 +54,8 @@ internal sealed class ClientPings(TimeSpan timeMin, TimeProvider time)
     {
         var now = time.GetTimestamp();
         var since = _hasPinged ? time.GetElapsedTime(_lastPing, now) : TimeSpan.MaxValue;
-        (_hasPinged, _lastPing) = (true, now);
+        _hasPinged = true;
+        _lastPing = now;
         if (Volatile.Read(ref _hasAnswered))
         {
             Volatile.Write(ref _hasAnswered, false);

@@ -42,7 +42,8 @@ internal struct FrameWalker(int prefaceBytes)
             whole[4],
             BinaryPrimitives.ReadInt32BigEndian(whole[5..]) & int.MaxValue
         );
-        (_toSkip, _headBytes) = (head.PayloadBytes, 0);
+        _toSkip = head.PayloadBytes;
+        _headBytes = 0;
         return true;
     }
 

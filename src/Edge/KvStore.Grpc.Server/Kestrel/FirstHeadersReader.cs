@@ -163,7 +163,9 @@ internal sealed class FirstHeadersReader(PipeReader input) : PipeReader
             .. block,
         ];
         input.AdvanceTo(buffer.GetPosition(_seen + FrameHeadBytes + length));
-        (_mended, _seen, _hasMended) = (new ReadOnlySequence<byte>(whole), 0, true);
+        _mended = new ReadOnlySequence<byte>(whole);
+        _seen = 0;
+        _hasMended = true;
         return Mended();
     }
 }

@@ -197,7 +197,11 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
     {
         long bytes;
         lock (_lock)
-            (bytes, _unsentCalls, _outputWaits) = (ReturnStreams(_unsentCalls), 0, waits);
+        {
+            bytes = ReturnStreams(_unsentCalls);
+            _unsentCalls = 0;
+            _outputWaits = waits;
+        }
         Add((waits ? FullSocketBytes : -FullSocketBytes) - bytes);
     }
 
@@ -212,9 +216,11 @@ public sealed class ConnectionMemory : MemoryPool<byte>, IMemoryPoolFeature
             var calls = _unusedCalls + _olderRefusedCalls + _olderLingering + _earlyCalls - (_earlyCalls / 2);
             _forgottenLingering += _olderLingering;
             _olderLingering = _lingering -= _olderLingering;
-            (_olderRefusedCalls, _refusedCalls) = (_refusedCalls, 0);
+            _olderRefusedCalls = _refusedCalls;
+            _refusedCalls = 0;
             bytes = ((long)calls * CallBytes) + (BytesPerHeaderByte * (_earlyHeaderBytes - (_earlyHeaderBytes / 2)));
-            (_earlyCalls, _earlyHeaderBytes) = (_earlyCalls / 2, _earlyHeaderBytes / 2);
+            _earlyCalls = _earlyCalls / 2;
+            _earlyHeaderBytes = _earlyHeaderBytes / 2;
             _spareCalls -= _unusedCalls;
             _unusedCalls = _spareCalls;
         }

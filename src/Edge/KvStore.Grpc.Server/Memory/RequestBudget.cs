@@ -59,7 +59,8 @@ public sealed class RequestBudget(
     {
         if (TryTake(http, bytes) is { } atOnce)
             return atOnce;
-        var (connection, unread) = (ConnectionMemory.Of(http)!, Math.Min(bytes, windows.StreamWindowBytes));
+        var connection = ConnectionMemory.Of(http)!;
+        var unread = Math.Min(bytes, windows.StreamWindowBytes);
         try
         {
             // If waiting requests filled the window of their connection, those that have their turn could not arrive.
@@ -98,7 +99,8 @@ public sealed class HeldRequest : IDisposable
 
     internal HeldRequest(AnswerBudget turns, HeldAnswer held)
     {
-        (_turns, _held) = (turns, held);
+        _turns = turns;
+        _held = held;
         held.OnOffered();
     }
 

@@ -50,7 +50,8 @@ internal readonly record struct GoUrl(string Scheme, string Host, string Path)
         var rest = (scheme.Length == 0 ? text : text[(scheme.Length + 1)..]).Split('?', 2)[0];
         if (scheme.Length == 0 && rest.Split('/', 2)[0].Contains(':', StringComparison.Ordinal))
             return "first path segment in URL cannot contain colon";
-        var (authority, path) = ("", rest);
+        var authority = "";
+        var path = rest;
         if (scheme.Length > 0 && rest.StartsWith("//", StringComparison.Ordinal))
         {
             var slash = rest.IndexOf('/', 2);

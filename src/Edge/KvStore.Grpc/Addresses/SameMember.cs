@@ -45,10 +45,8 @@ public static class SameMember
         {
             try
             {
-                var (ofLeft, ofRight) = (
-                    await ResolveAsync(left, stop).ConfigureAwait(false),
-                    await ResolveAsync(right, stop).ConfigureAwait(false)
-                );
+                var ofLeft = await ResolveAsync(left, stop).ConfigureAwait(false);
+                var ofRight = await ResolveAsync(right, stop).ConfigureAwait(false);
                 return Match(ofLeft, ofRight);
             }
             catch (SocketException unresolved)

@@ -154,7 +154,8 @@ public static class AuthorityHuffman
     public static string? Decode(ReadOnlySpan<byte> coded)
     {
         var text = new StringBuilder(coded.Length * 8 / BitsMin);
-        var (code, bits) = (0, 0);
+        var code = 0;
+        var bits = 0;
         for (var i = 0; i < coded.Length * 8; i++)
         {
             code = (code << 1) | ((coded[i / 8] >> (7 - (i % 8))) & 1);
@@ -162,7 +163,8 @@ public static class AuthorityHuffman
             if (_characters.TryGetValue((bits, code), out var character))
             {
                 text.Append(character);
-                (code, bits) = (0, 0);
+                code = 0;
+                bits = 0;
             }
             else if (bits == BitsMax)
             {

@@ -41,7 +41,8 @@ internal sealed record CertificateKey(CertificateKeyKind Kind, ReadOnlyMemory<by
     {
         algorithm.ReadNull();
         var numbers = new AsnReader(content, AsnEncodingRules.DER).ReadSequence();
-        var (modulus, exponent) = (numbers.ReadInteger(), numbers.ReadInteger());
+        var modulus = numbers.ReadInteger();
+        var exponent = numbers.ReadInteger();
         // A huge exponent would make each signature check slow.
         if (modulus.Sign <= 0 || exponent.Sign <= 0 || exponent > long.MaxValue)
             throw new AsnContentException("invalid RSA public key");

@@ -25,7 +25,8 @@ internal static class HandshakeRehearsal
     /// <exception cref="InvalidDataException">TLS does not work with this certificate and key.</exception>
     public static void Run(SslStreamCertificateContext own)
     {
-        var (toServer, toClient) = (new Pipe(_inline), new Pipe(_inline));
+        var toServer = new Pipe(_inline);
+        var toClient = new Pipe(_inline);
         using var limit = new CancellationTokenSource(_limit);
         using var server = new SslStream(new TransportStream(new Ends(toServer.Reader, toClient.Writer)));
         using var client = new SslStream(new TransportStream(new Ends(toClient.Reader, toServer.Writer)));

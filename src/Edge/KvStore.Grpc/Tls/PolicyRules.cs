@@ -60,7 +60,9 @@ internal sealed class PolicyRules
         var length = chain.Count - 1; // without the root
         if (length == 0)
             return true;
-        var (explicitIn, mappingIn, anyIn) = (length + 1L, length + 1L, length + 1L);
+        var explicitIn = length + 1L;
+        var mappingIn = length + 1L;
+        var anyIn = length + 1L;
         // The valid policies, each with the names that the next certificate may use for it.
         Dictionary<string, HashSet<string>>? valid = new() { [Any] = [Any] };
         for (var i = length - 1; i >= 0; i--)

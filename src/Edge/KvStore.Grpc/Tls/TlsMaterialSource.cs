@@ -118,7 +118,9 @@ public sealed class TlsMaterialSource
         Exception? failure;
         lock (_lock)
         {
-            var (certificates, revocations, before) = (_certificates.Last!, _revocations.Last!, _inUse);
+            var certificates = _certificates.Last!;
+            var revocations = _revocations.Last!;
+            var before = _inUse;
             var areNew = !ReferenceEquals(before?.Certificates, certificates);
             if (!areNew && ReferenceEquals(before!.Value.Revocations, revocations))
                 return before.Value.Material;

@@ -34,10 +34,8 @@ public static class FileNames
     /// <summary>Tries <see cref="Exchange"/> in a directory that the caller deletes if this fails.</summary>
     public static bool CanExchangeIn(string directory)
     {
-        var (one, other) = (
-            Directory.CreateDirectory(directory + "/.one"),
-            Directory.CreateDirectory(directory + "/.other")
-        );
+        var one = Directory.CreateDirectory(directory + "/.one");
+        var other = Directory.CreateDirectory(directory + "/.other");
         try
         {
             Exchange(one.FullName, other.FullName);

@@ -74,7 +74,10 @@ internal sealed class LaneRuns
     private IThreadLane? TakeNext()
     {
         if (!_taken.TryDequeue(out var lane))
-            (lane, _takenLast) = (_takenLast, null);
+        {
+            lane = _takenLast;
+            _takenLast = null;
+        }
         return lane;
     }
 

@@ -58,7 +58,8 @@ public sealed class EnvironmentFile
             var next = text.AsSpan(end).StartsWith("\r\n", StringComparison.Ordinal)
                 ? end + 2
                 : Math.Min(end + 1, text.Length);
-            (text, line) = (text[..start] + line + text[next..], "");
+            text = text[..start] + line + text[next..];
+            line = "";
         }
 
         return new EnvironmentFile(text + line);
@@ -124,7 +125,8 @@ public sealed class EnvironmentFile
                 ReadQuoted(name, value, ref at);
         }
 
-        var (start, kept) = (at, value.Length);
+        var start = at;
+        var kept = value.Length;
         for (; at < Text.Length && !IsLineEnd(Text[at]); at = Math.Min(at + 1, Text.Length))
         {
             var isEscaped = Text[at] == '\\';
@@ -145,7 +147,8 @@ public sealed class EnvironmentFile
     /// <summary>Ends at the closing quotation mark.</summary>
     private void ReadQuoted(string name, StringBuilder value, ref int at)
     {
-        var (start, mark) = (at, Text[at]);
+        var start = at;
+        var mark = Text[at];
         for (at++; at < Text.Length && Text[at] != mark; at++)
         {
             if (mark == '\'' || Text[at] != '\\' || at + 1 == Text.Length)

@@ -147,7 +147,8 @@ internal sealed class WatchStreams(WatchHub hub, FeedReader feeds, KeyNamespace 
     /// </summary>
     private async Task<WatchResponse> ResumeAsync(ProxyWatcher watcher, CallerHeaders caller, CancellationToken ending)
     {
-        var (request, seen) = (watcher.Topic.From(watcher.Next), watcher.Seen);
+        var request = watcher.Topic.From(watcher.Next);
+        var seen = watcher.Seen;
         var answer = await feeds
             .OpenAsync(
                 request,

@@ -20,7 +20,8 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
 
     public static async Task RunAsync(Invocation call)
     {
-        var (flags, command) = (call.Line, new ArchiveRevertCommand(call, OpenedArchive.WantsJson(call)));
+        var flags = call.Line;
+        var command = new ArchiveRevertCommand(call, OpenedArchive.WantsJson(call));
         var prefixes = ArchivedKeys.Prefixes(flags, "--prefix");
         if (prefixes.Count == 0)
             throw new CtlException(
@@ -100,10 +101,8 @@ internal sealed class ArchiveRevertCommand(Invocation call, bool isJson)
 
     private async Task WriteAsync(List<RevertStep> steps, ArchivePosition at)
     {
-        var (writer, before) = (
-            new RevertWriter(call.Client, call.Line.GetValue<bool>("--without-lease"), OnDone, call.Stopping),
-            _done.Count
-        );
+        var writer = new RevertWriter(call.Client, call.Line.GetValue<bool>("--without-lease"), OnDone, call.Stopping);
+        var before = _done.Count;
         var goOn = $"to go on, run the command again with --to-index {at.Index}";
         try
         {

@@ -72,12 +72,11 @@ internal static partial class TypedTime
 
     private static DateTime OfClock(Match clock, DateTime now, Func<DateTime?> earliest)
     {
-        var (name, label, weekday) = (
-            clock.Groups["zone"].Value,
-            clock.Groups["label"].Value,
-            clock.Groups["weekday"].Value
-        );
-        var (zone, time) = (TypedZone.Parse(name), TimeOf(clock));
+        var name = clock.Groups["zone"].Value;
+        var label = clock.Groups["label"].Value;
+        var weekday = clock.Groups["weekday"].Value;
+        var zone = TypedZone.Parse(name);
+        var time = TimeOf(clock);
         if (
             label.Length > 0
             && (
@@ -117,7 +116,8 @@ internal static partial class TypedTime
                 name.Equals(clock.Groups["name"].Value, StringComparison.OrdinalIgnoreCase)
             ) + 1
             : Number(clock, "month");
-        var (year, day) = (Number(clock, "year"), Number(clock, "day"));
+        var year = Number(clock, "year");
+        var day = Number(clock, "day");
         switch (clock.Groups["year"].Captures.Count, clock.Groups["day"].Success)
         {
             case (1, true):

@@ -18,10 +18,8 @@ internal static class CrossExamination
     /// </summary>
     public static async Task ReadInTurnAsync(IReadOnlyList<MemberVisit> visits, CancellationToken stopping)
     {
-        var (readers, seen) = (
-            visits.Where(static visit => visit.Reading.HasRead).ToList(),
-            new Dictionary<ulong, long>()
-        );
+        var readers = visits.Where(static visit => visit.Reading.HasRead).ToList();
+        var seen = new Dictionary<ulong, long>();
         for (var round = 0; round < 2 && readers.Count > 1; round++)
         {
             foreach (var visit in readers.ToList())

@@ -86,7 +86,8 @@ internal static class Doctor
             .Readings.Where(static reading => reading.SizeBytes is not null)
             .MaxBy(static reading => reading.SizeBytes / reading.QuotaBytes ?? 0);
         static string Counted(int count, string noun) => count == 1 ? $"1 {noun}" : $"{count} {noun}s";
-        var (all, learners) = (cluster.Members.Count, cluster.Members.Count(static member => member.Member.IsLearner));
+        var all = cluster.Members.Count;
+        var learners = cluster.Members.Count(static member => member.Member.IsLearner);
         var replicas = cluster.Members.Count(static member => member.Member.IsReadReplica);
         var kinds = new (int Count, string Noun)[]
         {

@@ -27,10 +27,8 @@ internal static class DoctorCommand
 
     private static async Task RunAsync(Invocation call)
     {
-        var (interval, format) = (
-            call.Line.GetValue<TimeSpan>("--interval"),
-            call.Line.GetRequiredValue<string>("--write-out")
-        );
+        var interval = call.Line.GetValue<TimeSpan>("--interval");
+        var format = call.Line.GetRequiredValue<string>("--write-out");
         var ignored = call
             .Line.GetRequiredValue<string[]>("--ignore")
             .Select(GoText.Trim)

@@ -52,7 +52,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
 
         await Task.WhenAll(status, members, read, auth, handshake);
         stopping.ThrowIfCancellationRequested();
-        var (answer, list) = (await status, await members);
+        var answer = await status;
+        var list = await members;
         var isOfAnother = page is not null && answer.Value is not null && page.MemberId != answer.Value.Header.MemberId;
         var users = await auth;
         var isProxy = list.Value?.Members.Any(static member => member.ID == 0) == true;
@@ -87,7 +88,8 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         if (Reading.Status is not { } first)
             return;
         using var limit = Limited(interval, stopping);
-        var (earlier, started) = (Reading, time.GetTimestamp());
+        var earlier = Reading;
+        var started = time.GetTimestamp();
         var growths = new List<double>();
         for (var before = first; growths.Count < 2; )
         {

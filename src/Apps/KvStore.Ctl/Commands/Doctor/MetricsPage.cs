@@ -42,7 +42,8 @@ internal sealed partial class MetricsPage(string text)
 
     private static MetricSample? Parse(string line)
     {
-        var (open, close) = (line.IndexOfAny(['{', ' ']), line.LastIndexOf('}'));
+        var open = line.IndexOfAny(['{', ' ']);
+        var close = line.LastIndexOf('}');
         if (open <= 0 || line[0] == '#')
             return null;
         var end = Math.Max(open, close + 1);

@@ -26,7 +26,8 @@ internal sealed record SeenHandshake(DateTimeOffset Expires, bool RequiresCertif
         CancellationToken cancellation
     )
     {
-        var (expires, isAsked) = ((DateTimeOffset?)null, false);
+        var expires = (DateTimeOffset?)null;
+        var isAsked = false;
         try
         {
             var files = new TlsMaterialSource(

@@ -191,10 +191,8 @@ internal static class ClusterCommands
     {
         if (call.Arguments is not [var word])
             throw new CtlException(ExitCode.BadArguments, "cluster add needs one member, such as m4=10.0.0.4");
-        var (member, replaced) = (
-            MemberAddress.Parse(word),
-            call.Line.IsGiven(Replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(Replace)) : null
-        );
+        var member = MemberAddress.Parse(word);
+        var replaced = call.Line.IsGiven(Replace.Name) ? GoText.ToUnicode(call.Line.GetRequiredValue(Replace)) : null;
         var isOffline = call.Line.GetValue(Offline);
         if (replaced is "" || (replaced == member.Name && !isOffline))
             throw new CtlException(ExitCode.BadArguments, "--replace needs the name of another member");
@@ -205,7 +203,8 @@ internal static class ClusterCommands
                 "--read-replica adds a further member to a running cluster; leave out --offline and --replace"
             );
         using var folder = new ClusterFolder(call);
-        var (authority, record) = (new FolderAuthority(folder, call), RecordOf(call, folder));
+        var authority = new FolderAuthority(folder, call);
+        var record = RecordOf(call, folder);
         if (isOffline && replaced is not null)
             MakeRoom(folder, record, replaced, member);
         // Whatever can be wrong with the folder must show before the cluster changes.
@@ -263,7 +262,8 @@ internal static class ClusterCommands
             throw new CtlException(ExitCode.BadArguments, "cluster remove needs the name of one member");
         var name = FolderAuthority.CheckName(GoText.ToUnicode(word));
         using var folder = new ClusterFolder(call);
-        var (authority, record) = (new FolderAuthority(folder, call), RecordOf(call, folder));
+        var authority = new FolderAuthority(folder, call);
+        var record = RecordOf(call, folder);
         if (authority.Find(name) is { } certificate && !Certificates.Serves(certificate))
             throw Outcome.Refusal($"{name} is a client, not a member");
         DropFiles(folder, name);

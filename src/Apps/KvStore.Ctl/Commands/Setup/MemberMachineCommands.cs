@@ -50,7 +50,8 @@ internal static class MemberMachineCommands
         var path = GoText.ToUnicode(word);
         var file = MemberFile.Read(path);
         using var directory = new ConfigDirectory(call);
-        var (settings, present) = (directory.Settings, new MemberSettings(directory.Settings));
+        var settings = directory.Settings;
+        var present = new MemberSettings(directory.Settings);
         present.RefuseConfigFile(directory.SettingsPath);
         var hasData = present.HasData;
         if (hasData)
@@ -177,7 +178,8 @@ internal static class MemberMachineCommands
         var settings = undoes
             ? EnvironmentFile.Read(directory.KeptSettingsPath).With(MemberSettings.ForceVariable, null)
             : changes.Aggregate(directory.Settings, static (file, change) => file.With(change.Name, change.Value));
-        var (before, after) = (new MemberSettings(directory.Settings), new MemberSettings(settings));
+        var before = new MemberSettings(directory.Settings);
+        var after = new MemberSettings(settings);
         var mark = new ForceMark(new OsFileSystem(), after.Directories);
         var arms =
             after.IsForced

@@ -39,7 +39,9 @@ internal static class MemberRecoverCommand
                 ExitCode.BadArguments,
                 "member recover takes no argument; name a data directory with --data-dir"
             );
-        var (bump, given, files) = (GivenBump(call.Line), Directories(call), new OsFileSystem());
+        var bump = GivenBump(call.Line);
+        var given = Directories(call);
+        var files = new OsFileSystem();
         if (!Directory.Exists(given.MemberDirectory))
             throw Outcome.Refusal($"there is no member's data in {given.DataDirectory}");
         return new DataReplacement(call, given) { IsRecovery = true }.RunOnOwnData(replace =>

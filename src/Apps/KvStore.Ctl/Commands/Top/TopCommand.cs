@@ -35,11 +35,9 @@ internal static class TopCommand
 
     private static async Task RunAsync(Invocation call)
     {
-        var (query, interval, format) = (
-            QueryOf(call),
-            call.Line.GetValue<TimeSpan>("--interval"),
-            call.Line.GetRequiredValue<string>("--write-out")
-        );
+        var query = QueryOf(call);
+        var interval = call.Line.GetValue<TimeSpan>("--interval");
+        var format = call.Line.GetRequiredValue<string>("--write-out");
         if (format is not ("simple" or "table" or "json"))
             throw new CtlException(ExitCode.BadFeature, "top supports only --write-out simple, table and json");
         if (interval != TimeSpan.Zero && interval.TotalSeconds is < 0.1 or > 3600)

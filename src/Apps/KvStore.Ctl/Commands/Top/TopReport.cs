@@ -16,7 +16,9 @@ internal sealed class TopReport
     /// <param name="previous">An earlier report, from which growth is measured if it has the same kind of rows.</param>
     public TopReport(TopQuery query, DateTimeOffset time, IReadOnlyList<TopMember> members, TopReport? previous)
     {
-        (Query, Time, Members) = (query, time, members);
+        Query = query;
+        Time = time;
+        Members = members;
         var answered = members
             .Where(static member => member.Answer is not null)
             .OrderByDescending(static member => member.Answer!.Header.Revision)

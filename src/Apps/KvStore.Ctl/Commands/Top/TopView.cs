@@ -14,12 +14,14 @@ internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport f
     public async Task RunAsync()
     {
         using var screen = new FullScreen(call.Environment);
-        var (query, pause) = (_report.Query, interval);
+        var query = _report.Query;
+        var pause = interval;
         var key = screen.NextKeyAsync(call.Stopping);
         while (true)
         {
             using var outdated = CancellationTokenSource.CreateLinkedTokenSource(call.Stopping);
-            var (asked, reading) = (query, ReadAsync(query, pause, outdated.Token));
+            var asked = query;
+            var reading = ReadAsync(query, pause, outdated.Token);
             Draw(screen, query);
             while (query == asked && await Task.WhenAny(key, reading) == key)
             {
@@ -56,7 +58,8 @@ internal sealed class TopView(Invocation call, TopGatherer gatherer, TopReport f
         try
         {
             await Task.Delay(pause, call.Environment.Time, outdated);
-            (_report, _problem) = (await gatherer.GatherAsync(query, outdated), "");
+            _report = await gatherer.GatherAsync(query, outdated);
+            _problem = "";
         }
         catch (Exception failed) when (failed is GrpcException or CtlException or OperationCanceledException)
         {

@@ -32,7 +32,8 @@ internal sealed record Durations(double MeanMillis, double P99Millis)
             return null;
         // As Prometheus does, this assumes that the durations in a bucket are spread evenly.
         var index = added.FindIndex(bucket => bucket.Count >= Percentile * total);
-        var (below, above) = (index == 0 ? (Bound: 0, Count: 0) : added[index - 1], added[index]);
+        var below = index == 0 ? (Bound: 0, Count: 0) : added[index - 1];
+        var above = added[index];
         var width = double.IsInfinity(above.Bound) ? 0 : above.Bound - below.Bound;
         var p99 = below.Bound + (width * ((Percentile * total) - below.Count) / (above.Count - below.Count));
         return new(MeanMillis: 1000 * seconds / total, P99Millis: 1000 * p99);

@@ -33,7 +33,8 @@ internal sealed class MemberMeter(KvClient client)
     {
         var readMillis = await TimeReadAsync(cancellation);
         var text = await UnlessFailedAsync(client.Maintenance.MetricsAsync(cancellation));
-        var (earlier, later) = (_metrics, text is null ? null : new MetricsPage(text));
+        var earlier = _metrics;
+        var later = text is null ? null : new MetricsPage(text);
         _metrics = later;
         return new()
         {

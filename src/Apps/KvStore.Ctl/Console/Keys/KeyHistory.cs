@@ -30,7 +30,8 @@ internal sealed class KeyHistory(KeyReader read, KvClient client)
 
     public async Task<JsonObject> ListAsync(ConsoleRequest request, CancellationToken cancellation)
     {
-        var (key, revision) = (request.Key(), request.Integer("revision"));
+        var key = request.Key();
+        var revision = request.Integer("revision");
         var versions = new List<JsonObject>();
         IReadOnlyCollection<long>? deletions = null;
         // The value of the last row, while that row waits for the version before it to say what changed.

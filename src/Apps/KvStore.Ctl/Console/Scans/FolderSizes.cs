@@ -25,7 +25,8 @@ internal sealed class FolderSizes(KvClient client, ScanPace pace)
     /// <summary>The `folders` are children of `prefix`, so one report on it usually has a row for each.</summary>
     public async Task<JsonObject> ReadAsync(ConsoleRequest request, CancellationToken cancellation)
     {
-        var (folders, delimiter) = (request.Folders(), request.Bytes("delimiter"));
+        var folders = request.Folders();
+        var delimiter = request.Bytes("delimiter");
         var sizes = new List<JsonObject>();
         try
         {

@@ -35,7 +35,9 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
             ScanRange.Prefix(request.Bytes("prefix")),
         ]);
         var scope = await ScopeAsync([.. wanted], cancellation);
-        var (scanned, hitsLeft, sentAt) = (0L, HitsMax, time.GetTimestamp());
+        var scanned = 0L;
+        var hitsLeft = HitsMax;
+        var sentAt = time.GetTimestamp();
         var hits = new List<ByteString>();
         yield return Line(isLast: false);
         await foreach (var batch in new KeyWalk(read, pace, withValues: false).ReadAsync(scope.Ranges, cancellation))
@@ -83,7 +85,8 @@ internal sealed class KeyScans(KeyReader read, AccessLists access, ScanPace pace
     {
         var open = request.Folders().Distinct().Select(static path => new Folder(path)).ToList();
         var scope = await ScopeAsync(ScanRange.Union(open.Select(static folder => folder.Range)), cancellation);
-        var (scanned, sentAt) = (0L, time.GetTimestamp());
+        var scanned = 0L;
+        var sentAt = time.GetTimestamp();
         yield return Line([], isLast: false);
         await foreach (var batch in new KeyWalk(read, pace, withValues: true).ReadAsync(scope.Ranges, cancellation))
         {

@@ -48,7 +48,8 @@ internal sealed class KeyWalk(KeyReader read, ScanPace pace, bool withValues)
     {
         foreach (var range in ranges)
         {
-            var (sharedBytes, widening) = (0, 1);
+            var sharedBytes = 0;
+            var widening = 1;
             ByteString? lastKey = null;
             for (var cursor = range.First; cursor is not null && ScanRange.Compare(cursor, range.End) < 0; )
             {

@@ -137,7 +137,8 @@ internal sealed class SnapshotImport
         params ReadOnlySpan<int> fields
     )
     {
-        var (cursor, names) = (Scan(bucket), new HashSet<string>());
+        var cursor = Scan(bucket);
+        var names = new HashSet<string>();
         while (cursor?.MoveNext() == true)
         {
             var name = NameText.Of(cursor.Key);

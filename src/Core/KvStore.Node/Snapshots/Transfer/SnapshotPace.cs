@@ -38,7 +38,8 @@ internal sealed class SnapshotPace(NodeOptions options)
 
     public void OnAcknowledged(Instant madeAt, Instant now)
     {
-        var (roundTrip, gap) = (now - madeAt, now - _acknowledgedAt);
+        var roundTrip = now - madeAt;
+        var gap = now - _acknowledgedAt;
         _acknowledgedAt = now;
         var least = Math.Min(ChunkBytesMin, options.SnapshotChunkBytes);
         // A delay that remains with the smallest chunks has another cause, and the member must still catch up.

@@ -35,7 +35,8 @@ internal static class DiskChecks
     {
         double? Same(MetricsPage? page, string metric) =>
             page?.All(metric).FirstOrDefault(sample => sample.Labels == disk.Labels)?.Value;
-        var (free, size) = (disk.Value, Same(reading.Metrics, "kvstore_disk_size_bytes") ?? 0);
+        var free = disk.Value;
+        var size = Same(reading.Metrics, "kvstore_disk_size_bytes") ?? 0;
         var taken = reading.Watched >= TrendMin ? Same(reading.Earlier?.Metrics, FreeBytes) - free : null;
         var left = taken > 0 ? free / taken * reading.Watched.TotalSeconds : null;
         if (size == 0 || !(free < Math.Min(FreeRatioMin * size, FreeBytesMin) || left < Horizon.TotalSeconds))

@@ -119,7 +119,8 @@ internal static partial class HealthChecks
     /// <summary>Only the first cause counts, because it explains the later ones.</summary>
     private static Symptom? OfProgress(ExaminedCluster cluster, MemberReading reading)
     {
-        var (name, status) = (cluster.NameOf(reading), reading.Status);
+        var name = cluster.NameOf(reading);
+        var status = reading.Status;
         if (MemberReading.WithdrawalIn(status) is { } withdrawn)
         {
             var parts = withdrawn[KvStoreErrors.WithdrawnPrefix.Length..].Split(": ", 2);

@@ -105,7 +105,8 @@ internal static class MembershipChecks
 
     private static Symptom OfAbsent(ExaminedCluster cluster, ExaminedMember absent)
     {
-        var (member, name) = (absent.Member, cluster.NameOf(absent.Member.ID));
+        var member = absent.Member;
+        var name = cluster.NameOf(absent.Member.ID);
         if (member.ClientURLs.Count == 0 && Presences.Of(cluster, absent) == Presence.Up)
         {
             return new(

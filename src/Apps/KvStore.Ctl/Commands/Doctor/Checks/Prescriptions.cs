@@ -128,7 +128,8 @@ internal sealed partial class Prescriptions
 
     private static string AddAgain(Member member)
     {
-        var (name, urls) = (Word(member.Name, "NAME"), Word(string.Join(',', member.PeerURLs), "URLS"));
+        var name = Word(member.Name, "NAME");
+        var urls = Word(string.Join(',', member.PeerURLs), "URLS");
         var add =
             member.IsReadReplica ? $"`kvctl member add {name} --peer-urls {urls} --read-replica`"
             : member.IsLearner ? $"`kvctl member add {name} --peer-urls {urls} --learner`"

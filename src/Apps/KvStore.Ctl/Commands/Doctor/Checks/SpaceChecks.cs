@@ -74,10 +74,8 @@ internal static class SpaceChecks
     {
         if (reading.Growth <= 0 || reading.QuotaBytes - reading.UsedBytes is not ({ } free and > 0))
             return null;
-        var (uptime, compactions) = (
-            reading.UptimeSeconds(now),
-            reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count")
-        );
+        var uptime = reading.UptimeSeconds(now);
+        var compactions = reading.Metrics?.Value("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count");
         // If compactions come in time, only what survives them counts. That is at most what the member has gathered
         // since its start.
         var isCompactedInTime = compactions > 0 && uptime / compactions < free / reading.Growth;
@@ -88,13 +86,15 @@ internal static class SpaceChecks
     private static Symptom? OfHistory(ExaminedCluster cluster, MemberReading reading)
     {
         double Value(string name) => Math.Max(0, reading.Metrics?.Value("etcd_debugging_mvcc_" + name) ?? 0);
-        var (compacted, keys) = (Value("compact_revision"), Value("keys_total"));
+        var compacted = Value("compact_revision");
+        var keys = Value("keys_total");
         var kept = Value("current_revision") - compacted;
         var idle = Math.Min(
             reading.UptimeSeconds(cluster.Now) ?? 0,
             cluster.Now.ToUnixTimeSeconds() - Value("db_compaction_last")
         );
-        var (isOverdue, isCostly) = (idle > CompactionPeriodMax.TotalSeconds, Fill(reading) > 0.5 && kept > 2 * keys);
+        var isOverdue = idle > CompactionPeriodMax.TotalSeconds;
+        var isCostly = Fill(reading) > 0.5 && kept > 2 * keys;
         // Each revision that did not create one of today's keys has left an old version.
         if ((compacted > 0 && !isOverdue) || (kept - keys < OldVersionsMax && !isCostly))
             return null;

@@ -59,7 +59,8 @@ internal sealed class BoltCursor
             }
             catch (StorageException) when (transactions < TransactionsMax && _file.IsOutdated)
             {
-                (_file, _hasBegun) = (_file.Newest(), false);
+                _file = _file.Newest();
+                _hasBegun = false;
             }
         }
     }
@@ -68,7 +69,8 @@ internal sealed class BoltCursor
     private void Begin()
     {
         var (root, inline) = _findRoot(_file);
-        (_depth, _visited) = (0, 0);
+        _depth = 0;
+        _visited = 0;
         if (inline is null)
             Enter(root);
         else

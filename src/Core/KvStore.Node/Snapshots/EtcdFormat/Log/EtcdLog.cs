@@ -156,7 +156,9 @@ internal sealed class EtcdLog
     /// </summary>
     private bool TryAddEntry(EtcdMessage record)
     {
-        var (type, term, index) = (record.Number(1), new Term(record.Number(2)), new LogIndex(record.Number(3)));
+        var type = record.Number(1);
+        var term = new Term(record.Number(2));
+        var index = new LogIndex(record.Number(3));
         if (
             _identity is null
             || type > 1
@@ -190,7 +192,8 @@ internal sealed class EtcdLog
 
     private bool TryAddSnapshot(EtcdMessage record)
     {
-        var (index, term) = (new LogIndex(record.Number(1)), new Term(record.Number(2)));
+        var index = new LogIndex(record.Number(1));
+        var term = new Term(record.Number(2));
         if (_identity is null || index.Value > long.MaxValue || !EtcdMessage.TryRead(record.Bytes(3), out var members))
             return false;
         var snapshot = new EtcdSnapshot(
@@ -221,7 +224,10 @@ internal sealed class EtcdLog
         foreach (var (snapshot, areStale) in _snapshots)
         {
             if (snapshot.Index <= LogIndex.Max(HardState.Commit, applied) && snapshot.Index >= Snapshot.Index)
-                (Snapshot, entriesAreStale) = (snapshot, areStale);
+            {
+                Snapshot = snapshot;
+                entriesAreStale = areStale;
+            }
         }
 
         _entries.RemoveAll(entry => entriesAreStale || entry.Index <= Snapshot.Index);
