@@ -20,7 +20,7 @@ public sealed class StalledMemberTests
         Time = TimeProvider.System,
         TickInterval = TimeSpan.FromMilliseconds(2),
     };
-    private static readonly Stall _log = new(StallKind.Log, TimeSpan.FromSeconds(3.5)) { HasSoundPeer = true };
+    private static readonly Stall _log = new(StallKind.Log, TimeSpan.FromSeconds(3.5)) { HasHealthyPeer = true };
 
     [Fact]
     public async Task Stall_IsInChecksStatusAndMetrics_WithoutWaitingForTheNode()
@@ -78,7 +78,7 @@ public sealed class StalledMemberTests
         [
             (() => host.Member.Stall = null, ServingStatus.Serving),
             (() => host.Member.Stall = _log, ServingStatus.NotServing),
-            (() => host.Member.Stall = _log with { HasSoundPeer = false }, ServingStatus.Serving),
+            (() => host.Member.Stall = _log with { HasHealthyPeer = false }, ServingStatus.Serving),
             (() => host.Member.Stall = _log, ServingStatus.NotServing),
             (() => host.Member.Stall = _log with { Kind = StallKind.Commit }, ServingStatus.Serving),
             (
@@ -111,7 +111,7 @@ public sealed class StalledMemberTests
         (await watch.MoveNextAsync()).Should().BeTrue();
 
         // Another member would be no better.
-        foreach (var stall in new[] { _log with { Kind = StallKind.Commit }, _log with { HasSoundPeer = false } })
+        foreach (var stall in new[] { _log with { Kind = StallKind.Commit }, _log with { HasHealthyPeer = false } })
         {
             host.Member.Stall = stall;
             await host.CallAsync<RangeResponse>("KV/Range", range, _wantsLeader);

@@ -398,7 +398,7 @@ public sealed record NodeOptions
     /// <summary>
     /// Exists if the leader has found that the data of this member, which had no vote then, differs from the voters'.
     /// </summary>
-    public string DiffersMark => MemberDirectory + "/differs";
+    public string DiffersMarker => MemberDirectory + "/differs";
 
     /// <summary>The directory of the log. Set it to put the log on a disk of its own.</summary>
     public string WalDirectory

@@ -66,8 +66,8 @@ public abstract record NodeRequest(NodeLane Lane)
     /// </summary>
     public sealed record TransferLeadership(MemberId Target) : NodeRequest(NodeLane.Consensus);
 
-    /// <summary>Null ends a withdrawal. There is no answer; the status shows it from the next tick on.</summary>
-    public sealed record Withdraw(Withdrawal? Withdrawal) : NodeRequest(NodeLane.Consensus);
+    /// <summary>Null ends a suspension. There is no answer; the status shows it from the next tick on.</summary>
+    public sealed record Suspend(Suspension? Suspension) : NodeRequest(NodeLane.Consensus);
 
     /// <summary>
     /// Computes the hash of the key space at a revision (zero: the current one). The answer is this member's

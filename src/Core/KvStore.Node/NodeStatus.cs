@@ -115,7 +115,7 @@ public sealed record NodeStatus
     public bool IsReadReplica { get; init; }
 
     /// <summary>Null unless this member has no vote and cannot do its work.</summary>
-    public Withdrawal? Withdrawal { get; init; }
+    public Suspension? Suspension { get; init; }
 
     /// <summary>The counters of the member since its start.</summary>
     public NodeCounters Counters { get; init; }

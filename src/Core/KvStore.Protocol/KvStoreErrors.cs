@@ -13,9 +13,9 @@ public static class KvStoreErrors
     /// <summary>
     /// Begins the error of a member without a vote that has stopped serving, in its status and for its clients.
     /// </summary>
-    public const string WithdrawnPrefix = "kvstore: this member has stopped serving: ";
+    public const string SuspendedPrefix = "kvstore: this member has stopped serving: ";
 
-    /// <summary>Follows <see cref="WithdrawnPrefix"/> if the member's data is wrong, and not only old.</summary>
+    /// <summary>Follows <see cref="SuspendedPrefix"/> if the member's data is wrong, and not only old.</summary>
     public const string DataDiffers = "its data differs from the voters'";
 
     public static readonly EtcdError ReplicaIsNotPromoted = new(

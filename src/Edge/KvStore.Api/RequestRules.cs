@@ -18,8 +18,8 @@ public sealed class RequestRules(IKvNode node, LeaderMonitor leaders)
     public GrpcStatus Admit(GrpcCall call)
     {
         var status = node.Status;
-        if (status.Withdrawal is { } withdrawal && !IsAboutTheMember(call.Method))
-            return new GrpcStatus(StatusCode.Unavailable, KvStoreErrors.WithdrawnPrefix + withdrawal.Reason);
+        if (status.Suspension is { } suspension && !IsAboutTheMember(call.Method))
+            return new GrpcStatus(StatusCode.Unavailable, KvStoreErrors.SuspendedPrefix + suspension.Reason);
         if (status.IsPlainLearner && !IsAllowedOnLearner(call.Method))
             return EtcdErrors.NotSupportedForLearner.ToStatus();
         if (call.Header(ClientVersionHeader) is { } version && !MetadataText.TryDecode(version, out _))

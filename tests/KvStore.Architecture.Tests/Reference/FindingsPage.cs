@@ -45,7 +45,7 @@ internal static class FindingsPage
                 + "This is critical if no endpoint returns the list of members, except at a learner or a gRPC proxy."
         ),
         [Ailment.ForeignMember] = (Critical, "An endpoint, or the URL of a member, leads to another cluster."),
-        [Ailment.MemberSick] = (
+        [Ailment.MemberNotServing] = (
             Critical,
             "A member has a leader, but a linearizable read from it fails. Or a member without a vote has stopped serving."
         ),

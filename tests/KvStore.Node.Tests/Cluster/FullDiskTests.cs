@@ -120,13 +120,13 @@ public sealed class FullDiskTests
             .Should()
             .Be(4, "it pauses for 15 s, one minute, four, and sixteen");
         Failures(leader).Should().BeInRange(4, 8, "one more offer may come before the leader hears of a pause");
-        learner.Status.Withdrawal.Should().Be(Withdrawal.ForDisk);
+        learner.Status.Suspension.Should().Be(Suspension.ForDisk);
 
         MakeSpace(learner);
         learner.Disk.CapacityBytes *= 2;
         cluster.Run(TimeSpan.FromSeconds(70));
         learner.Get("k").Should().Be("after");
-        learner.Status.Withdrawal.Should().BeNull();
+        learner.Status.Suspension.Should().BeNull();
     }
 
     private static int Failures(TestMember member) =>

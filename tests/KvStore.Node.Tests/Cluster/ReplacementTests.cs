@@ -39,10 +39,10 @@ public sealed class ReplacementTests
         {
             joined.Call(
                 static (node, id) =>
-                    node.TryAsk(id, new NodeRequest.Withdraw(new Withdrawal("full", TakesEntries: true)))
+                    node.TryAsk(id, new NodeRequest.Suspend(new Suspension("full", TakesEntries: true)))
             );
             cluster.Run(TimeSpan.FromSeconds(2));
-            joined.Call(static (node, id) => node.TryAsk(id, new NodeRequest.Withdraw(null)));
+            joined.Call(static (node, id) => node.TryAsk(id, new NodeRequest.Suspend(null)));
             cluster.Run(TimeSpan.FromSeconds(0.4));
         }
 

@@ -81,7 +81,7 @@ internal static class CheckCommand
             );
         if (options.Maintenance.ForcesNewCluster)
             report.Try(() =>
-                report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMark.Ignored : Node.ForceMark.Acts)
+                report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMarker.Ignored : Node.ForceMarker.Acts)
             );
         if (
             !hasData

@@ -121,7 +121,7 @@ internal static class NodeSetup
         return node with { WalDirectory = options.WalDirectory ?? node.WalDirectory };
     }
 
-    public static ForceMark MarkOf(ServerOptions options) =>
+    public static ForceMarker MarkOf(ServerOptions options) =>
         new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
 
     /// <summary>A start without the flag arms it, even if that start then fails: its data may need the flag.</summary>
@@ -137,7 +137,7 @@ internal static class NodeSetup
         var isSpent = mark.IsSpent;
         logger.Warn(
             isSpent
-                ? ForceMark.Ignored
+                ? ForceMarker.Ignored
                 : "--force-new-cluster: removing all other members; remove this flag before the next start"
         );
         return !isSpent;

@@ -11,7 +11,7 @@ internal static class NonVoterSetup
 {
     public static void Attach(NonVoterGuard guard, ServerOptions options, ILogger logger)
     {
-        var mark = NodeSetup.AsGiven(options).DiffersMark;
+        var mark = NodeSetup.AsGiven(options).DiffersMarker;
         guard.HasOtherData = File.Exists(mark);
         if (guard.HasOtherData && options.Maintenance.ForcesNewCluster)
             logger.Warn(
@@ -32,12 +32,12 @@ internal static class NonVoterSetup
                 );
             }
         };
-        guard.OnChanged = withdrawal =>
+        guard.OnChanged = suspension =>
         {
-            if (withdrawal is null)
+            if (suspension is null)
                 logger.Info("this member serves again");
             else
-                logger.Fail(null, "this member has no vote and stops serving, because " + withdrawal.Reason);
+                logger.Fail(null, "this member has no vote and stops serving, because " + suspension.Reason);
         };
     }
 }

@@ -79,7 +79,7 @@ public static class SnapshotRestore
 
         // A flag that is left from an earlier disaster would split the restored cluster.
         if (founding.Members.Count > 1)
-            new ForceMark(files, options).Spend();
+            new ForceMarker(files, options).Spend();
         catalog.Adopt(path);
         return revision;
     }

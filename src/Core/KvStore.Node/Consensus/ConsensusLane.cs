@@ -46,7 +46,7 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private HardState? _unwrittenState;
     private (SnapshotMetadata Snapshot, string Path)? _offered;
     private (Term Term, bool Leads) _leadership;
-    private Withdrawal? _withdrawal;
+    private Suspension? _suspension;
     private Instant _now;
 
     public ConsensusLane(
@@ -233,8 +233,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
             case NodeRequest.TransferLeadership transfer:
                 OnTransferLeadership(id, transfer.Target);
                 break;
-            case NodeRequest.Withdraw withdraw:
-                _withdrawal = withdraw.Withdrawal;
+            case NodeRequest.Suspend suspend:
+                _suspension = suspend.Suspension;
                 break;
             case NodeRequest.StopRequest:
                 OnStop(id);
@@ -362,11 +362,11 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         var passed = now - _now;
         _now = now;
         // Before its first snapshot, a new member is not in its own membership.
-        _status.Withdrawal = _raft.Membership.IsVoter(_self)
+        _status.Suspension = _raft.Membership.IsVoter(_self)
             ? null
-            : _withdrawal ?? (_vitals.LacksDisk ? Withdrawal.ForDisk : null);
-        _raft.Fitness = _status.Withdrawal is null ? _vitals.Fitness : Fitness.Sick;
-        _raft.TakesNoEntries = _status.Withdrawal is { TakesEntries: false };
+            : _suspension ?? (_vitals.LacksDisk ? Suspension.ForDisk : null);
+        _raft.Fitness = _status.Suspension is null ? _vitals.Fitness : Fitness.Sick;
+        _raft.TakesNoEntries = _status.Suspension is { TakesEntries: false };
         _raft.Tick();
         // If the Apply lane is full, renewals wait as well, so this time is rightly lost.
         if (_probes.Tick(passed) is { Ticks: > 0 } renewable)

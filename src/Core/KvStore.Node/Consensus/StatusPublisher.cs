@@ -25,7 +25,7 @@ internal sealed class StatusPublisher
 
     public bool IsRemoved { get; set; }
 
-    public Withdrawal? Withdrawal { get; set; }
+    public Suspension? Suspension { get; set; }
 
     public long ReadsFailed { get; set; }
 
@@ -94,7 +94,7 @@ internal sealed class StatusPublisher
             IsStopping = admission.Closed is not null,
             Quarantine = raft.Quarantine,
             IsReadReplica = raft.Membership.IsLearner(Self) && cluster.Members.Find(Self) is { IsReadReplica: true },
-            Withdrawal = Withdrawal,
+            Suspension = Suspension,
             AnswersAlone = admission.Closed is null && AnswersAlone(raft, cluster),
             Counters = new NodeCounters
             {

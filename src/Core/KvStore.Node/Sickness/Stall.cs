@@ -11,14 +11,14 @@ public readonly record struct Stall(StallKind Kind, TimeSpan Duration)
     /// <summary>
     /// True if another voter is known to get its work done. Members that share their storage stall together.
     /// </summary>
-    public bool HasSoundPeer { get; init; }
+    public bool HasHealthyPeer { get; init; }
 
     /// <summary>
     /// True if clients would be better served by another member. Otherwise they would only add to the load, as
     /// Kubernetes does by listing everything again. A member whose Consensus lane stands still knows nothing of the
     /// others, and is as good as one without a leader. Without commits, no member is better.
     /// </summary>
-    public bool SendsClientsAway => Kind == StallKind.Consensus || (HasSoundPeer && Kind != StallKind.Commit);
+    public bool SendsClientsAway => Kind == StallKind.Consensus || (HasHealthyPeer && Kind != StallKind.Commit);
 
     /// <summary>The name of the kind in metrics and in the log.</summary>
     public string Part =>

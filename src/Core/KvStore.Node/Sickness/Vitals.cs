@@ -107,7 +107,7 @@ internal sealed class Vitals
         // while.
         _soundPeerFor = status.FitnessOfOthers <= worst ? _soundPeerFor + passed : TimeSpan.Zero;
         if (stall is { } found && _soundPeerFor >= _options.ElectionTimeout)
-            stall = found with { HasSoundPeer = true };
+            stall = found with { HasHealthyPeer = true };
         _verdict = fitness == Fitness.Fit && stall is null ? Verdict.Sound : new Verdict(fitness, stall);
     }
 

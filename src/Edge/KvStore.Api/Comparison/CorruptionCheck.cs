@@ -15,7 +15,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
     private readonly ConcurrentDictionary<MemberId, bool> _searched = [];
     private Revision _checkedCompaction;
 
-    /// <summary>Called for a member without a vote that differs. It withdraws, and no alarm is raised.</summary>
+    /// <summary>Called for a member without a vote that differs. It is suspended, and no alarm is raised.</summary>
     public Action<MemberId, Difference>? OnLearnerDiffers { get; set; }
 
     /// <summary>
@@ -82,7 +82,7 @@ public sealed class CorruptionCheck(IKvNode node, NodeCalls calls, MemberCompari
         {
             if (corrupt.IsNone && !verdict!.DoVotersDiffer)
                 continue;
-            if (comparison.CanWithdraw(corrupt))
+            if (comparison.CanSuspend(corrupt))
             {
                 areAllTold &= await comparison.TellAsync(corrupt, stopping).ConfigureAwait(false);
                 differing.Add(corrupt);

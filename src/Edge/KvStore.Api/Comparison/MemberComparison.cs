@@ -186,7 +186,7 @@ public sealed class MemberComparison(
             is not null;
 
     /// <summary>An older learner would go on serving other data, so only the alarm can stop it.</summary>
-    internal bool CanWithdraw(MemberId member) =>
+    internal bool CanSuspend(MemberId member) =>
         node.Status.Members.Any(known => known.Id == member && known.IsLearner)
         && peers.FeaturesOf(member).HasFlag(PeerFeatures.ReadReplicas);
 

@@ -26,7 +26,7 @@ public sealed class LeaderMonitor : IDisposable
     private ITimer? _timer;
     private CancellationTokenSource _lost = new();
     private CancellationTokenSource _lostForRenewals = new();
-    private CancellationTokenSource _withdrawn = new();
+    private CancellationTokenSource _suspended = new();
     private int _misses;
     private int _isLooking;
 
@@ -74,15 +74,15 @@ public sealed class LeaderMonitor : IDisposable
         _timer?.Dispose();
         _lost.Dispose();
         _lostForRenewals.Dispose();
-        _withdrawn.Dispose();
+        _suspended.Dispose();
     }
 
     /// <summary>Whether a new call that requires a leader is accepted.</summary>
     internal bool Admits(GrpcCall call) => HasLeaderSoon && !(call.Method.Path == KeepAlivePath ? IsLeftBehind : Hangs);
 
     /// <summary>
-    /// The token of a stream. It is cancelled with the call, when the member withdraws, and when the leader is lost if
-    /// the client requires one.
+    /// The token of a stream. It is cancelled with the call, when the member is suspended, and when the leader is lost
+    /// if the client requires one.
     /// </summary>
     internal CancellationTokenSource Link(GrpcCall call, out CancellationToken leaderLost)
     {
@@ -93,8 +93,8 @@ public sealed class LeaderMonitor : IDisposable
 
     /// <summary>The error of a stream that this monitor has ended.</summary>
     internal EtcdError Cause =>
-        _node.Status.Withdrawal is { } withdrawal
-            ? new(GrpcCode.Unavailable, KvStoreErrors.WithdrawnPrefix + withdrawal.Reason)
+        _node.Status.Suspension is { } suspension
+            ? new(GrpcCode.Unavailable, KvStoreErrors.SuspendedPrefix + suspension.Reason)
             : EtcdErrors.NoLeader;
 
     /// <summary>
@@ -124,7 +124,7 @@ public sealed class LeaderMonitor : IDisposable
                 _options.ElectionTimeout
             );
         if (!RequestRules.WantsLeader(call))
-            return Volatile.Read(ref _withdrawn).Token;
+            return Volatile.Read(ref _suspended).Token;
         return (
             call.Method.Path == KeepAlivePath ? Volatile.Read(ref _lostForRenewals) : Volatile.Read(ref _lost)
         ).Token;
@@ -134,13 +134,13 @@ public sealed class LeaderMonitor : IDisposable
     {
         var status = _node.Status;
         _misses = status.HasLeader ? 0 : _misses + 1;
-        // The streams of a member that has withdrawn would fall silent, or deliver wrong data.
-        var hasWithdrawn = status.Withdrawal is not null;
-        if (hasWithdrawn)
-            Interlocked.Exchange(ref _withdrawn, new CancellationTokenSource()).Cancel();
-        if (_misses >= MissesMax || hasWithdrawn || Hangs)
+        // The streams of a suspended member would fall silent, or deliver wrong data.
+        var isSuspended = status.Suspension is not null;
+        if (isSuspended)
+            Interlocked.Exchange(ref _suspended, new CancellationTokenSource()).Cancel();
+        if (_misses >= MissesMax || isSuspended || Hangs)
             Interlocked.Exchange(ref _lost, new CancellationTokenSource()).Cancel();
-        if (_misses >= MissesMax || hasWithdrawn || IsLeftBehind)
+        if (_misses >= MissesMax || isSuspended || IsLeftBehind)
             Interlocked.Exchange(ref _lostForRenewals, new CancellationTokenSource()).Cancel();
     }
 }

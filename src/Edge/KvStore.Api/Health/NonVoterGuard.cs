@@ -6,7 +6,7 @@ using KvStore.StateMachine;
 namespace KvStore.Api;
 
 /// <summary>
-/// Lets a member without a vote withdraw where a voter would raise an alarm for the whole cluster: if the keys do not
+/// Suspends a member without a vote where a voter would raise an alarm for the whole cluster: if the keys do not
 /// fit into its memory, or if its data differs (ADR 0071).
 /// </summary>
 public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
@@ -22,21 +22,21 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     /// </summary>
     private const double FillMax = 1.25;
 
-    private static readonly Withdrawal _differs = new(
+    private static readonly Suspension _differs = new(
         KvStoreErrors.DataDiffers + ": remove it, and add it as before, with an empty data directory",
         TakesEntries: true
     );
-    private static readonly Withdrawal _full = new(
+    private static readonly Suspension _full = new(
         "the keys do not fit into its memory: compact, delete keys, or raise its memory limit",
         TakesEntries: true
     );
-    private static readonly Withdrawal _overfull = new(
+    private static readonly Suspension _overfull = new(
         "the keys do not fit into its memory, so it takes no more changes: raise its memory limit",
         TakesEntries: false
     );
 
     private volatile bool _hasOtherData;
-    private Withdrawal? _shown;
+    private Suspension? _shown;
 
     /// <summary>
     /// Called whenever the leader says that this member's data differs. Keep that for the next start, and set
@@ -45,7 +45,7 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
     public Action? OnOtherData { get; set; }
 
     /// <summary>Called with null when the member serves again.</summary>
-    public Action<Withdrawal?>? OnChanged { get; set; }
+    public Action<Suspension?>? OnChanged { get; set; }
 
     public bool HasOtherData
     {
@@ -63,10 +63,10 @@ public sealed class NonVoterGuard(IKvNode node, KeyMemory keys)
             : HasOtherData ? _differs
             : keys.IsFull ? _full
             : null;
-        if (wanted != (status.Withdrawal == Withdrawal.ForDisk ? null : status.Withdrawal))
-            node.TryAsk(RequestId.None, new NodeRequest.Withdraw(wanted));
-        if (status.Withdrawal != _shown)
-            OnChanged?.Invoke(_shown = status.Withdrawal);
+        if (wanted != (status.Suspension == Suspension.ForDisk ? null : status.Suspension))
+            node.TryAsk(RequestId.None, new NodeRequest.Suspend(wanted));
+        if (status.Suspension != _shown)
+            OnChanged?.Invoke(_shown = status.Suspension);
     }
 
     internal Reply AnswerDiffers()

@@ -10,11 +10,11 @@ internal sealed class WriteObstacles(IKvNode node, ApiOptions options)
 {
     /// <summary>Null if nothing is in the way.</summary>
     public string? Current =>
-        node.Status.Withdrawal?.Reason ?? node.Stall?.Text ?? (IsAuditStuck ? "the audit log cannot be written" : null);
+        node.Status.Suspension?.Reason ?? node.Stall?.Text ?? (IsAuditStuck ? "the audit log cannot be written" : null);
 
     /// <summary>True if something is in the way, and another member may do better.</summary>
     public bool SendClientsAway =>
-        IsAuditStuck || node.Status.Withdrawal is not null || node.Stall is { SendsClientsAway: true };
+        IsAuditStuck || node.Status.Suspension is not null || node.Stall is { SendsClientsAway: true };
 
     private bool IsAuditStuck => options.Audit is { RefusesCalls: true };
 }

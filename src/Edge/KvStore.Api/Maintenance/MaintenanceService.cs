@@ -57,7 +57,7 @@ internal sealed class MaintenanceService(
             response.Errors.Add(EtcdErrors.NoLeader.Text);
         if (obstacles.Current is { } obstacle)
             response.Errors.Add(
-                (status.Withdrawal is null ? KvStoreErrors.StalledPrefix : KvStoreErrors.WithdrawnPrefix) + obstacle
+                (status.Suspension is null ? KvStoreErrors.StalledPrefix : KvStoreErrors.SuspendedPrefix) + obstacle
             );
         if (quota.Keys.IsFull && !status.IsLearner)
             response.Errors.Add(KvStoreErrors.KeysBeyondMemory);

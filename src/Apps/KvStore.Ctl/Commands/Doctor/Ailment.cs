@@ -15,7 +15,13 @@ internal sealed record Ailment(string Name)
     public static readonly Ailment MemberCannotCatchUp = new(nameof(MemberCannotCatchUp));
     public static readonly Ailment Unreachable = new(nameof(Unreachable));
     public static readonly Ailment ForeignMember = new(nameof(ForeignMember));
-    public static readonly Ailment MemberSick = new(nameof(MemberSick));
+
+    /// <summary>
+    /// The member answers, but serves no reads. Scripts rely on the printed name, which has nothing to do with a sick
+    /// member in raft.
+    /// </summary>
+    public static readonly Ailment MemberNotServing = new("MemberSick");
+
     public static readonly Ailment MemberDown = new(nameof(MemberDown));
     public static readonly Ailment MemberNotStarted = new(nameof(MemberNotStarted));
     public static readonly Ailment MemberCatchingUp = new(nameof(MemberCatchingUp));
@@ -57,7 +63,7 @@ internal sealed record Ailment(string Name)
         MemberCannotCatchUp,
         Unreachable,
         ForeignMember,
-        MemberSick,
+        MemberNotServing,
         MemberDown,
         MemberNotStarted,
         MemberCatchingUp,

@@ -49,7 +49,7 @@ internal static class Doctor
     private static bool StopsOnlyItsMember(Ailment ailment) =>
         ailment == Ailment.NoLeader
         || ailment == Ailment.MemberStalled
-        || ailment == Ailment.MemberSick
+        || ailment == Ailment.MemberNotServing
         || ailment == Ailment.KeyMemoryLow
         || ailment == Ailment.MemberCannotCatchUp
         || ailment == Ailment.DiskLow;

@@ -127,9 +127,9 @@ internal sealed record MemberReading(EndpointName Name)
         Metrics?.StartTime is { } start ? Math.Max(1, now.ToUnixTimeSeconds() - start) : null;
 
     /// <summary>The error of a member without a vote that has stopped serving.</summary>
-    public static string? WithdrawalIn(StatusResponse? status) =>
+    public static string? SuspensionIn(StatusResponse? status) =>
         status?.Errors.FirstOrDefault(static error =>
-            error.StartsWith(KvStoreErrors.WithdrawnPrefix, StringComparison.Ordinal)
+            error.StartsWith(KvStoreErrors.SuspendedPrefix, StringComparison.Ordinal)
         );
 
     public static string Words(Exception? failure)

@@ -42,9 +42,9 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
         var isStopped = Refusal(metricsFailure) is not null && !status.IsCompleted;
         if (isStopped)
             await limit.CancelAsync();
-        // It would repeat the calls that a withdrawn member refuses, too.
-        var withdrawal = MemberReading.WithdrawalIn((await status).Value);
-        if (withdrawal is not null)
+        // It would repeat the calls that a suspended member refuses, too.
+        var suspension = MemberReading.SuspensionIn((await status).Value);
+        if (suspension is not null)
         {
             await handshake;
             await limit.CancelAsync();
@@ -69,7 +69,7 @@ internal sealed class MemberVisit(string endpoint, KvClientOptions options, Time
             Members = isProxy ? null : list.Value?.Members,
             IsProxy = isProxy,
             Alarms = [.. alarms?.Alarms ?? []],
-            MembersFailure = withdrawal is null ? list.Failure : new IOException(withdrawal),
+            MembersFailure = suspension is null ? list.Failure : new IOException(suspension),
             ReadFailure = (await read).Failure is { } failed && !IsAboutUsers(failed) ? failed : null,
             // Before 3.7, etcd tells only root whether authentication is on.
             HasUsers = users.Value?.Enabled ?? (IsAboutUsers(users.Failure) ? true : null),

@@ -180,7 +180,7 @@ internal static class MemberMachineCommands
             : changes.Aggregate(directory.Settings, static (file, change) => file.With(change.Name, change.Value));
         var before = new MemberSettings(directory.Settings);
         var after = new MemberSettings(settings);
-        var mark = new ForceMark(new OsFileSystem(), after.Directories);
+        var mark = new ForceMarker(new OsFileSystem(), after.Directories);
         var arms =
             after.IsForced
             && changes.Exists(static change => change.Name == MemberSettings.ForceVariable)
@@ -200,7 +200,7 @@ internal static class MemberMachineCommands
             );
         }
 
-        directory.OutdatedWarning = arms ? ForceMark.Ignored : null;
+        directory.OutdatedWarning = arms ? ForceMarker.Ignored : null;
         // The way back must stay open even if the old settings have a fault that the member ran with.
         if (!undoes)
             directory.Change(settings, new Dictionary<string, string>());
@@ -212,9 +212,9 @@ internal static class MemberMachineCommands
     }
 
     [SupportedOSPlatform("linux")]
-    private static void Arm(Invocation call, ForceMark mark, NodeOptions member)
+    private static void Arm(Invocation call, ForceMarker mark, NodeOptions member)
     {
-        call.Errors.Write($"warning: {ForceMark.Acts}\n");
+        call.Errors.Write($"warning: {ForceMarker.Acts}\n");
         if (Outcome.IsDryRun(call))
             return;
         mark.Arm();

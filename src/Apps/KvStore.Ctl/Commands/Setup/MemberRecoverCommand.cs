@@ -56,7 +56,7 @@ internal static class MemberRecoverCommand
             using var copy = new WorkingCopy(own);
             using var data = Open(files, copy, own);
             call.Errors.Write(GoText.Of(Describe(data)));
-            if (File.Exists(given.DiffersMark))
+            if (File.Exists(given.DiffersMarker))
                 call.Errors.Write(
                     "warning: the leader found that this member's data differs from the voters', so it may be wrong; prefer another member or a backup\n"
                 );

@@ -101,7 +101,7 @@ internal sealed record ClusterSample(
                             error.StartsWith(KvStoreErrors.StalledPrefix, StringComparison.Ordinal)
                         )
                         ?[KvStoreErrors.StalledPrefix.Length..],
-                    ["hasWithdrawn"] = MemberReading.WithdrawalIn(status) is not null,
+                    ["hasWithdrawn"] = MemberReading.SuspensionIn(status) is not null,
                     ["placement"] = status.Placement is { } placement
                         ? new JsonObject { ["zone"] = placement.Zone, ["priority"] = placement.LeaderPriority }
                         : null,

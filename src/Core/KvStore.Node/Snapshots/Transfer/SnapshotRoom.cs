@@ -4,7 +4,7 @@ using KvStore.Primitives;
 namespace KvStore.Node;
 
 /// <summary>
-/// Keeps a learner from fetching snapshot after snapshot into a disk that the last one has filled. It withdraws
+/// Keeps a learner from fetching snapshot after snapshot into a disk that the last one has filled. It is suspended
 /// meanwhile, so the leader sends none. A voter goes on trying, because the cluster needs it. Owned by the Background
 /// lane.
 /// </summary>

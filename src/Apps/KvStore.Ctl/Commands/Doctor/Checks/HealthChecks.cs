@@ -121,11 +121,11 @@ internal static partial class HealthChecks
     {
         var name = cluster.NameOf(reading);
         var status = reading.Status;
-        if (MemberReading.WithdrawalIn(status) is { } withdrawn)
+        if (MemberReading.SuspensionIn(status) is { } suspension)
         {
-            var parts = withdrawn[KvStoreErrors.WithdrawnPrefix.Length..].Split(": ", 2);
+            var parts = suspension[KvStoreErrors.SuspendedPrefix.Length..].Split(": ", 2);
             return new(
-                Ailment.MemberSick,
+                Ailment.MemberNotServing,
                 Severity.Critical,
                 name,
                 $"it has stopped serving, because {parts[0]}.",
@@ -184,7 +184,7 @@ internal static partial class HealthChecks
             && reading.ReadFailure is { } failure
             && !Alarms(cluster).Any(static alarm => alarm.Kind == "CORRUPT")
             ? new(
-                Ailment.MemberSick,
+                Ailment.MemberNotServing,
                 Severity.Critical,
                 name,
                 $"a linearizable read failed ({MemberReading.Words(failure)}).",

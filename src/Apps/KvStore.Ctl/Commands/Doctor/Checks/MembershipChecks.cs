@@ -298,7 +298,7 @@ internal static class MembershipChecks
             .Readings.Where(static reading =>
                 reading.Status?.Errors.Any(static error =>
                     error.StartsWith(
-                        KvStoreErrors.WithdrawnPrefix + KvStoreErrors.DataDiffers,
+                        KvStoreErrors.SuspendedPrefix + KvStoreErrors.DataDiffers,
                         StringComparison.Ordinal
                     )
                 ) == false

@@ -11,7 +11,7 @@ namespace KvStore.Node;
 /// them counts in the identity file the members that it has removed by force. Such a number N means spent, too, unless
 /// there is a file <c>member/armed-N</c>.
 /// </remarks>
-public sealed class ForceMark(IFileSystem files, NodeOptions options)
+public sealed class ForceMarker(IFileSystem files, NodeOptions options)
 {
     public const string Ignored =
         "--force-new-cluster is ignored, because it has already acted on this data directory, or that was just restored; remove the flag. "
