@@ -22,7 +22,6 @@ public sealed class SleepTests
             "when a fault begins and how long it lasts are the input of the test"
         ),
         ["tests/KvStore.Testing/Network/FaultyLink.cs"] = (2, "the delay of bytes is the fault that the link makes"),
-        ["tests/KvStore.Testing/Network/SlowRelay.cs"] = (1, "the speed of the link is the input of the test"),
         ["tests/KvStore.Server.Tests/Cluster/OverwriteLoad.cs"] = (
             2,
             "the rates of writes and of compactions are the input of the test"

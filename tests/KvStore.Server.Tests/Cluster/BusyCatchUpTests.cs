@@ -22,7 +22,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
 
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(15);
 
-    private readonly SlowRelay[] _relays = [.. FreePorts.Take(4).Select(static port => new SlowRelay(port))];
+    private readonly FaultyLink[] _relays = [.. FreePorts.Take(4).Select(static port => new FaultyLink(port))];
     private readonly TestFolder _disks = new();
     private readonly List<string> _mounted = [];
 
@@ -188,7 +188,7 @@ public sealed class BusyCatchUpTests(ITestOutputHelper output) : IAsyncDisposabl
         return
         [
             "--listen-peer-urls",
-            Url(relay.TargetPort),
+            Url(relay.MemberPort),
             "--initial-advertise-peer-urls",
             Url(relay.Port),
             "--initial-cluster",

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
@@ -32,7 +33,8 @@ public enum LinkFault
 }
 
 /// <summary>
-/// A TCP link on loopback between clients and one member, with a fault that a test switches on and off.
+/// A TCP link on loopback between clients and one member, with a fault that a test switches on and off, and a speed
+/// that it can limit.
 /// </summary>
 public sealed class FaultyLink : IAsyncDisposable
 {
@@ -44,23 +46,33 @@ public sealed class FaultyLink : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan ThawPause = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>A limited link saves up unused time for this long, because timers are late on a busy machine.</summary>
+    private static readonly TimeSpan Burst = TimeSpan.FromMilliseconds(100);
+
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly CancellationTokenSource _closing = new();
     private readonly ConcurrentDictionary<Socket, bool> _clients = [];
-    private readonly int _memberPort;
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private readonly Lock _lock = new();
     private readonly Task _accepting;
     private volatile Phase _phase = new(LinkFault.None);
     private int _held;
     private int _connections;
+    private long? _bytesPerSecond;
+    private TimeSpan _busyUntil;
 
     public FaultyLink(int memberPort)
     {
-        _memberPort = memberPort;
+        MemberPort = memberPort;
         _listener.Start();
         _accepting = AcceptAsync();
     }
 
     public string Endpoint => _listener.LocalEndpoint.ToString()!;
+
+    public int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;
+
+    public int MemberPort { get; }
 
     /// <summary>Pieces that were read and are not delivered yet.</summary>
     public int Held => Volatile.Read(ref _held);
@@ -79,6 +91,16 @@ public sealed class FaultyLink : IAsyncDisposable
 
     /// <summary>As <see cref="LinkFault.Freezes"/>, but new connections work.</summary>
     public void FreezeOpenConnections() => _phase = new Phase(LinkFault.Freezes) { ConnectionsMax = Connections };
+
+    /// <summary>
+    /// All connections share this speed from now on, as on a machine's network card. The link then reads no faster than
+    /// it delivers, so senders feel the backpressure.
+    /// </summary>
+    public void Limit(long bytesPerSecond)
+    {
+        lock (_lock)
+            _bytesPerSecond = bytesPerSecond;
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -115,7 +137,7 @@ public sealed class FaultyLink : IAsyncDisposable
             client.NoDelay = true;
             if (_phase.Fault == LinkFault.Resets)
                 return;
-            await member.ConnectAsync(IPAddress.Loopback, _memberPort, _closing.Token).ConfigureAwait(false);
+            await member.ConnectAsync(IPAddress.Loopback, MemberPort, _closing.Token).ConfigureAwait(false);
             var line = new Line(number);
             await Task.WhenAll(
                     PassAsync(client, member, LinkFault.DropsRequests, line),
@@ -136,10 +158,11 @@ public sealed class FaultyLink : IAsyncDisposable
 
     private async Task PassAsync(Socket from, Socket to, LinkFault dropping, Line line)
     {
-        var pieces = Channel.CreateUnbounded<(byte[] Bytes, Phase Phase, Task Delayed)>();
+        var pieces = Channel.CreateUnbounded<Piece>();
         var reading = ReadAsync(from, line, pieces.Writer);
-        await foreach (var (bytes, phase, delayed) in pieces.Reader.ReadAllAsync().ConfigureAwait(false))
+        await foreach (var piece in pieces.Reader.ReadAllAsync().ConfigureAwait(false))
         {
+            var (bytes, phase, delayed) = piece;
             try
             {
                 await delayed.ConfigureAwait(false);
@@ -149,14 +172,10 @@ public sealed class FaultyLink : IAsyncDisposable
                     line.DamagedSince ??= phase;
                 if (phase.Fault != dropping && (line.DamagedSince ?? phase) == phase)
                     await to.SendAsync(bytes, _closing.Token).ConfigureAwait(false);
+                var pause =
+                    phase.Fault == LinkFault.Freezes ? ThawPause : TimeSpan.FromSeconds(bytes.Length / 100_000.0);
                 if (phase.Fault == LinkFault.Freezes || _phase.Fault == LinkFault.Trickles)
-                    await Task.Delay(
-                            phase.Fault == LinkFault.Freezes
-                                ? ThawPause
-                                : TimeSpan.FromSeconds(bytes.Length / 100_000.0),
-                            _closing.Token
-                        )
-                        .ConfigureAwait(false);
+                    await Task.Delay(pause, _closing.Token).ConfigureAwait(false);
             }
             catch (Exception ended) when (IsEnd(ended))
             {
@@ -164,13 +183,14 @@ public sealed class FaultyLink : IAsyncDisposable
             }
 
             Interlocked.Decrement(ref _held);
+            piece.Handled.SetResult();
         }
 
         await reading.ConfigureAwait(false);
         to.Dispose();
     }
 
-    private async Task ReadAsync(Socket from, Line line, ChannelWriter<(byte[], Phase, Task)> pieces)
+    private async Task ReadAsync(Socket from, Line line, ChannelWriter<Piece> pieces)
     {
         var buffer = new byte[64 * 1024];
         try
@@ -181,10 +201,13 @@ public sealed class FaultyLink : IAsyncDisposable
                     _phase is var current && line.Number <= current.ConnectionsMax
                         ? current
                         : new Phase(LinkFault.None);
+                var limitDelay = Reserve(length);
+                var delay = (limitDelay ?? TimeSpan.Zero) + (phase.Fault == LinkFault.Delays ? Delay : TimeSpan.Zero);
+                var piece = new Piece(buffer[..length], phase, Task.Delay(delay));
                 Interlocked.Increment(ref _held);
-                pieces.TryWrite(
-                    (buffer[..length], phase, phase.Fault == LinkFault.Delays ? Task.Delay(Delay) : Task.CompletedTask)
-                );
+                pieces.TryWrite(piece);
+                if (limitDelay is not null)
+                    await piece.Handled.Task.ConfigureAwait(false);
             }
         }
         catch (Exception ended) when (IsEnd(ended))
@@ -195,8 +218,28 @@ public sealed class FaultyLink : IAsyncDisposable
         pieces.Complete();
     }
 
+    /// <summary>Books the link for these bytes. Returns how long they must wait, or null without a limit.</summary>
+    private TimeSpan? Reserve(int bytes)
+    {
+        lock (_lock)
+        {
+            if (_bytesPerSecond is not { } bytesPerSecond)
+                return null;
+            var now = _clock.Elapsed;
+            var start = _busyUntil > now - Burst ? _busyUntil : now - Burst;
+            _busyUntil = start + TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
+            return _busyUntil > now ? _busyUntil - now : TimeSpan.Zero;
+        }
+    }
+
     private static bool IsEnd(Exception failure) =>
         failure is SocketException or ObjectDisposedException or OperationCanceledException;
+
+    private sealed record Piece(byte[] Bytes, Phase Phase, Task Delayed)
+    {
+        /// <summary>Completes when the bytes were delivered or dropped.</summary>
+        public TaskCompletionSource Handled { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
 
     private sealed class Phase(LinkFault fault)
     {
