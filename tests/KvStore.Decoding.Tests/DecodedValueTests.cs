@@ -1,4 +1,5 @@
 using System.Text.Json;
+using KvStore.Primitives;
 using static KvStore.Decoding.Tests.Samples;
 
 namespace KvStore.Decoding.Tests;
@@ -193,7 +194,8 @@ public sealed class DecodedValueTests
     [InlineData(-150_000_000, "-150ms")]
     [InlineData(3_602_500_000_000, "1h0m2.5s")]
     [InlineData(long.MinValue, "-2562047h47m16.854775808s")]
-    public void Durations_AreGos(long nanoseconds, string text) => GoForms.Duration(nanoseconds).Should().Be(text);
+    public void Durations_AreGos(long nanoseconds, string text) =>
+        GoDuration.FormatNanoseconds(nanoseconds).Should().Be(text);
 
     [Theory]
     [InlineData(100.0, "100", "100")]

@@ -1,5 +1,5 @@
 using System.Globalization;
-using System.Text;
+using KvStore.Primitives;
 
 namespace KvStore.Ctl;
 
@@ -11,8 +11,6 @@ internal static class GoNumbers
     /// numbers.
     /// </summary>
     public const int RadixOfPrefix = 0;
-
-    private const decimal SecondsMax = 9_223_372_036.854775807m; // time.Duration: nanoseconds of 63 bits
 
     /// <summary>Go's strconv.ParseInt(text, 16, 10 or 0, 64), with its error text.</summary>
     public static bool TryParseInt64(string text, int radix, out long value, out string error)
@@ -69,62 +67,22 @@ internal static class GoNumbers
         return false;
     }
 
-    /// <summary>Go's time.ParseDuration.</summary>
+    /// <summary>Go's time.ParseDuration, with its error text.</summary>
     public static bool TryParseDuration(string text, out TimeSpan value, out string error)
     {
-        value = default;
-        error = $"time: invalid duration {GoText.Quote(text)}";
-        var rest = text.AsSpan().TrimStart("+-");
-        if (text.Length - rest.Length > 1 || rest.IsEmpty)
-            return false;
-        if (rest is "0")
-            return true;
-        var seconds = 0m;
-        while (!rest.IsEmpty)
+        var isValid = GoDuration.TryParse(GoText.ToBytes(text).Span, out value, out var badUnit);
+        var unit = badUnit is { } range ? text[range] : null;
+        error = unit switch
         {
-            var number = rest[..CountWhile(rest, c => char.IsAsciiDigit(c) || c == '.')];
-            rest = rest[number.Length..];
-            if (!decimal.TryParse(number, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var amount))
-                return false;
-            var unit = rest[..CountWhile(rest, c => !char.IsAsciiDigit(c) && c != '.')].ToString();
-            rest = rest[unit.Length..];
-            if (unit.Length == 0)
-                error = $"time: missing unit in duration {GoText.Quote(text)}";
-            else if (SecondsOf(unit) is null)
-                error = $"time: unknown unit {GoText.Quote(unit)} in duration {GoText.Quote(text)}";
-            if (SecondsOf(unit) is not { } scale || amount > SecondsMax / scale)
-                return false;
-            seconds += amount * scale;
-            if (seconds > SecondsMax)
-                return false;
-        }
-
-        value = TimeSpan.FromTicks((long)(seconds * TimeSpan.TicksPerSecond) * (text[0] == '-' ? -1 : 1));
-        return true;
+            null => $"time: invalid duration {GoText.Quote(text)}",
+            "" => $"time: missing unit in duration {GoText.Quote(text)}",
+            _ => $"time: unknown unit {GoText.Quote(unit)} in duration {GoText.Quote(text)}",
+        };
+        return isValid;
     }
 
-    /// <summary>Go's time.Duration.String: `1m2.5s`, `3.2ms`, `12µs`.</summary>
-    public static string Duration(TimeSpan duration)
-    {
-        if (duration == TimeSpan.Zero)
-            return "0s";
-        var text = new StringBuilder(duration < TimeSpan.Zero ? "-" : "");
-        var nanos = (decimal)Math.Abs(duration.Ticks) * 100;
-        if (nanos < 1_000)
-            return text.Append(CultureInfo.InvariantCulture, $"{nanos}ns").ToString();
-        if (nanos < 1_000_000)
-            return text.Append(CultureInfo.InvariantCulture, $"{nanos / 1_000m:0.###}")
-                .Append(GoText.Of("µs"))
-                .ToString();
-        if (nanos < 1_000_000_000)
-            return text.Append(CultureInfo.InvariantCulture, $"{nanos / 1_000_000m:0.######}ms").ToString();
-        var whole = TimeSpan.FromTicks(Math.Abs(duration.Ticks));
-        if (whole.TotalHours >= 1)
-            text.Append(CultureInfo.InvariantCulture, $"{(long)whole.TotalHours}h");
-        if (whole.TotalMinutes >= 1)
-            text.Append(CultureInfo.InvariantCulture, $"{whole.Minutes}m");
-        return text.Append(CultureInfo.InvariantCulture, $"{nanos / 1_000_000_000m % 60:0.#########}s").ToString();
-    }
+    /// <summary>Go's time.Duration.String, in the form of <see cref="GoText"/>.</summary>
+    public static string Duration(TimeSpan duration) => GoText.Of(GoDuration.Format(duration));
 
     /// <summary>Go's humanize.Bytes: decimal units, and one digit after the point for numbers below ten.</summary>
     public static string Size(ulong bytes)
@@ -166,24 +124,4 @@ internal static class GoNumbers
         error = $"strconv.ParseInt: parsing {GoText.Quote(text)}: {reason}";
         return false;
     }
-
-    private static int CountWhile(ReadOnlySpan<char> text, Func<char, bool> matches)
-    {
-        var count = 0;
-        while (count < text.Length && matches(text[count]))
-            count++;
-        return count;
-    }
-
-    private static decimal? SecondsOf(string unit) =>
-        GoText.ToShown(unit) switch
-        {
-            "ns" => 0.000000001m,
-            "us" or "µs" or "μs" => 0.000001m,
-            "ms" => 0.001m,
-            "s" => 1,
-            "m" => 60,
-            "h" => 3600,
-            _ => null,
-        };
 }

@@ -1,3 +1,4 @@
+using KvStore.Primitives;
 using KvStore.Testing;
 
 namespace KvStore.Server.Tests;

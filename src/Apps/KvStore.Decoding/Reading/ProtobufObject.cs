@@ -180,7 +180,7 @@ internal sealed class ProtobufObject(DecodingLimits limits)
                 is { } time
                 ? new TreeText(time)
                 : null,
-            "duration" => new TreeText(GoForms.Duration(fields.TakeInteger(1))),
+            "duration" => new TreeText(GoDuration.FormatNanoseconds(fields.TakeInteger(1))),
             "quantity" => new TreeText(fields.Take(1)?.Text ?? "0"),
             "intorstring" => (fields.TakeInteger(1), fields.TakeInteger(2), fields.TakeText(3)) switch
             {

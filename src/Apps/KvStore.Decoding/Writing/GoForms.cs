@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace KvStore.Decoding;
 
-/// <summary>Times, durations and fractions in the forms that Kubernetes gets from Go.</summary>
+/// <summary>Times and fractions in the forms that Kubernetes gets from Go.</summary>
 internal static class GoForms
 {
     private const ulong Second = 1_000_000_000;
@@ -21,28 +21,6 @@ internal static class GoForms
             withMicroseconds ? "yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'" : "yyyy-MM-dd'T'HH:mm:ss'Z'",
             CultureInfo.InvariantCulture
         );
-    }
-
-    /// <summary>Such as <c>1h0m2.5s</c> and <c>150ms</c>.</summary>
-    public static string Duration(long nanoseconds)
-    {
-        var size = (ulong)Int128.Abs(nanoseconds);
-        var minutes = size / (60 * Second);
-        return (nanoseconds < 0 ? "-" : "")
-            + size switch
-            {
-                0 => "0s",
-                < 1000 => $"{size}ns",
-                < 1_000_000 => In(size, 1000) + "µs",
-                < Second => In(size, 1_000_000) + "ms",
-                _ => (minutes >= 60 ? $"{minutes / 60}h" : "")
-                    + (minutes > 0 ? $"{minutes % 60}m" : "")
-                    + In(size % (60 * Second), Second)
-                    + "s",
-            };
-
-        static string In(ulong value, ulong unit) =>
-            ((decimal)value / unit).ToString("0.#########", CultureInfo.InvariantCulture);
     }
 
     public static string JsonNumber(double value) =>

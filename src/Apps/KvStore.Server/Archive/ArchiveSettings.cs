@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Text;
 using KvStore.Archive;
 using KvStore.Archive.Stores;
+using KvStore.Primitives;
 using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;

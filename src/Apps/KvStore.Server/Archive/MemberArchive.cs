@@ -4,6 +4,7 @@ using KvStore.Archive;
 using KvStore.Archive.Stores;
 using KvStore.Node;
 using KvStore.Platform.Linux;
+using KvStore.Primitives;
 using KvStore.Protocol.Archives;
 using Serilog;
 

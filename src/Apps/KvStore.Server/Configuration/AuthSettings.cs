@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using KvStore.Api;
+using KvStore.Primitives;
 using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;

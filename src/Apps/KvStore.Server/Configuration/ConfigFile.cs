@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Primitives;
 using YamlDotNet.Core;
 
 namespace KvStore.Server;

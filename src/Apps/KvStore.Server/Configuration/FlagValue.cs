@@ -1,6 +1,7 @@
 using System.Globalization;
 using KvStore.Grpc;
 using KvStore.Platform.Linux;
+using KvStore.Primitives;
 
 namespace KvStore.Server;
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Primitives;
 using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;

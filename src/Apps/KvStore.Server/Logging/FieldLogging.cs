@@ -1,4 +1,5 @@
 using System.Globalization;
+using KvStore.Primitives;
 using Serilog;
 using Serilog.Core;
 using Serilog.Core.Enrichers;
