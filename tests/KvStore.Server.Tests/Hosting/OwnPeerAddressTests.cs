@@ -40,6 +40,8 @@ public sealed class OwnPeerAddressTests
             "--initial-cluster=default=http://192.0.2.1:2380",
         ]);
         var options = ServerOptionsReader.Read(Settings.Join(line, new Dictionary<string, string>()));
-        (KvServer.PeerOptions(options, cluster: default, self: default).LocalAddress?.ToString()).Should().Be(expected);
+        (PeerEndpoint.TransportOptions(options, cluster: default, self: default).LocalAddress?.ToString())
+            .Should()
+            .Be(expected);
     }
 }

@@ -33,24 +33,17 @@ internal sealed class ClientListeners : IAsyncDisposable
     private readonly AccessControl _access;
     private readonly List<WebApplication> _open = [];
 
-    public ClientListeners(
-        ServerOptions options,
-        ILogger logger,
-        ListenSockets sockets,
-        DescriptorBudget descriptors,
-        MemberMemory memory,
-        EtcdServices services,
-        KvNode node,
-        HistoryGate gate,
-        AuditTrail? audit,
-        MetricsExposition metrics,
-        CancellationToken stopping
-    )
+    public ClientListeners(ServerParts parts, RunningMember member, AuditTrail? audit, CancellationToken stopping)
     {
+        var (node, gate, _, services) = member;
+        var options = parts.Options;
+        var logger = parts.Logger;
+        var memory = parts.Memory;
+        var metrics = parts.Metrics;
         _options = options;
         _logger = logger;
-        _sockets = sockets;
-        _descriptors = descriptors;
+        _sockets = parts.Sockets;
+        _descriptors = parts.Descriptors;
         _memory = memory.Clients;
         var calls = new CallMetrics(services.Table, options.MeasuresCalls);
         var middleware = new GrpcMiddlewareOptions

@@ -1,10 +1,8 @@
-using KvStore.Api;
 using KvStore.Node;
 using KvStore.Platform;
 using KvStore.Platform.Linux;
 using KvStore.Primitives;
 using KvStore.RocksDb;
-using KvStore.StateMachine;
 using Serilog;
 
 namespace KvStore.Server;
@@ -18,64 +16,48 @@ internal static class NodeSetup
     public static int ElectionTicks(ServerOptions options) =>
         (int)(options.ElectionTimeout / options.HeartbeatInterval);
 
-    public static async Task<KvNode> StartAsync(
-        ServerOptions options,
-        RocksStoreOptions store,
-        EntryLimits entries,
-        ILogger logger,
-        IPeerNetwork network,
-        ThreadLaneFactory lanes,
-        PendingCalls calls,
-        ITokenAssignments tokens,
-        ITraceSink trace,
-        AuditTrail? audit,
-        IChangeObserver? changes,
-        MetricsExposition metrics,
-        Action<StorageException> onReadFailed,
-        MonotonicClock clock,
-        Takeover? takeover,
-        CancellationToken stop
-    )
+    public static async Task<KvNode> StartAsync(ServerParts parts, NodeDependencies given, CancellationToken stop)
     {
+        var options = parts.Options;
+        var logger = parts.Logger;
+        var metrics = parts.Metrics;
+        var takeover = given.Takeover;
         var platform = new NodePlatform
         {
             Files = new OsFileSystem(metrics.OnSynced, waitsForDisk: !options.UnsafeNoSync, metrics.OnFileWritten),
             Stores = new RocksOrderedStoreProvider(
-                store with
+                parts.Store with
                 {
-                    ReadFailed = onReadFailed,
+                    ReadFailed = given.OnReadFailed,
                     Written = metrics.OnStoreWritten,
                     Flushed = metrics.OnStoreFlushed,
                     Merged = merge => LogMerge(logger, merge),
                 }
             ),
-            Network = network,
-            Lanes = lanes,
-            Replies = calls,
-            Trace = trace,
+            Network = given.Network,
+            Lanes = parts.Lanes,
+            Replies = parts.Calls,
+            Trace = given.Trace,
             OnClusterFacts = new ClusterLog(logger).OnFacts,
-            OnApplied = audit is null ? null : audit.OnApplied,
-            Changes = changes,
+            OnApplied = given.Audit is null ? null : given.Audit.OnApplied,
+            Changes = given.ArchiveFeed,
             BeforePromise = takeover is null ? null : takeover.Take,
             BeforeAdopt = () =>
                 TakeoverFiles.MarkCopied(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options)),
-            Now = () => clock.Now,
+            Now = () => parts.Clock.Now,
             Seed = Entropy.NextSeed(),
         };
         // Without pre-votes, a converted member that waits for the others would vote for itself, and so close the way
         // back. Its leader was an etcd, and clients are waiting, so it asks early.
-        var node = Options(options, entries, calls, tokens) with
+        var node = Options(parts) with
         {
             PreVote = options.PreVote || takeover is not null,
             ElectsEarly = takeover is not null,
             ForcesNewCluster = IsForced(options, logger),
         };
         var hasLog = MemberData.HasLog(platform.Files, platform.Stores, node);
-        return KvNode.Start(
-            platform,
-            node,
-            await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop)
-        );
+        var plan = await Bootstrap.PlanAsync(options, hasLog, TlsSetup.ForPeers(options), logger, stop);
+        return KvNode.Start(platform, node, plan);
     }
 
     /// <summary>The file has a file system of its own, so that its syncs do not count as those of the log.</summary>
@@ -166,14 +148,10 @@ internal static class NodeSetup
             );
     }
 
-    private static NodeOptions Options(
-        ServerOptions options,
-        EntryLimits entries,
-        PendingCalls calls,
-        ITokenAssignments tokens
-    )
+    private static NodeOptions Options(ServerParts parts)
     {
-        var node = options.Memory.Limit(Places(options), entries);
+        var options = parts.Options;
+        var node = options.Memory.Limit(Places(options), parts.Memory.Entries);
         return node with
         {
             Name = options.Name,
@@ -196,9 +174,9 @@ internal static class NodeSetup
             StrictReconfigCheck = options.StrictReconfigurationCheck,
             Applier = node.Applier with
             {
-                IsAwaitedHere = calls.IsAwaited,
-                ResponseBytesFree = calls.ResponseBytesFree,
-                Tokens = tokens,
+                IsAwaitedHere = parts.Calls.IsAwaited,
+                ResponseBytesFree = parts.Calls.ResponseBytesFree,
+                Tokens = parts.Auth.Assignments,
             },
         };
     }

@@ -1,0 +1,91 @@
+using KvStore.Node;
+using KvStore.Primitives;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Opens the client ports when the member is up to date. Earlier, it could only give old answers or the error "no
+/// leader", which ends some watches. While the ports are closed, clients use another member. A member that has data
+/// and finds no leader opens them anyway, for disaster recovery.
+/// </summary>
+internal sealed class ClientStartup(
+    ServerParts parts,
+    RunningMember member,
+    ClientListeners listeners,
+    bool wasConverted
+)
+{
+    /// <summary>
+    /// A restarted member opens its client ports after this many election timeouts without a leader. An election takes
+    /// up to two timeouts.
+    /// </summary>
+    private const int StrandedTimeouts = 3;
+
+    /// <param name="ending">
+    /// Gets the exception if the ports cannot be opened. <see cref="MemberProcess"/> logs it.
+    /// </param>
+    /// <param name="stopping">Ends the wait without an error.</param>
+    public async Task RunAsync(TaskCompletionSource<int> ending, CancellationToken stopping)
+    {
+        try
+        {
+            await OpenPortsAndWaitUntilReadyAsync(stopping);
+        }
+        catch (OperationCanceledException)
+        {
+            return;
+        }
+        catch (Exception exception)
+        {
+            ending.TrySetException(exception);
+            return;
+        }
+
+        ReportReady();
+    }
+
+    private async Task OpenPortsAndWaitUntilReadyAsync(CancellationToken stopping)
+    {
+        var options = parts.Options;
+        var readiness = new Readiness(
+            () => member.Node.Status,
+            () => member.Services.Calls.AskAsync(call: null, NodeRequest.ReadIndex)
+        );
+        var ready = readiness.WaitAsync(stopping);
+        var timeout = StrandedTimeouts * options.ElectionTimeout;
+        await readiness.UntilReadyOrStrandedAsync(ready, MayBeStranded, timeout, TimeProvider.System);
+        var isStranded = !ready.IsCompleted;
+        if (isStranded)
+            ForeignDirectory.Refuse(member.Node.Status, options.Name, options.AdvertisePeer);
+        await listeners.LetClientsInAsync();
+        if (isStranded)
+            parts.Logger.Warn("found no leader; opened the client ports for status, snapshots and serializable reads");
+        await ready;
+    }
+
+    /// <summary>
+    /// False if the member must keep waiting for a leader. A restored member normally waits for the other members to
+    /// start. So does a member that was just converted from etcd, while etcd serves the clients.
+    /// </summary>
+    private bool MayBeStranded()
+    {
+        if (wasConverted)
+            return false;
+        var opened = member.Node.Opened;
+        return opened.HasHadLeader || (opened.RestoredAt != Revision.Zero && member.Gate.IsOutvoted);
+    }
+
+    private void ReportReady()
+    {
+        foreach (var endpoint in parts.Options.ListenClient.Concat(parts.Options.ListenClientHttp))
+        {
+            parts.Logger.Info("ready to serve client requests", ("address", endpoint.Url));
+            var message = endpoint.IsTls
+                ? "serving client traffic securely"
+                : "serving client traffic insecurely; this is strongly discouraged!";
+            parts.Logger.Info(message, ("traffic", "grpc+http"), ("address", endpoint.Url));
+        }
+
+        SystemdNotification.Ready();
+    }
+}

@@ -1,0 +1,90 @@
+using System.Diagnostics;
+using KvStore.Node;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Ends the process when the member can no longer belong to its cluster: it was removed, the peers reject its data
+/// directory, or its log does not match the cluster's (R10).
+/// </summary>
+/// <param name="parts">Gives the options and the logger.</param>
+/// <param name="member">The member to watch.</param>
+/// <param name="ending">Gets the exit code, or an exception that <see cref="MemberProcess"/> logs.</param>
+internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCompletionSource<int> ending)
+{
+    /// <summary>
+    /// A removed member keeps running this long, so that a client that removed it through this member gets the answer.
+    /// </summary>
+    private static readonly TimeSpan _removedGrace = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The longest time that a removed leader waits for the other members to learn of its removal. They keep their
+    /// connections to it for the same time.
+    /// </summary>
+    private static readonly TimeSpan _leavingMax = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan _leavingPoll = TimeSpan.FromMilliseconds(100);
+
+    private readonly TaskCompletionSource _mustExit = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    public void OnTick()
+    {
+        if (member.Peers.WasToldRemoved || member.Gate.OwnFault is not null)
+            _mustExit.TrySetResult();
+        else if (member.Node.Status is { IsRemoved: true } or { Quarantine: not null })
+            _mustExit.TrySetResult();
+    }
+
+    public async Task WatchAsync(CancellationToken stopping)
+    {
+        try
+        {
+            await _mustExit.Task.WaitAsync(stopping);
+            if (member.Gate.OwnFault is { } fault)
+                ending.TrySetException(new StartException(fault));
+            else if (member.Node.Status.Quarantine is null)
+                await ExitAsRemovedAsync(stopping);
+            else
+                ExitAsQuarantined();
+        }
+        catch (OperationCanceledException)
+        {
+            // The member is stopping already.
+        }
+    }
+
+    private async Task ExitAsRemovedAsync(CancellationToken stopping)
+    {
+        await WaitUntilRemovalIsKnownAsync(stopping);
+        parts.Logger.Warn(
+            "the member has been permanently removed from the cluster; you can delete its data directory",
+            ("data-dir", parts.Options.DataDirectory)
+        );
+        await Task.Delay(_removedGrace, stopping);
+        // The exit code is 0, because a restart would not help.
+        ending.TrySetResult(0);
+    }
+
+    /// <summary>
+    /// A removed leader keeps running until the other members know about its removal (RAFT-16). Until then, they might
+    /// not have a majority without it.
+    /// </summary>
+    private async Task WaitUntilRemovalIsKnownAsync(CancellationToken stopping)
+    {
+        using var poll = new PeriodicTimer(_leavingPoll);
+        var since = Stopwatch.GetTimestamp();
+        while (member.Node.Status.IsLeaving && Stopwatch.GetElapsedTime(since) < _leavingMax)
+            await poll.WaitForNextTickAsync(stopping);
+    }
+
+    private void ExitAsQuarantined()
+    {
+        parts.Logger.Fail(
+            null,
+            "this member's log does not match the cluster's, so it is stopping; " + Remedies.Rejoin,
+            ("reason", member.Node.Status.Quarantine),
+            ("data-dir", parts.Options.DataDirectory)
+        );
+        ending.TrySetResult(1);
+    }
+}

@@ -1,0 +1,43 @@
+using KvStore.Api;
+using KvStore.Node;
+using KvStore.Platform.Linux;
+using KvStore.Primitives;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// The periodic work of a member. All of it shares one timer, because each further timer would wake two threads of an
+/// idle member.
+/// </summary>
+internal sealed class MemberTick(
+    ServerParts parts,
+    RunningMember member,
+    ThreadPoolGuard threadPool,
+    MemberArchive? archive,
+    MemberExit exit
+)
+{
+    private readonly StallLog _stalls = new(parts.Logger);
+    private readonly CatchUpLog _catchUps = new(parts.Logger);
+    private readonly CorruptLeader _corruptLeader = new(member.Node, member.Services.Calls);
+
+    public void Run(Instant now)
+    {
+        var (node, gate, peers, services) = member;
+        // This must be first: peers answer a heartbeat at once, and those answers must not count as waiting work.
+        threadPool.OnTick();
+        parts.Calls.Expire();
+        node.Tick(now);
+        peers.Quorum.OnTick(now, node.Status);
+        _stalls.OnTick(now, node.Stall);
+        _catchUps.OnTick(now, node.Status.CatchUpReports);
+        _corruptLeader.OnTick();
+        parts.Memory.OnTick(now, services, peers.Network, node.Status);
+        // Propose the command as a group of one. The thread that proposes a single command may have to wait for the
+        // disk.
+        if (gate.OnTick(now) is { } command)
+            node.TryPropose([new Proposal(RequestId.None, command)]);
+        archive?.Feed.ClusterHistory = gate.History;
+        exit.OnTick();
+    }
+}

@@ -1,0 +1,124 @@
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+using KvStore.Node;
+using KvStore.PeerTransport;
+using KvStore.Platform.Linux;
+using KvStore.Primitives;
+using Microsoft.AspNetCore.Builder;
+
+namespace KvStore.Server;
+
+/// <summary>This member's side of the peer protocol: the transport, its listener, and the logs of its events.</summary>
+internal sealed class PeerEndpoint : IAsyncDisposable
+{
+    public const string PeerUrls = "listen-peer-urls";
+
+    private readonly ServerParts _parts;
+    private readonly KvNode _node;
+    private readonly CancellationToken _stopping;
+    private WebApplication? _listener;
+    private volatile bool _wasToldRemoved;
+
+    public PeerEndpoint(ServerParts parts, KvNode node, HistoryGate gate, CancellationToken stopping)
+    {
+        _parts = parts;
+        _node = node;
+        _stopping = stopping;
+        var options = parts.Options;
+        Quorum = new QuorumLog(parts.Logger, options.ElectionTimeout, member => Network!.ConnectedFor(member));
+        var transport = options.Memory.Limit(TransportOptions(options, node.Status.Cluster, node.Status.Self));
+        Network = new PeerNetwork(transport with { Gate = gate, Stopping = stopping }, Observers(gate));
+    }
+
+    public PeerNetwork Network { get; }
+
+    public QuorumLog Quorum { get; }
+
+    /// <summary>True once a peer has rejected a connection because this member was removed from the cluster.</summary>
+    public bool WasToldRemoved => _wasToldRemoved;
+
+    public static PeerTransportOptions TransportOptions(ServerOptions options, ClusterId cluster, MemberId self) =>
+        new()
+        {
+            Cluster = cluster,
+            Self = self,
+            SelfUrls = options.AdvertisePeer,
+            LocalAddress = options.Gates.IsEnabled("SetMemberLocalAddr")
+                ? OwnPeerAddress.Of(options.AdvertisePeer)
+                : null,
+            Priority = options.LeaderPriority,
+            Seed = Entropy.NextSeed(),
+            Tls = TlsSetup.ForPeers(options),
+        };
+
+    /// <summary>Starts the peer listener, and then connects to the other members.</summary>
+    public async Task StartAsync()
+    {
+        Network.RefuseStreamsOf(IsDismissed);
+        var options = _parts.Options;
+        var table = new GrpcServiceTable();
+        Network.Register(table);
+        var middleware = Network.MiddlewareOptions(
+            new GrpcMiddlewareOptions { Stopping = _stopping, OnUnhandledException = LogUnhandled }
+        );
+        _listener = await Listeners.StartAsync(
+            _parts.Sockets,
+            options.ListenPeer,
+            PeerUrls,
+            new GrpcKestrelOptions(),
+            _ => TlsSetup.ForListener(options, options.PeerTls, "peer", _parts.Logger),
+            _parts.Logger,
+            pipeline => pipeline.UseGrpc(table, middleware).Run(http => Network.ReceiveAsync(http, _stopping)),
+            _parts.Descriptors.Peers,
+            isForPeers: true
+        );
+        Network.Start(_node);
+    }
+
+    public async Task StopListeningAsync()
+    {
+        if (_listener is null)
+            return;
+        await _listener.StopAsync();
+        await _listener.DisposeAsync();
+    }
+
+    /// <summary>Closes the transport. Call <see cref="StopListeningAsync"/> first.</summary>
+    public ValueTask DisposeAsync() => Network.DisposeAsync();
+
+    private PeerEvents Observers(HistoryGate gate)
+    {
+        var events = PeerLog.Events(_parts.Logger, _parts.Metrics.Peers, NameOf, () => _wasToldRemoved = true);
+        return events with
+        {
+            OnRoundTrip = events.OnRoundTrip + ((peer, _) => Quorum.OnProbeAnswered(peer, _parts.Clock.Now)),
+            OnConnected = events.OnConnected + ((peer, _) => gate.OnAnswer(peer, GrpcStatus.OK)),
+            OnRefusedByPeer = events.OnRefusedByPeer + gate.OnAnswer,
+        };
+    }
+
+    private string NameOf(MemberId peer)
+    {
+        foreach (var member in _node.Status.Members)
+        {
+            if (member.Id != peer)
+                continue;
+            var name = member.IsStarted ? member.Name : member.Id.ToString();
+            return $"{name}={string.Join(',', member.PeerUrls)}";
+        }
+
+        return peer.ToString();
+    }
+
+    /// <summary>
+    /// True for a removed member, whose messages are ignored. A removed leader is still heard while it leads (RAFT-16).
+    /// </summary>
+    private bool IsDismissed(MemberId member)
+    {
+        var status = _node.Status;
+        return member != status.Leader && status.RemovedMembers.Contains(member);
+    }
+
+    private void LogUnhandled(GrpcCall call, Exception exception) =>
+        _parts.Logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path));
+}

@@ -1,0 +1,78 @@
+using KvStore.Api;
+using KvStore.Platform.Linux;
+using KvStore.Primitives;
+using KvStore.RocksDb;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// The parts of a server that follow from its options alone, and so exist before the node does.
+/// <see cref="KvServer"/> disposes them.
+/// </summary>
+internal sealed class ServerParts
+{
+    public ServerParts(ServerOptions options, ILogger logger)
+    {
+        Options = options;
+        Logger = logger;
+        Sockets = new ListenSockets(options.SharesPorts, new AnyAddress(options.ListensOnIpv4Only, logger));
+        Descriptors = DescriptorBudget.Of(logger);
+        Probes = new StartProbes(options, Sockets, Descriptors, logger);
+        var slow = new SlowRequests(options.SlowApplyWarning, options.SlowCallWarning, TimeProvider.System, logger);
+        Metrics = new MetricsExposition(options, slow, Descriptors.Clients);
+        var refusals = ServiceLog.Refusals(logger, TimeProvider.System);
+        Memory = new MemberMemory(options.Memory, refusals, logger);
+        Metrics.Memory = Memory;
+        Lanes = new ThreadLaneFactory((lane, exception) => MemberProcess.Crash(logger, lane, exception));
+        Api = options.Memory.Limit(ApiOptionsOf(options, refusals, logger), Memory.Entries);
+        Calls = new PendingCalls(Api);
+        Auth = new AuthSetup(options, logger, TimeProvider.System);
+    }
+
+    public ServerOptions Options { get; }
+
+    public ILogger Logger { get; }
+
+    public MonotonicClock Clock { get; } = new(TimeProvider.System);
+
+    public ListenSockets Sockets { get; }
+
+    public DescriptorBudget Descriptors { get; }
+
+    public StartProbes Probes { get; }
+
+    public MetricsExposition Metrics { get; }
+
+    public MemberMemory Memory { get; }
+
+    public ThreadLaneFactory Lanes { get; }
+
+    public ApiOptions Api { get; }
+
+    public PendingCalls Calls { get; }
+
+    public AuthSetup Auth { get; }
+
+    public RocksStoreOptions Store => Options.Memory.Store(Memory.Cache) with { OpenFilesMax = Descriptors.StoreFiles };
+
+    private static ApiOptions ApiOptionsOf(ServerOptions options, LoadRefusals refusals, ILogger logger) =>
+        new()
+        {
+            Time = TimeProvider.System,
+            EtcdVersion = HelpText.ApiVersion,
+            Release = HelpText.Release,
+            RequestBytesMax = options.RequestBytesMax,
+            TxnOpsMax = options.TxnOperationsMax,
+            QuotaBytes = options.QuotaBytes,
+            Top = options.Top,
+            Placement = options is { LeaderPriority: LeaderPriority.Default, Zone: "" }
+                ? null
+                : new() { LeaderPriority = (uint)options.LeaderPriority, Zone = options.Zone },
+            Events = ServiceLog.Events(logger, TimeProvider.System),
+            Refusals = refusals,
+            TickInterval = options.HeartbeatInterval,
+            ElectionTicks = NodeSetup.ElectionTicks(options),
+            SweepInterval = Timeout.InfiniteTimeSpan,
+        };
+}

@@ -1,0 +1,59 @@
+using KvStore.Node;
+using KvStore.Platform.Linux;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Runs the <see cref="TakeoverComparison"/> that is due after a takeover from etcd, and records on disk that the
+/// member's data has passed it.
+/// </summary>
+internal sealed class TakeoverVerification
+{
+    private readonly ServerParts _parts;
+    private readonly TakeoverComparison _comparison;
+
+    /// <summary>Also begins to answer the comparisons of other members, which every member must do.</summary>
+    public TakeoverVerification(ServerParts parts, RunningMember member)
+    {
+        _parts = parts;
+        var services = member.Services;
+        services.Comparison.Answers.IsCopy = () => TakeoverFiles.IsCopy(new OsFileSystem(), Directories);
+        _comparison = new TakeoverComparison(member.Node, services.Comparison, member.Peers.Network, parts.Logger);
+        _comparison.AnswerPeers();
+        IsDue = TakeoverFiles.IsUncompared(new OsFileSystem(), Directories);
+    }
+
+    /// <summary>
+    /// True if the member's data came from etcd, and had not passed the comparison before this start.
+    /// </summary>
+    public bool IsDue { get; }
+
+    private NodeOptions Directories => NodeSetup.AsGiven(_parts.Options);
+
+    /// <param name="ready">Completes when the member is ready. The comparison begins then.</param>
+    /// <param name="wasRepaired">True if this process has replaced the member's store once already.</param>
+    /// <param name="onRepair">Gets a store that was fetched from another member to replace this member's.</param>
+    /// <param name="stopping">Ends the comparison.</param>
+    public async Task RunAsync(Task ready, bool wasRepaired, Action<StoreRepair> onRepair, CancellationToken stopping)
+    {
+        try
+        {
+            await ready;
+            stopping.ThrowIfCancellationRequested();
+            var (isHealthy, repair) = await _comparison.RunAsync(wasRepaired, stopping);
+            if (isHealthy)
+                TakeoverFiles.MarkCompared(new OsFileSystem(waitsForDisk: !_parts.Options.UnsafeNoSync), Directories);
+            Takeover.RecommendFinish(_parts.Options, _parts.Logger);
+            if (repair is not null)
+                onRepair(repair);
+        }
+        catch (Exception failed)
+        {
+            if (!stopping.IsCancellationRequested)
+                _parts.Logger.Fail(
+                    failed,
+                    "the comparison after the takeover stopped after an error; restart the member to resume it"
+                );
+        }
+    }
+}
