@@ -104,16 +104,17 @@ internal sealed class ServeCommand : Command
         };
 
     private static IEnumerable<Uri> Urls(ParseResult line, Option<string> flag) =>
-        line.GetRequiredValue(flag)
-            .Split(',', StringSplitOptions.TrimEntries)
-            .Select(text =>
-                Uri.TryCreate(text, UriKind.Absolute, out var url)
-                && text.Equals($"http://{url.Host}:{url.Port}", StringComparison.OrdinalIgnoreCase)
-                    ? url
-                    : throw new FormatException(
-                        $"{flag.Name}: \"{text}\" is not supported here; write http://HOST:PORT"
-                    )
-            );
+        line.GetRequiredValue(flag).Split(',', StringSplitOptions.TrimEntries).Select(text => ParseUrl(flag, text));
+
+    private static Uri ParseUrl(Option<string> flag, string text)
+    {
+        if (
+            Uri.TryCreate(text, UriKind.Absolute, out var url)
+            && text.Equals($"http://{url.Host}:{url.Port}", StringComparison.OrdinalIgnoreCase)
+        )
+            return url;
+        throw new FormatException($"{flag.Name}: \"{text}\" is not supported here; write http://HOST:PORT");
+    }
 
     private IPEndPoint Address(Uri url) =>
         IPAddress.TryParse(url.Host == "localhost" ? "127.0.0.1" : url.Host, out var address)

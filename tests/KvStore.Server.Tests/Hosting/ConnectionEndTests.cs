@@ -25,14 +25,13 @@ public sealed class ConnectionEndTests : IAsyncLifetime
         ServerUrl[] endpoints = [ServerUrl.Parse("listen-client-urls", "http://127.0.0.1:0")];
         _sockets.Bind("listen-client-urls", endpoints);
         // A call that stays open, as a watch does.
-        _listener = await Listeners.StartAsync(
-            _sockets,
-            endpoints,
-            "listen-client-urls",
-            new GrpcKestrelOptions(),
-            _ => null,
-            Serilog.Core.Logger.None,
-            pipeline =>
+        var options = new ListenerOptions
+        {
+            Urls = endpoints,
+            Flag = "listen-client-urls",
+            Limits = new GrpcKestrelOptions(),
+            Tls = _ => null,
+            Pipeline = pipeline =>
                 pipeline.Run(async http =>
                 {
                     await http.Response.StartAsync();
@@ -41,8 +40,9 @@ public sealed class ConnectionEndTests : IAsyncLifetime
                     await using var registration = http.RequestAborted.Register(aborted.SetResult);
                     await aborted.Task;
                 }),
-            new ConnectionLimit(10, TimeProvider.System)
-        );
+            Connections = new ConnectionLimit(10, TimeProvider.System),
+        };
+        _listener = await Listeners.StartAsync(_sockets, options, Serilog.Core.Logger.None);
     }
 
     public async ValueTask DisposeAsync()

@@ -50,14 +50,12 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
                 settings.HasValue(other)
                 && !settings.TextOf(other).Equals(other.Default, StringComparison.OrdinalIgnoreCase)
             );
-            return flag is null
-                ? null
-                : throw new ConfigurationException(
-                    $"--{flag.Name} has no effect without --archive-url; set both or neither"
-                )
-                {
-                    Setting = flag.Name,
-                };
+            if (flag is null)
+                return null;
+            throw new ConfigurationException($"--{flag.Name} has no effect without --archive-url; set both or neither")
+            {
+                Setting = flag.Name,
+            };
         }
 
         if (!GoDuration.TryParse(time, out var retention) || retention < TimeSpan.Zero)

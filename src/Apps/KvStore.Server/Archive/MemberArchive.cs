@@ -53,12 +53,8 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     {
         var health = archive?._archiver?.Health;
         Write("kvstore_archive_lag_seconds", health?.Lag.TotalSeconds);
-        Write(
-            "kvstore_archive_is_writer",
-            health is null ? null
-                : health.IsWriter ? 1
-                : 0
-        );
+        var isWriter = health is { IsWriter: true } ? 1 : 0;
+        Write("kvstore_archive_is_writer", health is null ? null : isWriter);
         Write("kvstore_archive_failures_total", health?.Failures);
         Write("kvstore_archive_gaps_total", health?.Gaps);
         Write("kvstore_archive_queue_bytes", health?.WaitingBytes);
@@ -73,7 +69,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             logger.Warn(
                 "the archive is inside the data directory, and would be lost with it; choose another --archive-url"
             );
-        var archiver = _archiver = new Archiver(
+        var archiver = new Archiver(
             new ArchivePlatform
             {
                 Store = _store,
@@ -84,6 +80,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             },
             Feed
         );
+        _archiver = archiver;
         logger.Info(
             "archiving all changes",
             ("url", settings.Url.Text),
@@ -157,29 +154,29 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         Action finish
     )
     {
-        var thread = new Thread(() =>
-        {
-            for (var pause = TimeSpan.Zero; !_stopping.IsSet; pause = Guard(step, onFailed))
-            {
-                if ((pause == DefectPause ? _stopping : endsPause).Wait(pause) && _stopping.IsSet)
-                    break;
-            }
-
-            Guard(
-                () =>
-                {
-                    finish();
-                    return TimeSpan.Zero;
-                },
-                onFailed
-            );
-        })
-        {
-            Name = name,
-            IsBackground = true,
-        };
+        var thread = new Thread(Loop) { Name = name, IsBackground = true };
         thread.Start();
         return thread;
+
+        void Loop()
+        {
+            var delay = TimeSpan.Zero;
+            while (!_stopping.IsSet)
+            {
+                var endsDelay = delay == DefectPause ? _stopping : endsPause;
+                if (endsDelay.Wait(delay) && _stopping.IsSet)
+                    break;
+                delay = Guard(step, onFailed);
+            }
+
+            Guard(Finish, onFailed);
+        }
+
+        TimeSpan Finish()
+        {
+            finish();
+            return TimeSpan.Zero;
+        }
     }
 
     /// <summary>

@@ -54,10 +54,8 @@ internal sealed class AuditFile : IAuditFile
     {
         try
         {
-            if (
-                new FileInfo(_path) is { Exists: true, Length: > 0 and var bytes }
-                && bytes + lines.Length > _rotation.FileBytesMax
-            )
+            var current = new FileInfo(_path);
+            if (current is { Exists: true, Length: > 0 } && current.Length + lines.Length > _rotation.FileBytesMax)
                 Rotate();
             using var file = Open();
             // An empty file may be new: after a rotation, or because an operator has moved the old one.

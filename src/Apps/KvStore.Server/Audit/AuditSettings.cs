@@ -38,14 +38,12 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
                 policy.Length > 0 ? AuditPolicyFileFlag
                 : refusesCalls ? AuditLogOnFailureFlag
                 : null;
-            return flag is null
-                ? null
-                : throw new ConfigurationException(
-                    $"--{flag.Name} has no effect without --audit-log; set both or neither"
-                )
-                {
-                    Setting = flag.Name,
-                };
+            if (flag is null)
+                return null;
+            throw new ConfigurationException($"--{flag.Name} has no effect without --audit-log; set both or neither")
+            {
+                Setting = flag.Name,
+            };
         }
 
         if (NamesStandardOutput(file) && logOutputs.Any(static output => output != "-" && NamesStandardOutput(output)))
@@ -53,13 +51,11 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
                 AuditLogFlag,
                 "--log-outputs names standard output too, and the lines would mix; log to stderr"
             );
-        if (!(NamesStandardOutput(file) || LogOutput.IsFile(file)) || file.Contains('\0', StringComparison.Ordinal))
+        var isFileOrOutput = NamesStandardOutput(file) || LogOutput.IsFile(file);
+        if (!isFileOrOutput || file.Contains('\0', StringComparison.Ordinal))
             throw settings.Invalid(AuditLogFlag, "expected the path of a file, or stdout");
-        if (
-            logOutputs
-                .Append(policy)
-                .Any(other => other.Length > 0 && Path.GetFullPath(other) == Path.GetFullPath(file))
-        )
+        var otherFiles = logOutputs.Append(policy).Where(static other => other.Length > 0);
+        if (otherFiles.Any(other => Path.GetFullPath(other) == Path.GetFullPath(file)))
             throw settings.Invalid(
                 AuditLogFlag,
                 "--log-outputs or --audit-policy-file names the same file; choose another"

@@ -83,12 +83,9 @@ internal static class CheckCommand
             report.Try(() =>
                 report.Warn(NodeSetup.MarkOf(options).IsSpent ? Node.ForceMarker.Ignored : Node.ForceMarker.Acts)
             );
-        if (
-            !hasData
-            && !options.JoinsExistingCluster
-            && options.InitialCluster.Count is > 0 and var count
-            && count % 2 == 0
-        )
+        var startsNewCluster = !hasData && !options.JoinsExistingCluster;
+        var count = options.InitialCluster.Count;
+        if (startsNewCluster && count > 0 && count % 2 == 0)
             report.Warn(
                 FormattableString.Invariant(
                     $"--initial-cluster: {count} members survive no more failures than {count - 1}; use an odd number"
@@ -106,19 +103,13 @@ internal static class CheckCommand
         var file = EnvironmentFile.Read(path);
         foreach (var problem in file.Problems)
             report.Error($"{path}: {problem}");
-        foreach (
-            var (name, value) in file.Values.Where(static variable =>
-                variable.Key.StartsWith("ETCD_", StringComparison.OrdinalIgnoreCase)
-            )
-        )
+        foreach (var (name, value) in file.Values)
         {
+            if (!name.StartsWith("ETCD_", StringComparison.OrdinalIgnoreCase))
+                continue;
             if (!name.StartsWith("ETCD_", StringComparison.Ordinal))
                 report.Warn($"{path}: {name} has no effect; write it in capital letters");
-            else if (
-                value.StartsWith("~/", StringComparison.Ordinal)
-                || value.StartsWith('$')
-                || value.Contains("${", StringComparison.Ordinal)
-            )
+            else if (NeedsShell(value))
                 report.Warn(
                     $"{path}: systemd does not replace ~ or variables in the value of {name}; write the value itself"
                 );
@@ -126,6 +117,11 @@ internal static class CheckCommand
 
         return file.Values;
     }
+
+    private static bool NeedsShell(string value) =>
+        value.StartsWith("~/", StringComparison.Ordinal)
+        || value.StartsWith('$')
+        || value.Contains("${", StringComparison.Ordinal);
 
     private static void Become(string name)
     {
@@ -141,11 +137,7 @@ internal static class CheckCommand
     private static string? Take(List<string> words, string name)
     {
         string? value = null;
-        while (
-            words.FindIndex(word => word.Split('=')[0] is var flag && (flag == "-" + name || flag == "--" + name))
-                is >= 0
-                    and var at
-        )
+        for (var at = words.FindIndex(IsFlag); at >= 0; at = words.FindIndex(IsFlag))
         {
             var parts = words[at].Split('=', 2);
             value = parts.Length == 2 ? parts[1] : words.ElementAtOrDefault(at + 1);
@@ -155,5 +147,11 @@ internal static class CheckCommand
         }
 
         return value;
+
+        bool IsFlag(string word)
+        {
+            var flag = word.Split('=')[0];
+            return flag == "-" + name || flag == "--" + name;
+        }
     }
 }

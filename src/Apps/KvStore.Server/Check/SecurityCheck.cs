@@ -23,11 +23,8 @@ internal static class SecurityCheck
         };
         var files = TlsSetup.Check(options, report.Logger);
         new CertificateExpiry(files, report.Logger, TimeProvider.System).StartLogging().Dispose();
-        foreach (
-            var tls in new[] { options.ClientTls, options.PeerTls, options.PeerClientTls }.Where(static tls =>
-                tls.HasCertificate
-            )
-        )
+        TlsSettings[] all = [options.ClientTls, options.PeerTls, options.PeerClientTls];
+        foreach (var tls in all.Where(static tls => tls.HasCertificate))
         {
             if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(tls.Key).HasFlag(UnixFileMode.OtherRead))
                 report.Warn($"every user may read the key {tls.Key}; run chmod o-r on it");
@@ -46,12 +43,8 @@ internal static class SecurityCheck
             && url.Host != "localhost"
             && !(IPAddress.TryParse(url.Host, out var address) && IPAddress.IsLoopback(address));
 
-        foreach (
-            var url in options
-                .ListenClient.Concat(options.ListenClientHttp)
-                .Concat(options.ListenPeer)
-                .Where(static url => IsRemote(url) && !url.IsTls)
-        )
+        var listened = options.ListenClient.Concat(options.ListenClientHttp).Concat(options.ListenPeer);
+        foreach (var url in listened.Where(static url => IsRemote(url) && !url.IsTls))
             report.Warn($"{url.Url} has no TLS, so the network can read and change all keys; use https");
         var peer = options.PeerTls;
         if (!options.ListenPeer.Any(static url => IsRemote(url) && url.IsTls))
@@ -77,10 +70,9 @@ internal static class SecurityCheck
             report.Error(
                 $"clients would refuse {path}: it has expired or is not yet valid; renew it, or correct the clock"
             );
-        foreach (
-            var host in HostsOf(options.AdvertiseClient)
-                .Where(host => CertificateNames.Refusal(certificate, [], [host]) is not null)
-        )
+        var uncoveredHosts = HostsOf(options.AdvertiseClient)
+            .Where(host => CertificateNames.Refusal(certificate, [], [host]) is not null);
+        foreach (var host in uncoveredHosts)
             report.Warn(
                 $"{path} is not valid for {host}, so clients that use --advertise-client-urls refuse it; make a certificate with that name"
             );

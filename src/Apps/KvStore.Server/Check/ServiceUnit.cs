@@ -16,21 +16,16 @@ internal static partial class ServiceUnit
     public static List<string> WritablePaths(string unitFile)
     {
         List<string> paths = [];
-        foreach (
-            var assignment in LinesOf(unitFile)
-                .Select(static line => Assignment().Match(line))
-                .Where(static match => match.Success)
-        )
+        foreach (var line in LinesOf(unitFile))
         {
+            var assignment = Assignment().Match(line);
+            if (!assignment.Success)
+                continue;
+            var values = assignment.Groups["path"].Captures;
             // An empty value takes back the earlier ones.
-            if (assignment.Groups["path"].Captures.Count == 0)
+            if (values.Count == 0)
                 paths.Clear();
-            paths.AddRange(
-                assignment
-                    .Groups["path"]
-                    .Captures.Select(static path => path.Value.TrimStart('-', '+'))
-                    .Where(Path.IsPathRooted)
-            );
+            paths.AddRange(values.Select(static path => path.Value.TrimStart('-', '+')).Where(Path.IsPathRooted));
         }
 
         return paths;
@@ -41,14 +36,8 @@ internal static partial class ServiceUnit
         try
         {
             var dropIns = Directory.Exists(unitFile + ".d") ? Directory.GetFiles(unitFile + ".d", "*.conf") : [];
-            return
-            [
-                .. dropIns
-                    .Order(StringComparer.Ordinal)
-                    .Prepend(unitFile)
-                    .Where(File.Exists)
-                    .SelectMany(File.ReadAllLines),
-            ];
+            var files = dropIns.Order(StringComparer.Ordinal).Prepend(unitFile).Where(File.Exists);
+            return [.. files.SelectMany(File.ReadAllLines)];
         }
         catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
         {

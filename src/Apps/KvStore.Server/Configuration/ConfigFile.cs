@@ -138,12 +138,7 @@ internal sealed class ConfigFile
                 )
             );
         // etcd would drop the whole first block, and with it perhaps the check of certificates.
-        if (
-            ConfigFileKeys.IsBlock(key.ToLowerInvariant())
-            && earlier.Value.Entries?.Any(first =>
-                entry.Value.Entries?.Any(last => last.Key.Text == first.Key.Text) != true
-            ) == true
-        )
+        if (ConfigFileKeys.IsBlock(key.ToLowerInvariant()) && LacksKeyOf(entry.Value, earlier.Value))
             throw Refusal(
                 entry.Key.Line,
                 string.Create(
@@ -157,6 +152,12 @@ internal sealed class ConfigFile
                 $"the configuration file's key {key} is in lines {earlier.Key.Line} and {entry.Key.Line}; using the last one"
             )
         );
+    }
+
+    private static bool LacksKeyOf(ConfigNode block, ConfigNode earlier)
+    {
+        var keys = (block.Entries ?? []).Select(static entry => entry.Key.Text);
+        return (earlier.Entries ?? []).Any(entry => !keys.Contains(entry.Key.Text));
     }
 
     private static bool IsEmpty(ConfigNode value) => value.IsNull || value.Text is "";

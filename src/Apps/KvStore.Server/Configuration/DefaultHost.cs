@@ -30,16 +30,15 @@ internal static class DefaultHost
         string defaultUrl,
         ServerUrl listen,
         string? host
-    ) =>
-        host is not null && listen.Host == "0.0.0.0" && advertised is [var only] && only == defaultUrl
-            ?
-            [
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{only[..only.IndexOf(':', StringComparison.Ordinal)]}://{host}:{listen.Port}"
-                ),
-            ]
-            : advertised;
+    )
+    {
+        if (host is null || listen.Host != "0.0.0.0")
+            return advertised;
+        if (advertised is not [var only] || only != defaultUrl)
+            return advertised;
+        var scheme = only[..only.IndexOf(':', StringComparison.Ordinal)];
+        return [string.Create(CultureInfo.InvariantCulture, $"{scheme}://{host}:{listen.Port}")];
+    }
 
     private static IPAddress? SourceFor(IPEndPoint destination)
     {

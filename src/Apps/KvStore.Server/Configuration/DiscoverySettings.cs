@@ -39,18 +39,7 @@ internal sealed record DiscoverySettings
         var (user, password) = ReadUser(settings);
         return new DiscoverySettings
         {
-            Endpoints =
-            [
-                .. settings
-                    .Get(DiscoveryEndpointsFlag)
-                    .Select(endpoint =>
-                        ReadEndpoint(
-                            endpoint.Contains("://", StringComparison.Ordinal)
-                                ? endpoint
-                                : (tls is null ? "http://" : "https://") + endpoint
-                        )
-                    ),
-            ],
+            Endpoints = [.. settings.Get(DiscoveryEndpointsFlag).Select(WithScheme).Select(ReadEndpoint)],
             Token = settings.Get(DiscoveryTokenFlag),
             DialTimeout = ReadTime(settings, DiscoveryDialTimeoutFlag),
             RequestTimeout = ReadTime(settings, DiscoveryRequestTimeoutFlag),
@@ -60,6 +49,12 @@ internal sealed record DiscoverySettings
             User = user,
             Password = password,
         };
+
+        string WithScheme(string endpoint)
+        {
+            var scheme = tls is null ? "http://" : "https://";
+            return endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : scheme + endpoint;
+        }
     }
 
     private static TimeSpan ReadTime(Settings settings, ServerFlag<TimeSpan> flag)

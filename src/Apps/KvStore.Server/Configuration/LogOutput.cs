@@ -86,12 +86,9 @@ internal sealed record LogRotation
         if (!settings.Get(EnableLogRotationFlag))
             return null;
         var files = outputs.Count(LogOutput.IsFile);
-        if (
-            files > 1
-            || settings.Get(LogOutputsFlag)
-                is []
-                    or [LogOutput.Default or LogOutput.StandardError or LogOutput.StandardOutput]
-        )
+        var given = settings.Get(LogOutputsFlag);
+        var isOnlyStream = given is [LogOutput.Default or LogOutput.StandardError or LogOutput.StandardOutput];
+        if (files > 1 || given.Length == 0 || isOnlyStream)
             throw new ConfigurationException(
                 "--log-outputs requires a single file path when --log-rotate-config-json is defined"
             );
@@ -121,12 +118,11 @@ internal sealed record LogRotation
     private static LogRotation Read(JsonElement json, Settings settings)
     {
         var rotation = new LogRotation();
-        foreach (
-            var property in json.EnumerateObject()
-                .Where(static property => property.Value.ValueKind != JsonValueKind.Null)
-        )
+        foreach (var property in json.EnumerateObject())
         {
             var value = property.Value;
+            if (value.ValueKind == JsonValueKind.Null)
+                continue;
             rotation = property.Name.ToLowerInvariant() switch
             {
                 "maxsize" => rotation with { FileBytesMax = Megabytes(Count(property, settings)) * 1024 * 1024 },

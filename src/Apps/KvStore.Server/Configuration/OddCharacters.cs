@@ -18,13 +18,7 @@ internal static class OddCharacters
     {
         if (isDirectory && Directory.Exists(value))
             return null;
-        if (
-            value.Length > 0
-            && (
-                Quotes.Contains(value[0], StringComparison.Ordinal)
-                || Quotes.Contains(value[^1], StringComparison.Ordinal)
-            )
-        )
+        if (value.Length > 0 && (IsQuote(value[0]) || IsQuote(value[^1])))
             return $"{value} has typographic quotation marks; use plain quotation marks or none";
         for (var i = 0; i < value.Length; i++)
         {
@@ -36,6 +30,8 @@ internal static class OddCharacters
 
         return null;
     }
+
+    private static bool IsQuote(char character) => Quotes.Contains(character, StringComparison.Ordinal);
 
     private static string? Describe(char character) =>
         char.GetUnicodeCategory(character) switch

@@ -33,14 +33,10 @@ internal static class ServerCommandLine
                 return new CommandLineResult(CommandLineAction.Help, values, legacy);
             if (name == "version")
             {
-                if (
-                    equals < 0
-                    || (
-                        FlagValue.TryReadBool(text[(equals + 1)..], out var asked)
-                            ? asked
-                            : throw NoBool(name, text[(equals + 1)..])
-                    )
-                )
+                var given = equals < 0 ? "true" : text[(equals + 1)..];
+                if (!FlagValue.TryReadBool(given, out var isAsked))
+                    throw NoBool(name, given);
+                if (isAsked)
                     return new CommandLineResult(CommandLineAction.Version, values, legacy);
                 continue;
             }

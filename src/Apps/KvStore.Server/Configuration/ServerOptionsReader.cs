@@ -88,17 +88,8 @@ internal static class ServerOptionsReader
             HeartbeatInterval = heartbeat,
             ElectionTimeout = election,
             LearnersMax = ReadCount(settings, MaxLearnersFlag),
-            LeaderPriority = settings.Get(LeaderPriorityFlag)
-                is >= 0
-                    and <= Primitives.LeaderPriority.Max
-                    and var priority
-                ? (int)priority
-                : throw settings.Invalid(LeaderPriorityFlag, $"use 0 to {Primitives.LeaderPriority.Max}"),
-            Zone =
-                settings.Get(ZoneFlag) is { Length: <= ZoneLengthMax } zone
-                && zone.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
-                    ? zone
-                    : throw settings.Invalid(ZoneFlag, $"use up to {ZoneLengthMax} letters, digits and -_."),
+            LeaderPriority = ReadLeaderPriority(settings),
+            Zone = ReadZone(settings),
             QuotaBytes = quota == 0 ? DefaultQuotaBytes : quota,
             // No request is smaller than a byte, so 0 and 1 both refuse every request.
             RequestBytesMax = Math.Max(ReadLimit(settings, MaxRequestBytesFlag, RequestSizes.RequestBytesMax), 1),
@@ -127,13 +118,7 @@ internal static class ServerOptionsReader
             Top = TopSettings.Read(settings, MemoryBudget.OfProcess(settings.Get(MemoryBytesFlag))),
             ClientTls = clientTls,
             PeerTls = peerTls,
-            PeerClientTls = settings.HasValue(PeerClientCertFileFlag)
-                ? peerTls with
-                {
-                    Certificate = settings.Get(PeerClientCertFileFlag),
-                    Key = settings.Get(PeerClientKeyFileFlag),
-                }
-                : peerTls,
+            PeerClientTls = ReadPeerClientTls(settings, peerTls),
             TlsMinVersion = minVersion,
             TlsMaxVersion = maxVersion,
             CipherSuites = CipherSuites.Read(settings.Get(CipherSuitesFlag), settings.Warn),
@@ -200,6 +185,36 @@ internal static class ServerOptionsReader
     private static bool HasSegments(string directory) =>
         Directory.Exists(directory)
         && Directory.EnumerateFiles(directory, "*.wal", new EnumerationOptions { IgnoreInaccessible = true }).Any();
+
+    private static int ReadLeaderPriority(Settings settings)
+    {
+        var priority = settings.Get(LeaderPriorityFlag);
+        if (priority is < 0 or > Primitives.LeaderPriority.Max)
+            throw settings.Invalid(LeaderPriorityFlag, $"use 0 to {Primitives.LeaderPriority.Max}");
+        return (int)priority;
+    }
+
+    private static string ReadZone(Settings settings)
+    {
+        var zone = settings.Get(ZoneFlag);
+        var hasValidLetters = zone.All(static letter =>
+            char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'
+        );
+        if (zone.Length > ZoneLengthMax || !hasValidLetters)
+            throw settings.Invalid(ZoneFlag, $"use up to {ZoneLengthMax} letters, digits and -_.");
+        return zone;
+    }
+
+    private static TlsSettings ReadPeerClientTls(Settings settings, TlsSettings peerTls)
+    {
+        if (!settings.HasValue(PeerClientCertFileFlag))
+            return peerTls;
+        return peerTls with
+        {
+            Certificate = settings.Get(PeerClientCertFileFlag),
+            Key = settings.Get(PeerClientKeyFileFlag),
+        };
+    }
 
     private static bool ReadJoins(Settings settings) =>
         settings.Word(InitialClusterStateFlag) switch
@@ -307,15 +322,19 @@ internal static class ServerOptionsReader
                 throw new ConfigurationException($"--initial-cluster: \"{pair}\" must have the form name=url");
             var member = pair[..equals];
             var given = pair[(equals + 1)..];
-            var url = (
+            var parsed =
                 member == self
                     ? ServerUrl.Parse("initial-cluster", given)
-                    : ServerUrl.ParseOther("initial-cluster", given)
-            ).Url;
+                    : ServerUrl.ParseOther("initial-cluster", given);
+            var url = parsed.Url;
             if (!seen.Add(url))
                 throw new ConfigurationException($"--initial-cluster: duplicate url {url} in cluster config");
             if (!cluster.TryGetValue(member, out var urls))
-                cluster.Add(member, urls = []);
+            {
+                urls = [];
+                cluster.Add(member, urls);
+            }
+
             urls.Add(url);
         }
 
@@ -391,14 +410,8 @@ internal static class ServerOptionsReader
     /// <summary>Values that etcd removed after 3.5.</summary>
     private static void CheckFormerChoices(Settings settings)
     {
-        if (
-            settings
-                .Get(V2DeprecationFlag)
-                .Split(',')
-                .Any(static stage =>
-                    stage is not ("write-only" or "write-only-skip-check" or "write-only-drop-data" or "gone")
-                )
-        )
+        string[] stages = ["write-only", "write-only-skip-check", "write-only-drop-data", "gone"];
+        if (settings.Get(V2DeprecationFlag).Split(',').Except(stages).Any())
             throw settings.Invalid(V2DeprecationFlag, "invalid value");
         if (settings.Get(DiscoveryFallbackFlag) is not ("exit" or "proxy"))
             throw settings.Invalid(DiscoveryFallbackFlag, "invalid value");
@@ -465,7 +478,7 @@ internal static class ServerOptionsReader
         var interval = settings.Get(GrpcKeepaliveIntervalFlag);
         var timeout = settings.Get(GrpcKeepaliveTimeoutFlag);
         if (interval <= TimeSpan.Zero || timeout <= TimeSpan.Zero)
-            (interval, timeout) = (DefaultKeepAliveInterval, DefaultKeepAliveTimeout);
+            return (DefaultKeepAliveInterval, DefaultKeepAliveTimeout);
         return (Longer(interval), Longer(timeout));
 
         static TimeSpan Longer(TimeSpan time) => time < KeepAliveMin ? KeepAliveMin : time;

@@ -60,11 +60,10 @@ internal static class TlsReader
         // checks, too.
         if (settings.Get(PeerAutoTlsFlag) && !_peerCertificates.Any(settings.HasValue))
         {
-            foreach (
-                var flag in _peerChecks.Where(flag =>
-                    flag is ServerFlag<bool> demand ? settings.Get(demand) : settings.HasValue(flag)
-                )
-            )
+            var ignored = _peerChecks.Where(flag =>
+                flag is ServerFlag<bool> demand ? settings.Get(demand) : settings.HasValue(flag)
+            );
+            foreach (var flag in ignored)
                 settings.Warn(
                     $"--{flag.Name} has no effect with --peer-auto-tls: anybody who reaches the peer port is accepted as a member"
                 );
@@ -302,18 +301,14 @@ internal static class CipherSuites
             }
 
             // In etcd, two names lack the end of their IANA name.
-            var full =
-                name.ToUpperInvariant() is var upper && upper.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal)
-                    ? upper + "_SHA256"
-                    : upper;
-            suites.Add(
-                _names.Contains(full)
-                    ? Enum.Parse<TlsCipherSuite>(full)
-                    : throw new ConfigurationException($"unexpected TLS cipher suite \"{name}\"")
-                    {
-                        Setting = "cipher-suites",
-                    }
-            );
+            var upper = name.ToUpperInvariant();
+            var full = upper.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal) ? upper + "_SHA256" : upper;
+            if (!_names.Contains(full))
+                throw new ConfigurationException($"unexpected TLS cipher suite \"{name}\"")
+                {
+                    Setting = "cipher-suites",
+                };
+            suites.Add(Enum.Parse<TlsCipherSuite>(full));
         }
 
         return [.. suites.Union(_always)];

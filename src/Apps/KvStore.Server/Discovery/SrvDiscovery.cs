@@ -71,10 +71,9 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
     )
     {
         var own = new HashSet<string>(StringComparer.Ordinal);
-        foreach (
-            var endpoint in options.AdvertisePeer.Select(url => ServerUrl.Parse("initial-advertise-peer-urls", url))
-        )
+        foreach (var url in options.AdvertisePeer)
         {
+            var endpoint = ServerUrl.Parse("initial-advertise-peer-urls", url);
             foreach (var address in await AddressesAsync(endpoint.Host, stop))
                 own.Add(Key(endpoint.Scheme, address, endpoint.Port));
         }
@@ -122,13 +121,8 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         CancellationToken stop
     )
     {
-        if (
-            !MemberUrl.TryRead(
-                string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}"),
-                out var url,
-                out var problem
-            )
-        )
+        var target = string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}");
+        if (!MemberUrl.TryRead(target, out var url, out var problem))
         {
             logger.Warn(
                 "ignoring an SRV record with an invalid target",
@@ -143,7 +137,11 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         var isOwn = addresses.Any(address => own.Contains(Key(scheme, address, record.Port)));
         var key = isOwn ? name : string.Create(CultureInfo.InvariantCulture, $"{record.Target}:{record.Port}");
         if (!cluster.TryGetValue(key, out var urls))
-            cluster.Add(key, urls = []);
+        {
+            urls = [];
+            cluster.Add(key, urls);
+        }
+
         urls.Add(url.Text);
     }
 

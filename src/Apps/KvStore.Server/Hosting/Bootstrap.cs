@@ -43,14 +43,8 @@ internal static class Bootstrap
             await CheckOwnUrlsAsync(options, logger, stop);
         if (options.Discovery is { } discovery)
         {
-            options = options with
-            {
-                InitialCluster = await new RegistryDiscovery(logger, TimeProvider.System).JoinAsync(
-                    options,
-                    discovery,
-                    stop
-                ),
-            };
+            var registry = new RegistryDiscovery(logger, TimeProvider.System);
+            options = options with { InitialCluster = await registry.JoinAsync(options, discovery, stop) };
         }
         else if (options.DiscoveryDomain is { } domain)
         {
@@ -229,12 +223,10 @@ internal static class Bootstrap
         CancellationToken stop
     )
     {
-        if (
-            options
-                .InitialCluster.FirstOrDefault(entry => entry.Value.SequenceEqual(urls, StringComparer.Ordinal))
-                .Key is
-            { } name
-        )
+        var exact = options.InitialCluster.FirstOrDefault(entry =>
+            entry.Value.SequenceEqual(urls, StringComparer.Ordinal)
+        );
+        if (exact.Key is { } name)
             return name;
         foreach (var (other, given) in options.InitialCluster)
         {

@@ -147,18 +147,16 @@ internal sealed class ClientListeners : IAsyncDisposable
         // their own.
         var limits = Limits(_options, flag) with { Memory = flag == MetricsUrls ? null : _memory };
         var role = flag == MetricsUrls ? "metrics" : "client";
-        _open.Add(
-            await Listeners.StartAsync(
-                _sockets,
-                endpoints,
-                flag,
-                limits,
-                _ => TlsSetup.ForListener(_options, _options.ClientTls, role, _logger),
-                _logger,
-                pipeline,
-                role == "metrics" ? _descriptors.Metrics : _descriptors.Clients
-            )
-        );
+        var listener = new ListenerOptions
+        {
+            Urls = endpoints,
+            Flag = flag,
+            Limits = limits,
+            Tls = _ => TlsSetup.ForListener(_options, _options.ClientTls, role, _logger),
+            Pipeline = pipeline,
+            Connections = role == "metrics" ? _descriptors.Metrics : _descriptors.Clients,
+        };
+        _open.Add(await Listeners.StartAsync(_sockets, listener, _logger));
     }
 
     private static bool ShowsKeys(RpcMethod method) =>

@@ -119,8 +119,8 @@ internal sealed class HistoryGate : IPeerGate
         if (!TryDecode(from, introduction, out var peer))
             return Invalid;
         GrpcStatus answer;
-        long needed,
-            learned;
+        long needed;
+        long learned;
         lock (_lock)
         {
             var before = _known.LastNewId;
@@ -172,14 +172,22 @@ internal sealed class HistoryGate : IPeerGate
         {
             _known.Update(status);
             if (_known.History != _loggedHistory)
-                learned = _loggedHistory = _known.History;
+            {
+                learned = _known.History;
+                _loggedHistory = learned;
+            }
+
             if (_known.Changes > _saved && (now >= _saveDue || learned != 0))
-                (unsaved, _saveDue) = (_known.Changes, now + SaveInterval);
+            {
+                unsaved = _known.Changes;
+                _saveDue = now + SaveInterval;
+            }
+
             if (now >= _proposeDue && _known.MayProposeHistory(status))
-                (proposed, _proposeDue) = (
-                    new MemberAttributes { History = Acquaintances.NewId(_prng) },
-                    now + ProposeInterval
-                );
+            {
+                proposed = new MemberAttributes { History = Acquaintances.NewId(_prng) };
+                _proposeDue = now + ProposeInterval;
+            }
         }
 
         if (learned != 0)
@@ -247,13 +255,19 @@ internal sealed class HistoryGate : IPeerGate
             PeerVerdict.Removed => new GrpcStatus(StatusCode.PermissionDenied, PeerHandshake.RemovedText),
             PeerVerdict.DirectoryIsNew => Refuse(IsNew(from)),
             PeerVerdict.DirectoryIsOld => Refuse(IsOld(from)),
-            PeerVerdict.OwnDirectoryIsNew => Refuse(_ownFault = IsNew(_status().Self)),
-            PeerVerdict.OwnDirectoryIsOld => Refuse(_ownFault = IsOld(_status().Self)),
+            PeerVerdict.OwnDirectoryIsNew => RefuseOwnDirectory(IsNew(_status().Self)),
+            PeerVerdict.OwnDirectoryIsOld => RefuseOwnDirectory(IsOld(_status().Self)),
             _ => Refuse(
                 $"{Mismatch}: member {from} has {Describe(peer)}, member {_status().Self} has {Describe(_known.IntroduceBriefly())}; "
                     + "they were not founded or restored together, so stop the one whose data you do not want"
             ),
         };
+
+    private GrpcStatus RefuseOwnDirectory(string fault)
+    {
+        _ownFault = fault;
+        return Refuse(fault);
+    }
 
     private static string IsNew(MemberId member) =>
         $"member {member} has already been bootstrapped with another data directory: put that one back (is its disk mounted?), or {Remedies.Rejoin}";
@@ -261,15 +275,15 @@ internal sealed class HistoryGate : IPeerGate
     private static string IsOld(MemberId member) =>
         $"the data directory of member {member} is an older copy that lacks acknowledged entries: put the newest one back, or {Remedies.Rejoin}";
 
-    private static string Describe(Introduction? member) =>
-        member is null
-            ? "an older release"
-            : (member.History == 0 ? "no history ID yet" : $"history {member.History:x}")
-                + (
-                    member.RestoredAt == 0
-                        ? ""
-                        : FormattableString.Invariant($" (restored at revision {member.RestoredAt})")
-                );
+    private static string Describe(Introduction? member)
+    {
+        if (member is null)
+            return "an older release";
+        var history = member.History == 0 ? "no history ID yet" : $"history {member.History:x}";
+        if (member.RestoredAt == 0)
+            return history;
+        return history + FormattableString.Invariant($" (restored at revision {member.RestoredAt})");
+    }
 
     private static GrpcStatus Refuse(string reason) => new(StatusCode.FailedPrecondition, reason);
 

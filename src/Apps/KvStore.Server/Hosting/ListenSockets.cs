@@ -120,7 +120,11 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
         {
             var socket = Make(address);
             if (!_bound.TryGetValue(address.ToString()!, out var bound))
-                _bound.Add(address.ToString()!, bound = new Queue<Socket>());
+            {
+                bound = new Queue<Socket>();
+                _bound.Add(address.ToString()!, bound);
+            }
+
             bound.Enqueue(socket);
         }
         catch (SocketException exception) when (exception.SocketErrorCode == SocketError.AddressAlreadyInUse)

@@ -33,34 +33,31 @@ internal static class Listeners
 
     public static async Task<WebApplication> StartAsync(
         ListenSockets bound,
-        IReadOnlyList<ServerUrl> endpoints,
-        string flag,
-        GrpcKestrelOptions limits,
-        Func<ServerUrl, TlsServerOptions?> tls,
-        Serilog.ILogger logger,
-        Action<IApplicationBuilder> pipeline,
-        ConnectionLimit connections,
-        bool isForPeers = false
+        ListenerOptions options,
+        Serilog.ILogger logger
     )
     {
+        var limits = options.Limits;
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(new SerilogLoggerProvider(logger));
         // If this logger is on at any level, the host creates an Activity and a log scope for every request.
         builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = isForPeers ? StopTime : SnapshotTime);
+        builder.Services.Configure<HostOptions>(host =>
+            host.ShutdownTimeout = options.IsForPeers ? StopTime : SnapshotTime
+        );
         builder
             .WebHost.UseKestrelCore()
             .ConfigureKestrel(kestrel =>
             {
                 GrpcKestrel.Configure(kestrel, limits);
-                foreach (var shared in ByPlace(endpoints))
-                    Bind(kestrel, shared, flag, limits, tls);
+                foreach (var shared in ByPlace(options.Urls))
+                    Bind(kestrel, shared, options.Flag, limits, options.Tls);
             });
         // Reading a message from a peer and posting it to a lane is so quick that switching threads would cost more
         // than the work. For clients, the switch pays off: the answers of many calls share one write.
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
-            sockets.UnsafePreferInlineScheduling = isForPeers;
+            sockets.UnsafePreferInlineScheduling = options.IsForPeers;
             if (limits.Memory is not null)
             {
                 // These buffers are not counted, so they shrink with the memory, as the window of a stream does.
@@ -80,26 +77,25 @@ internal static class Listeners
                 return socket;
             };
         });
-        builder.Services.AddSingleton<IConnectionListenerFactory>(services => new BoundedTransport(
-            new SocketTransportFactory(
-                services.GetRequiredService<IOptions<SocketTransportOptions>>(),
-                services.GetRequiredService<ILoggerFactory>()
-            ),
-            connections
-        ));
+        builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
+        {
+            var socketOptions = services.GetRequiredService<IOptions<SocketTransportOptions>>();
+            var transport = new SocketTransportFactory(socketOptions, services.GetRequiredService<ILoggerFactory>());
+            return new BoundedTransport(transport, options.Connections);
+        });
         var application = builder.Build();
-        pipeline(application);
+        options.Pipeline(application);
         try
         {
             await application.StartAsync();
         }
         catch (IOException exception) when (exception.InnerException is AddressInUseException)
         {
-            throw new StartException($"--{flag}: {exception.Message.TrimEnd('.')}", exception);
+            throw new StartException($"--{options.Flag}: {exception.Message.TrimEnd('.')}", exception);
         }
         catch (SocketException exception)
         {
-            throw new StartException($"--{flag}: {exception.Message}", exception);
+            throw new StartException($"--{options.Flag}: {exception.Message}", exception);
         }
 
         return application;
@@ -178,4 +174,23 @@ internal static class Listeners
         else
             kestrel.Listen(new IPEndPoint(endpoint.BindAddress(flag), endpoint.Port), Use);
     }
+}
+
+/// <summary>The settings of one Kestrel server.</summary>
+internal sealed record ListenerOptions
+{
+    public required IReadOnlyList<ServerUrl> Urls { get; init; }
+
+    /// <summary>The flag that lists the URLs, for error messages.</summary>
+    public required string Flag { get; init; }
+
+    public required GrpcKestrelOptions Limits { get; init; }
+
+    public required Func<ServerUrl, TlsServerOptions?> Tls { get; init; }
+
+    public required Action<IApplicationBuilder> Pipeline { get; init; }
+
+    public required ConnectionLimit Connections { get; init; }
+
+    public bool IsForPeers { get; init; }
 }

@@ -29,9 +29,8 @@ internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCo
 
     public void OnTick()
     {
-        if (member.Peers.WasToldRemoved || member.Gate.OwnFault is not null)
-            _mustExit.TrySetResult();
-        else if (member.Node.Status is { IsRemoved: true } or { Quarantine: not null })
+        var isRejectedByPeers = member.Peers.WasToldRemoved || member.Gate.OwnFault is not null;
+        if (isRejectedByPeers || member.Node.Status is { IsRemoved: true } or { Quarantine: not null })
             _mustExit.TrySetResult();
     }
 

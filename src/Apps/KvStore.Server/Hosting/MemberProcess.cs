@@ -143,7 +143,8 @@ internal static class MemberProcess
             server = await KvServer.StartAsync(options, logger, ending, wasRepaired: false, stop.Asked);
             if (await Task.WhenAny(ending.Task, server.Repair) == server.Repair)
             {
-                (var differing, server) = (server, null);
+                var differing = server;
+                server = null;
                 await differing.DisposeAsync();
                 NodeSetup.ReplaceStore(options, await differing.Repair, logger);
                 server = await KvServer.StartAsync(options, logger, ending, wasRepaired: true, stop.Asked);

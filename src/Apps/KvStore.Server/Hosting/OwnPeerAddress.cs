@@ -14,13 +14,10 @@ internal static class OwnPeerAddress
     {
         foreach (var text in advertised)
         {
-            if (
-                MemberUrl.TryReadOwn(text, out var url, out _)
-                && IPAddress.TryParse(url.Host, out var address)
-                && !IPAddress.IsLoopback(address)
-                && !address.Equals(IPAddress.Any)
-                && !address.Equals(IPAddress.IPv6Any)
-            )
+            if (!MemberUrl.TryReadOwn(text, out var url, out _) || !IPAddress.TryParse(url.Host, out var address))
+                continue;
+            var isWildcard = address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any);
+            if (!IPAddress.IsLoopback(address) && !isWildcard)
                 return address;
         }
 

@@ -61,17 +61,18 @@ internal sealed class PeerEndpoint : IAsyncDisposable
         var middleware = Network.MiddlewareOptions(
             new GrpcMiddlewareOptions { Stopping = _stopping, OnUnhandledException = LogUnhandled }
         );
-        _listener = await Listeners.StartAsync(
-            _parts.Sockets,
-            options.ListenPeer,
-            PeerUrls,
-            new GrpcKestrelOptions(),
-            _ => TlsSetup.ForListener(options, options.PeerTls, "peer", _parts.Logger),
-            _parts.Logger,
-            pipeline => pipeline.UseGrpc(table, middleware).Run(http => Network.ReceiveAsync(http, _stopping)),
-            _parts.Descriptors.Peers,
-            isForPeers: true
-        );
+        var listener = new ListenerOptions
+        {
+            Urls = options.ListenPeer,
+            Flag = PeerUrls,
+            Limits = new GrpcKestrelOptions(),
+            Tls = _ => TlsSetup.ForListener(options, options.PeerTls, "peer", _parts.Logger),
+            Pipeline = pipeline =>
+                pipeline.UseGrpc(table, middleware).Run(http => Network.ReceiveAsync(http, _stopping)),
+            Connections = _parts.Descriptors.Peers,
+            IsForPeers = true,
+        };
+        _listener = await Listeners.StartAsync(_parts.Sockets, listener, _parts.Logger);
         Network.Start(_node);
     }
 

@@ -32,7 +32,8 @@ internal sealed class PeriodicMaintenance(
     /// <summary>Starts the loops, which run until <paramref name="stopping"/> is cancelled.</summary>
     public void Start(CancellationToken stopping)
     {
-        (_check.OnCorrupt, _check.OnChecked) = (LogCorrupt, LogChecked);
+        _check.OnCorrupt = LogCorrupt;
+        _check.OnChecked = LogChecked;
         _check.OnLearnerDiffers = (learner, difference) =>
             logger.Fail(
                 null,
@@ -42,17 +43,19 @@ internal sealed class PeriodicMaintenance(
             );
         services.Comparison.OnAligned = LogAligned;
         if (settings.RetainedTime > TimeSpan.Zero)
-            Keep(
-                "automatic compaction",
-                Compaction(CompactionLog.ByTime(logger, settings.RetainedTime))
-                    .RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping)
-            );
+        {
+            var compaction = Compaction(CompactionLog.ByTime(logger, settings.RetainedTime));
+            var loop = compaction.RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping);
+            Keep("automatic compaction", loop);
+        }
+
         if (settings.RetainedRevisions > 0)
-            Keep(
-                "automatic compaction",
-                Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions))
-                    .RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping)
-            );
+        {
+            var compaction = Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions));
+            var loop = compaction.RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping);
+            Keep("automatic compaction", loop);
+        }
+
         if (settings.CheckInterval > TimeSpan.Zero)
             Keep("the corruption check", _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping));
         if (settings.CompactionCheckInterval > TimeSpan.Zero)

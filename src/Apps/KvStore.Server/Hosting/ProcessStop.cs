@@ -51,7 +51,11 @@ internal sealed class ProcessStop : IDisposable
     /// <summary>
     /// Creates the log. Until then there is nothing to put in order, and a signal ends the process at once.
     /// </summary>
-    public ILogger OpenLog(ServerOptions options) => _logger = LogSetup.Create(options);
+    public ILogger OpenLog(ServerOptions options)
+    {
+        _logger = LogSetup.Create(options);
+        return _logger;
+    }
 
     /// <summary>The process ends within the time limit from now on. A signal also does this.</summary>
     public void Limit()
@@ -100,7 +104,7 @@ internal sealed class ProcessStop : IDisposable
         lock (_lock)
         {
             before = _first;
-            _first = _first ?? context.Signal;
+            _first ??= context.Signal;
         }
         // The second signal of the same kind ends the process at once. A different one does not: a terminal and a
         // script may both send one.

@@ -43,10 +43,9 @@ internal sealed class StartProbes(
     /// </summary>
     public async Task DuringAsync(Task conversion)
     {
-        var (urls, flag) =
-            options.ListenClientHttp.Count > 0
-                ? (options.ListenClientHttp, ClientListeners.HttpUrls)
-                : (options.ListenClient, ClientListeners.ClientUrls);
+        var hasHttpPort = options.ListenClientHttp.Count > 0;
+        var urls = hasHttpPort ? options.ListenClientHttp : options.ListenClient;
+        var flag = hasHttpPort ? ClientListeners.HttpUrls : ClientListeners.ClientUrls;
         WebApplication? clients = null;
         try
         {
@@ -65,26 +64,20 @@ internal sealed class StartProbes(
 
     public async ValueTask DisposeAsync() => await StopAsync(Interlocked.Exchange(ref _metrics, null));
 
-    private Task<WebApplication> ListenAsync(IReadOnlyList<ServerUrl> urls, string flag, bool speaksHttp2) =>
-        Listeners.StartAsync(
-            sockets,
-            urls,
-            flag,
-            ClientListeners.Limits(options, ClientListeners.MetricsUrls) with
-            {
-                SpeaksHttp2 = speaksHttp2,
-            },
-            _ =>
-                TlsSetup.ForListener(
-                    options,
-                    options.ClientTls,
-                    flag == ClientListeners.MetricsUrls ? "metrics" : "client",
-                    logger
-                ),
-            logger,
-            pipeline => pipeline.Run(http => _answer(http)),
-            descriptors.Metrics
-        );
+    private Task<WebApplication> ListenAsync(IReadOnlyList<ServerUrl> urls, string flag, bool speaksHttp2)
+    {
+        var role = flag == ClientListeners.MetricsUrls ? "metrics" : "client";
+        var listener = new ListenerOptions
+        {
+            Urls = urls,
+            Flag = flag,
+            Limits = ClientListeners.Limits(options, ClientListeners.MetricsUrls) with { SpeaksHttp2 = speaksHttp2 },
+            Tls = _ => TlsSetup.ForListener(options, options.ClientTls, role, logger),
+            Pipeline = pipeline => pipeline.Run(http => _answer(http)),
+            Connections = descriptors.Metrics,
+        };
+        return Listeners.StartAsync(sockets, listener, logger);
+    }
 
     private static async Task StopAsync(WebApplication? listener)
     {

@@ -67,7 +67,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
         }
 
         await Task.Delay(node.Status.IsLeader ? TimeSpan.Zero : FollowerPause, stopping);
-        for (var (attempt, differences) = (1, 0); ; attempt++)
+        var differences = 0;
+        for (var attempt = 1; ; attempt++)
         {
             var self = node.Status.Self;
             var mark = attempt == 1 ? node.Applied.Marks.LastOrDefault()?.Id : null;
@@ -103,7 +104,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
                     && await FetchAsync(majority[attempt % majority.Length], stopping) is { } repair
                 )
                     return (false, repair);
-                var isFinal = ++differences >= AttemptsMax || (majority is null ? verdict.HasAllVoters : wasRepaired);
+                differences++;
+                var isFinal = differences >= AttemptsMax || (majority is null ? verdict.HasAllVoters : wasRepaired);
                 if (isFinal && await RaiseAsync(majority is null ? MemberId.None : self, difference))
                     return (false, null);
             }

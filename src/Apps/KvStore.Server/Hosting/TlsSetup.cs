@@ -13,72 +13,71 @@ namespace KvStore.Server;
 internal static class TlsSetup
 {
     /// <summary>Null: connect without a client certificate, and verify servers with the platform's CAs.</summary>
-    public static TlsClientOptions? ForPeers(ServerOptions options) =>
-        options.PeerClientTls.HasCertificate || options.PeerTls.TrustedAuthorities.Length > 0
-            ? new TlsClientOptions
-            {
-                CaFile = OrNull(options.PeerTls.TrustedAuthorities),
-                CertificateFile = OrNull(options.PeerClientTls.Certificate),
-                KeyFile = OrNull(options.PeerClientTls.Key),
-                // Revoked certificates are refused in both directions. The listener logs files that cannot be read.
-                CrlFile = OrNull(options.PeerTls.RevocationList),
-                // The allowed names apply to connections in both directions.
-                AllowedCommonNames = options.PeerTls.AllowedCommonNames,
-                AllowedHostNames = options.PeerTls.AllowedHostNames,
-                InsecureSkipVerify = options.PeerTls.IsSelfSigned,
-            }
-            : null;
+    public static TlsClientOptions? ForPeers(ServerOptions options)
+    {
+        if (!options.PeerClientTls.HasCertificate && options.PeerTls.TrustedAuthorities.Length == 0)
+            return null;
+        return new TlsClientOptions
+        {
+            CaFile = OrNull(options.PeerTls.TrustedAuthorities),
+            CertificateFile = OrNull(options.PeerClientTls.Certificate),
+            KeyFile = OrNull(options.PeerClientTls.Key),
+            // Revoked certificates are refused in both directions. The listener logs files that cannot be read.
+            CrlFile = OrNull(options.PeerTls.RevocationList),
+            // The allowed names apply to connections in both directions.
+            AllowedCommonNames = options.PeerTls.AllowedCommonNames,
+            AllowedHostNames = options.PeerTls.AllowedHostNames,
+            InsecureSkipVerify = options.PeerTls.IsSelfSigned,
+        };
+    }
 
     /// <summary>Null for a listener without TLS.</summary>
-    public static TlsServerOptions? ForListener(
-        ServerOptions options,
-        TlsSettings files,
-        string role,
-        ILogger logger
-    ) =>
-        !files.HasCertificate
-            ? null
-            : new TlsServerOptions
+    public static TlsServerOptions? ForListener(ServerOptions options, TlsSettings files, string role, ILogger logger)
+    {
+        if (!files.HasCertificate)
+            return null;
+        return new TlsServerOptions
+        {
+            CertificateFile = files.Certificate,
+            KeyFile = files.Key,
+            ClientCaFile = OrNull(files.TrustedAuthorities),
+            CrlFile = OrNull(files.RevocationList),
+            AllowedCommonNames = files.AllowedCommonNames,
+            AllowedHostNames = files.AllowedHostNames,
+            VerifyRemoteAddress = files.VerifiesRemoteAddress,
+            ReverseNames = AddressNames.FindHereAsync,
+            Protocols = TlsVersions.Between(options.TlsMinVersion, options.TlsMaxVersion),
+            CipherSuites = options.CipherSuites,
+            OnRejected = (remote, reason) =>
+                logger.Warn(
+                    $"rejected connection on {role} endpoint",
+                    ("remote-addr", remote?.ToString()),
+                    ("error", reason)
+                ),
+            OnReplaced = material =>
             {
-                CertificateFile = files.Certificate,
-                KeyFile = files.Key,
-                ClientCaFile = OrNull(files.TrustedAuthorities),
-                CrlFile = OrNull(files.RevocationList),
-                AllowedCommonNames = files.AllowedCommonNames,
-                AllowedHostNames = files.AllowedHostNames,
-                VerifyRemoteAddress = files.VerifiesRemoteAddress,
-                ReverseNames = AddressNames.FindHereAsync,
-                Protocols = TlsVersions.Between(options.TlsMinVersion, options.TlsMaxVersion),
-                CipherSuites = options.CipherSuites,
-                OnRejected = (remote, reason) =>
-                    logger.Warn(
-                        $"rejected connection on {role} endpoint",
-                        ("remote-addr", remote?.ToString()),
-                        ("error", reason)
+                logger.Info(
+                    "reloaded the certificate files",
+                    ("endpoint", role),
+                    ("certificate-serial", material.Certificate?.SerialNumber),
+                    (
+                        "not-after",
+                        material.Certificate?.NotAfter.ToUniversalTime().ToString("O", CultureInfo.InvariantCulture)
                     ),
-                OnReplaced = material =>
-                {
-                    logger.Info(
-                        "reloaded the certificate files",
-                        ("endpoint", role),
-                        ("certificate-serial", material.Certificate?.SerialNumber),
-                        (
-                            "not-after",
-                            material.Certificate?.NotAfter.ToUniversalTime().ToString("O", CultureInfo.InvariantCulture)
-                        ),
-                        ("authorities", material.Authorities?.Count ?? 0),
-                        ("revoked", material.Revoked?.Count ?? 0)
-                    );
-                    WarnOfRevocationList(material, role, logger);
-                    CertificateExpiry.LogReloaded(files, material, logger, TimeProvider.System.GetUtcNow());
-                },
-                OnUnreadable = exception =>
-                    logger.Warn(
-                        "cannot load the new certificate files; still using the old ones",
-                        ("endpoint", role),
-                        ("error", exception.Message)
-                    ),
-            };
+                    ("authorities", material.Authorities?.Count ?? 0),
+                    ("revoked", material.Revoked?.Count ?? 0)
+                );
+                WarnOfRevocationList(material, role, logger);
+                CertificateExpiry.LogReloaded(files, material, logger, TimeProvider.System.GetUtcNow());
+            },
+            OnUnreadable = exception =>
+                logger.Warn(
+                    "cannot load the new certificate files; still using the old ones",
+                    ("endpoint", role),
+                    ("error", exception.Message)
+                ),
+        };
+    }
 
     /// <summary>
     /// Reads every file once, so that an invalid one stops the start with an error that names it. Otherwise the member

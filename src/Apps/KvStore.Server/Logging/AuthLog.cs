@@ -43,11 +43,8 @@ internal static class AuthLog
             );
         }
 
-        foreach (
-            var revoked in had.ExceptBy(has.Select(static kept => (kept.Key, kept.RangeEnd)), static old =>
-                (old.Key, old.RangeEnd)
-            )
-        )
+        var keptRanges = has.Select(static kept => (kept.Key, kept.RangeEnd));
+        foreach (var revoked in had.ExceptBy(keptRanges, static old => (old.Key, old.RangeEnd)))
             logger.Info(
                 "revoked a permission on range",
                 ("role-name", role),

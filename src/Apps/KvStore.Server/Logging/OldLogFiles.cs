@@ -45,10 +45,9 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
             for (var i = 0; i < older.Count; i++)
             {
                 var (path, time) = older[i];
-                if (
-                    (rotation.BackupsMax > 0 && i >= rotation.BackupsMax)
-                    || (rotation.AgeDaysMax > 0 && now - time > TimeSpan.FromDays(rotation.AgeDaysMax))
-                )
+                var isSurplus = rotation.BackupsMax > 0 && i >= rotation.BackupsMax;
+                var isTooOld = rotation.AgeDaysMax > 0 && now - time > TimeSpan.FromDays(rotation.AgeDaysMax);
+                if (isSurplus || isTooOld)
                     Remove(path);
                 else if (rotation.Compresses && !path.EndsWith(CompressedEnd, StringComparison.Ordinal))
                     Compress(path);
@@ -66,11 +65,14 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
         foreach (var path in Directory.EnumerateFiles(Path.GetDirectoryName(current)!))
         {
             var plain = path.EndsWith(CompressedEnd, StringComparison.Ordinal) ? path[..^CompressedEnd.Length] : path;
+            if (!plain.StartsWith(Beginning, StringComparison.Ordinal))
+                continue;
+            if (!plain.EndsWith(extension, StringComparison.Ordinal))
+                continue;
+            var stamp = plain[Beginning.Length..^extension.Length];
             if (
-                plain.StartsWith(Beginning, StringComparison.Ordinal)
-                && plain.EndsWith(extension, StringComparison.Ordinal)
-                && DateTime.TryParseExact(
-                    plain[Beginning.Length..^extension.Length],
+                DateTime.TryParseExact(
+                    stamp,
                     TimeFormat,
                     CultureInfo.InvariantCulture,
                     DateTimeStyles.None,

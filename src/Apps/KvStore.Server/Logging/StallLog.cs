@@ -34,7 +34,8 @@ internal sealed class StallLog(ILogger logger)
                 ("cause", stall.Cause),
                 ("stalled-for", stall.Duration)
             );
-            (_logged, _quiet) = (stall, (stall.Kind, now + RepeatAfter));
+            _logged = stall;
+            _quiet = (stall.Kind, now + RepeatAfter);
         }
         else if (_logged is not null)
         {

@@ -95,7 +95,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         try
         {
             isCollected = _awaitedAfter is { } before && heap.LastCollection != before;
-            _awaitedAfter = isCollected ? null : _awaitedAfter;
+            if (isCollected)
+                _awaitedAfter = null;
             Volatile.Write(ref _collectAbove, Math.Min(_collectAbove, NextAfter(heap.UsedBytes)));
         }
         finally

@@ -29,15 +29,10 @@ internal static class MemoryShares
             // Each may cost a merge and some scans a value of 1.5 MiB.
             WaitingTablesMax = Math.Max(Part(int.MaxValue, budget.Bytes / (32 * Mebi)), 6),
         };
+        if (!budget.IsSmall)
+            return store;
         // Few tables may wait, so their merge must be short. It rewrites the first level.
-        return budget.IsSmall
-            ? store with
-            {
-                BuffersScans = false,
-                TableFileBytes = 16 * Mebi,
-                LevelBaseBytes = 32 * Mebi,
-            }
-            : store;
+        return store with { BuffersScans = false, TableFileBytes = 16 * Mebi, LevelBaseBytes = 32 * Mebi };
     }
 
     public static NodeOptions Limit(this MemoryBudget budget, NodeOptions node, EntryLimits entries)
@@ -109,9 +104,7 @@ internal static class MemoryShares
                 Entries = entries,
                 // A power of two, as pooled arrays are. About 80 lists can be sent at once with 128 MiB, and at least
                 // 250 from 512 MiB on.
-                PieceBytes =
-                    1
-                    << BitOperations.Log2((ulong)Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
+                PieceBytes = PowerOfTwoAtMost(Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
                 BuiltResponseBytesMax = budget.ResponseBytes(),
                 ChunkBytesMax = Part(int.MaxValue, budget.HeapBytes / 1024),
                 SnapshotsMax = budget.Snapshots(),
@@ -129,7 +122,8 @@ internal static class MemoryShares
         {
             // A peer's number cannot stop all writes, whatever it is.
             var peer = budget with { Bytes = Math.Max(bytes, MemoryBudget.BytesMin) };
-            (heap, deletion) = (Math.Min(heap, peer.HeapBytes), Math.Min(deletion, peer.DeletionBytes()));
+            heap = Math.Min(heap, peer.HeapBytes);
+            deletion = Math.Min(deletion, peer.DeletionBytes());
         }
 
         // Half of a request's limit, because no memory is reserved for it.
@@ -183,6 +177,8 @@ internal static class MemoryShares
 
     /// <summary>For clients at once. Each has a copy of the store, with a scan.</summary>
     private static int Snapshots(this MemoryBudget budget) => budget.IsSmall ? 2 : NodeOptions.StoreCopiesDefault;
+
+    private static int PowerOfTwoAtMost(long bytes) => 1 << BitOperations.Log2((ulong)bytes);
 
     private static int Part(int usual, long share) => (int)Math.Min(usual, share);
 }

@@ -60,10 +60,12 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
     {
         // Clients may connect and disconnect between two ticks.
         _peak = Math.Max(_peak, clients.TakePeak());
-        var before = _before;
-        var open = _before = clients.Open;
+        var open = clients.Open;
+        var isFalling = open < _before;
+        _before = open;
         var isPaused = _lastForClients is { } last && Stopwatch.GetElapsedTime(last) < _pause;
-        if (isPaused || _peak - open < ClosedConnectionsMin || open > _peak / 2 || open < before)
+        var haveManyClosed = _peak - open >= ClosedConnectionsMin && open <= _peak / 2;
+        if (isPaused || !haveManyClosed || isFalling)
             return false;
         _lastForClients = Stopwatch.GetTimestamp();
         return true;
@@ -112,7 +114,7 @@ internal sealed class QuietTime(TimeSpan interval)
         _allocated = allocatedBytes;
         if (bytes > QuietBytesPerSecond * interval.TotalSeconds)
         {
-            _loadBytes = _loadBytes + bytes;
+            _loadBytes += bytes;
             _quiet = TimeSpan.Zero;
         }
         else

@@ -41,10 +41,9 @@ internal sealed class OwnMemoryGuard(
         try
         {
             var pages = File.ReadAllText("/proc/self/statm").Split(' ');
-            return (
-                    long.Parse(pages[1], CultureInfo.InvariantCulture)
-                    - long.Parse(pages[2], CultureInfo.InvariantCulture)
-                ) * Environment.SystemPageSize;
+            var resident = long.Parse(pages[1], CultureInfo.InvariantCulture);
+            var ofFiles = long.Parse(pages[2], CultureInfo.InvariantCulture);
+            return (resident - ofFiles) * Environment.SystemPageSize;
         }
         catch (Exception unknown) when (unknown is IOException or UnauthorizedAccessException or OutOfMemoryException)
         {
@@ -62,7 +61,8 @@ internal sealed class OwnMemoryGuard(
         for (var i = 0; i < remedies.Count && (own > ownBytesMax || (i == 0 && hasGrown)); i++)
         {
             remedies[i]();
-            _afterRemedies = own = ownBytes();
+            own = ownBytes();
+            _afterRemedies = own;
         }
 
         // They delay raft's tick, so they get at most a tenth of the time.

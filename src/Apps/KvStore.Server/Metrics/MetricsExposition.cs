@@ -129,18 +129,16 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         Memory?.WriteTo(text, services.Keys);
         calls.WriteTo(text, middleware);
         services.PrefixMetrics.WriteTo(text);
-        foreach (
-            var histogram in (Histogram[])[_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never]
-        )
+        Histogram[] histograms = [_walSync, _walWrite, _backendCommit, _backendWrite, .. _flushes, .. _never];
+        foreach (var histogram in histograms)
             histogram.WriteFamilyTo(text);
-        foreach (
-            var name in new[]
-            {
-                "etcd_debugging_store_expires_total",
-                "etcd_debugging_store_watch_requests_total",
-                "etcd_debugging_store_watchers",
-            }
-        )
+        string[] alwaysZero =
+        [
+            "etcd_debugging_store_expires_total",
+            "etcd_debugging_store_watch_requests_total",
+            "etcd_debugging_store_watchers",
+        ];
+        foreach (var name in alwaysZero)
             text.Only(name, 0);
         Trace?.WriteTo(text);
         Certificates?.WriteTo(text);

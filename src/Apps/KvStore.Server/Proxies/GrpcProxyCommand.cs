@@ -78,32 +78,28 @@ internal sealed class GrpcProxyCommand : IProxyCommand
         var open = new List<WebApplication>();
         try
         {
-            open.Add(
-                await Listeners.StartAsync(
-                    sockets,
-                    Hosting.ListenClient,
-                    Addresses.ListenAddr.Name,
-                    Limits(options),
-                    _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger),
-                    logger,
-                    pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync),
-                    descriptors.Clients
-                )
-            );
+            var clients = new ListenerOptions
+            {
+                Urls = Hosting.ListenClient,
+                Flag = Addresses.ListenAddr.Name,
+                Limits = Limits(options),
+                Tls = _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "client", logger),
+                Pipeline = pipeline => pipeline.UseGrpc(calls).Run(pages.AnswerAsync),
+                Connections = descriptors.Clients,
+            };
+            open.Add(await Listeners.StartAsync(sockets, clients, logger));
             if (Hosting.ListenMetrics.Count > 0)
             {
-                open.Add(
-                    await Listeners.StartAsync(
-                        sockets,
-                        Hosting.ListenMetrics,
-                        MetricsAddr.Name,
-                        new GrpcKestrelOptions(),
-                        _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "metrics", logger),
-                        logger,
-                        pipeline => pipeline.Run(pages.AnswerAsync),
-                        descriptors.Metrics
-                    )
-                );
+                var metrics = new ListenerOptions
+                {
+                    Urls = Hosting.ListenMetrics,
+                    Flag = MetricsAddr.Name,
+                    Limits = new GrpcKestrelOptions(),
+                    Tls = _ => TlsSetup.ForListener(Hosting, Hosting.ClientTls, "metrics", logger),
+                    Pipeline = pipeline => pipeline.Run(pages.AnswerAsync),
+                    Connections = descriptors.Metrics,
+                };
+                open.Add(await Listeners.StartAsync(sockets, metrics, logger));
             }
 
             proxy.Start();
@@ -161,17 +157,17 @@ internal sealed class GrpcProxyCommand : IProxyCommand
                 proxy.Stopping.IsCancellationRequested
                     ? new GrpcStatus(StatusCode.Unavailable, EtcdErrors.Stopped.Text)
                     : GrpcStatus.OK,
-            OnFinished = _line.Get(LogCalls)
-                ? (call, status) =>
-                    logger.Info(
-                        "finished call",
-                        ("method", call.Method.Path),
-                        ("remote-addr", call.RemoteEndPoint?.ToString()),
-                        ("code", status.Code.ToString()),
-                        ("took", call.Elapsed)
-                    )
-                : null,
+            OnFinished = _line.Get(LogCalls) ? (call, status) => LogCall(logger, call, status) : null,
             OnUnhandledException = (call, exception) =>
                 logger.Fail(exception, "a call failed unexpectedly", ("method", call.Method.Path)),
         };
+
+    private static void LogCall(ILogger logger, GrpcCall call, GrpcStatus status) =>
+        logger.Info(
+            "finished call",
+            ("method", call.Method.Path),
+            ("remote-addr", call.RemoteEndPoint?.ToString()),
+            ("code", status.Code.ToString()),
+            ("took", call.Elapsed)
+        );
 }

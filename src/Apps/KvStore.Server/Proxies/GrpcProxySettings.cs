@@ -63,27 +63,19 @@ internal static class GrpcProxySettings
             .ToDictionary(static flag => flag == ListenCipherSuites ? "cipher-suites" : flag.Name, line.TextOf);
         if (!usesTls)
             values.Remove("cipher-suites");
-        values["listen-client-urls"] = values["advertise-client-urls"] = ProxyAddresses.UrlOf(
-            usesTls ? "https" : "http",
-            listen.ToString()
-        );
+        var listenUrl = ProxyAddresses.UrlOf(usesTls ? "https" : "http", listen.ToString());
+        values["advertise-client-urls"] = listenUrl;
+        values["listen-client-urls"] = listenUrl;
         values["log-level"] = line.Get(Debug) ? "debug" : "info";
         var hosting = ProxyProcess.ReadAsMember(values);
         line.Warnings.AddRange(
             hosting.Warnings.Where(static warning => warning.StartsWith("--cipher-suites", StringComparison.Ordinal))
         );
         var folder = Path.Combine(hosting.DataDirectory, "fixtures", "proxy");
-        return hosting with
-        {
-            ListenMetrics = metrics is null ? [] : [metrics],
-            ClientTls = hosting.ClientTls.IsSelfSigned
-                ? hosting.ClientTls with
-                {
-                    Certificate = Path.Combine(folder, "cert.pem"),
-                    Key = Path.Combine(folder, "key.pem"),
-                }
-                : hosting.ClientTls,
-        };
+        var tls = hosting.ClientTls;
+        if (tls.IsSelfSigned)
+            tls = tls with { Certificate = Path.Combine(folder, "cert.pem"), Key = Path.Combine(folder, "key.pem") };
+        return hosting with { ListenMetrics = metrics is null ? [] : [metrics], ClientTls = tls };
     }
 
     public static bool DialsWithTls(ProxyCommandLine line) =>

@@ -153,12 +153,9 @@ internal sealed class ProxyAddresses
                     var endpoint = EndpointName.OfMember(
                         string.Create(CultureInfo.InvariantCulture, $"{scheme}://{record.Target}:{record.Port}")
                     );
-                    var problem = endpoint.Problem
-                        ?? (
-                            _line.Get(_flags.InsecureDiscovery)
-                                ? null
-                                : await VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, stop)
-                        );
+                    var problem = endpoint.Problem;
+                    if (problem is null && !_line.Get(_flags.InsecureDiscovery))
+                        problem = await VerifyAsync(endpoint, domain.Name.TrimEnd('.'), trusted, stop);
                     if (problem is null)
                         targets.Add(new ProxyTarget(endpoint, record.Priority, record.Weight));
                     else
@@ -207,9 +204,12 @@ internal sealed class ProxyAddresses
                     AllowTlsResume = false,
                     CertificateChainPolicy = HandshakePolicy.Create(),
                     RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
-                        certificate is X509Certificate2 leaf
-                        && (refusal = CertificateCheck.Verify(leaf, chain, trusted, CertificateRole.Server, domain))
-                            is null,
+                    {
+                        if (certificate is not X509Certificate2 leaf)
+                            return false;
+                        refusal = CertificateCheck.Verify(leaf, chain, trusted, CertificateRole.Server, domain);
+                        return refusal is null;
+                    },
                 },
                 ending.Token
             );

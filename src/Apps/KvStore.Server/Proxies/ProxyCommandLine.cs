@@ -34,13 +34,9 @@ internal sealed class ProxyCommandLine
             var parts = word.Split('=', 2);
             var flag = flags.All.FirstOrDefault(known => known.Option.Name == parts[0])
                 ?? throw new ConfigurationException($"unknown flag: {parts[0]}");
+            var isBareBoolean = parts.Length == 1 && flag is ServerFlag<bool>;
             // etcd ignores the word, so "--insecure-skip-tls-verify false" would turn the check off.
-            if (
-                parts.Length == 1
-                && flag is ServerFlag<bool>
-                && words.TryPeek(out var stray)
-                && (stray is "0" or "1" || bool.TryParse(stray, out _))
-            )
+            if (isBareBoolean && words.TryPeek(out var stray) && (stray is "0" or "1" || bool.TryParse(stray, out _)))
                 throw new ConfigurationException($"unexpected argument \"{stray}\"; write {word}={stray}");
             var value =
                 parts.Length == 2 ? parts[1]

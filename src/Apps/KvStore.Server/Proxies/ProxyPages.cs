@@ -16,7 +16,7 @@ internal sealed class ProxyPages(GrpcProxy proxy)
 
     public async Task AnswerAsync(HttpContext http)
     {
-        (http.Response.StatusCode, http.Response.ContentType, var body) = http.Request.Path.Value switch
+        var (status, type, body) = http.Request.Path.Value switch
         {
             not ("/health" or "/proxy/health" or "/metrics" or "/proxy/metrics") => (
                 StatusCodes.Status404NotFound,
@@ -34,6 +34,8 @@ internal sealed class ProxyPages(GrpcProxy proxy)
                 : (StatusCodes.Status500InternalServerError, Text, "no member can be reached\n"),
             _ => Health(await proxy.Monitoring.FindProblemAsync(http.RequestAborted)),
         };
+        http.Response.StatusCode = status;
+        http.Response.ContentType = type;
         await http.Response.WriteAsync(body, http.RequestAborted);
     }
 
@@ -58,10 +60,8 @@ internal sealed class ProxyPages(GrpcProxy proxy)
         text.Family(Handled);
         foreach (var counters in proxy.Table.Counters)
         {
-            foreach (
-                var code in Enum.GetValues<StatusCode>()
-                    .Where(code => code == StatusCode.OK || counters.Handled(code) > 0)
-            )
+            var codes = Enum.GetValues<StatusCode>().Where(code => code == StatusCode.OK || counters.Handled(code) > 0);
+            foreach (var code in codes)
                 text.Sample(
                     Handled,
                     $"grpc_code=\"{code}\",{CallMetrics.Labels(counters.Method)}",
