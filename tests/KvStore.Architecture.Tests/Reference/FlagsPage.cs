@@ -39,7 +39,7 @@ internal static class FlagsPage
             AppendFlags(page, ProxyProcess.FlagsOf(proxy).All);
         }
 
-        return page.MadeFrom("ServerOptions.cs and ProxyFlags.cs");
+        return page.MadeFrom("ServerOptions.cs and Proxies/*Flags.cs");
     }
 
     private static bool IsEffective(ServerFlag flag) => flag.Effect == FlagEffect.Effective;

@@ -105,13 +105,3 @@ internal sealed record DiscoverySettings
         return password.Length == 0 && user.Split(':', 2) is [var name, var secret] ? (name, secret) : (user, password);
     }
 }
-
-/// <summary>
-/// The domain whose SRV records list the members (--discovery-srv), and the name of the cluster there
-/// (--discovery-srv-name).
-/// </summary>
-internal sealed record SrvDomain(string Name, string ClusterName)
-{
-    /// <summary>The end of the SRV service names.</summary>
-    public string Suffix => ClusterName.Length == 0 ? "" : "-" + ClusterName;
-}

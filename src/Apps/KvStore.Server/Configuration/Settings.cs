@@ -262,38 +262,3 @@ internal enum ValueSource
     Environment,
     File,
 }
-
-/// <summary>A setting is invalid. The message is the one line that the operator sees.</summary>
-internal sealed class ConfigurationException(string message, int exitCode = 1) : Exception(message)
-{
-    /// <summary>2 for a command line that cannot be parsed, as in Go's flag package. Otherwise 1.</summary>
-    public int ExitCode { get; } = exitCode;
-
-    /// <summary>
-    /// The name of the invalid setting, if the message does not contain it. Messages of etcd are not changed.
-    /// </summary>
-    public string? Setting { get; init; }
-
-    /// <summary>True if the message already begins with the flag of the file that has the problem.</summary>
-    public bool NamesFileFlag { get; init; }
-}
-
-/// <summary>
-/// Cleans values of environment variables. `docker --env-file` keeps quotation marks, which a shell would remove, and
-/// carriage returns, which editors on Windows add.
-/// </summary>
-internal static class VariableValue
-{
-    public static string Clean(string written)
-    {
-        var value = written.Trim();
-        if (value is ['"', .., '"'] or ['\'', .., '\''])
-            value = value[1..^1];
-        // If the member was started with the uncleaned value before, its data is in a directory with that name.
-        return new[] { written, written.Trim() }.FirstOrDefault(former => former != value && IsDirectory(former))
-            ?? value;
-    }
-
-    private static bool IsDirectory(string value) =>
-        value.Length > 0 && (Directory.Exists(value) || Directory.Exists(value + ".etcd"));
-}

@@ -1,0 +1,62 @@
+using System.Security.Cryptography;
+using KvStore.Api;
+using KvStore.Grpc;
+using KvStore.Grpc.Server;
+using KvStore.StateMachine;
+using Serilog;
+
+namespace KvStore.Server;
+
+/// <summary>
+/// Loads new JWT keys when their files change. Tokens signed with the old keys stop working, which is the purpose of a
+/// key change; clients log in again. If the new files are invalid, the old keys stay in use and one warning is logged.
+/// </summary>
+internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILogger logger)
+{
+    private const string Unusable = "cannot load the new JWT signing keys; still using the old ones";
+
+    /// <summary>Each check reads two small files.</summary>
+    private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(2);
+
+    public async Task RunAsync(string inForce, CancellationToken stopping)
+    {
+        try
+        {
+            var keys = new BackgroundRead<string>(seen => Look(seen!), _lookAfter)
+            {
+                Last = inForce,
+                OnHanging = () => logger.Warn(Unusable, ("error", "reading the files hangs")),
+            };
+            using var timer = new PeriodicTimer(_lookAfter);
+            while (await timer.WaitForNextTickAsync(stopping))
+                await keys.RefreshAsync(stopping);
+        }
+        catch (OperationCanceledException)
+        {
+            // the member is stopping
+        }
+    }
+
+    private string Look(string inForce)
+    {
+        var seen = inForce;
+        try
+        {
+            seen = files.Fingerprint();
+            if (seen == inForce)
+                return inForce;
+            // The operator may replace one file before the other. If the keys do not match yet, the next change loads
+            // them.
+            tokens.Replace(files.Load());
+            logger.Info("loaded new JWT signing keys; clients must log in again", ("sign-method", files.Method));
+        }
+        catch (Exception unusable)
+            when (unusable is ArgumentException or CryptographicException or IOException or UnauthorizedAccessException)
+        {
+            if (seen != inForce)
+                logger.Warn(Unusable, ("error", unusable.Message));
+        }
+
+        return seen;
+    }
+}
