@@ -47,7 +47,7 @@ internal static class Program
         }
         catch (ConfigurationException exception)
         {
-            stop.Limit();
+            stop.StartDeadline();
             await Console.Error.WriteLineAsync(exception.Message);
             return stop.Finish(exception.ExitCode);
         }

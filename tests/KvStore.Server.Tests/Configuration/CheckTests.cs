@@ -190,7 +190,7 @@ public sealed class CheckTests : IDisposable
         );
         var flags = ServerCommandLine.Read([$"--archive-url=file://{here}/archive"]);
         var report = new CheckReport();
-        new PlaceCheck(
+        new HostCheck(
             ServerOptionsReader.Read(Settings.Join(flags, new Dictionary<string, string>())),
             _folder.Combine("unit"),
             report

@@ -11,7 +11,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
     private volatile ArchiveKeys _keys = settings.Keys;
     private volatile string? _lastProblem;
@@ -22,7 +22,7 @@ internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
         var last = Volatile.Read(ref _lastRead);
         if (
             settings.KeyFile is { } path
-            && Stopwatch.GetElapsedTime(last) >= Interval
+            && Stopwatch.GetElapsedTime(last) >= _interval
             && Interlocked.CompareExchange(ref _lastRead, Stopwatch.GetTimestamp(), last) == last
         )
         {

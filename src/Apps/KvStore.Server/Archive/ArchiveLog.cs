@@ -8,7 +8,7 @@ namespace KvStore.Server;
 internal sealed class ArchiveLog(ILogger logger)
 {
     /// <summary>A store that is down fails twice a second.</summary>
-    private static readonly TimeSpan FailureInterval = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _failureInterval = TimeSpan.FromMinutes(1);
 
     private long _lastFailure;
     private volatile bool _isFailureLogged;
@@ -23,7 +23,7 @@ internal sealed class ArchiveLog(ILogger logger)
                 break;
             case ArchiveEvent.Failed
                 when Volatile.Read(ref _lastFailure) is var last
-                    && (last == 0 || Stopwatch.GetElapsedTime(last) >= FailureInterval):
+                    && (last == 0 || Stopwatch.GetElapsedTime(last) >= _failureInterval):
                 Volatile.Write(ref _lastFailure, Stopwatch.GetTimestamp());
                 _isFailureLogged = true;
                 logger.Warn("cannot write the archive", ("error", detail));

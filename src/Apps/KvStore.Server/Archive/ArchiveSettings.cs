@@ -15,18 +15,18 @@ namespace KvStore.Server;
 /// <param name="Retention">Zero: for ever.</param>
 internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveKeys Keys, TimeSpan Retention)
 {
-    private const long QueueBytesMin = 16 << 20;
+    private const long QueueDiskBytesMin = 16 << 20;
 
     /// <summary>More would make the alert for a lag of 30 s fire.</summary>
-    private static readonly TimeSpan IntervalMax = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _intervalMax = TimeSpan.FromSeconds(20);
 
-    private static readonly TimeSpan IntervalMin = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _intervalMin = TimeSpan.FromMilliseconds(100);
 
     /// <summary>The least time between two uploads of changes that fill no object.</summary>
     public required TimeSpan Interval { get; init; }
 
     /// <summary>The most disk space for changes that wait.</summary>
-    public required long QueueBytes { get; init; }
+    public required long QueueDiskBytes { get; init; }
 
     public ulong UrlHash => BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(Url.Text)));
 
@@ -65,9 +65,9 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
             );
         var interval = settings.Get(ArchiveIntervalFlag);
         var queueBytes = settings.Get(ArchiveQueueBytesFlag);
-        if (interval < IntervalMin || interval > IntervalMax)
+        if (interval < _intervalMin || interval > _intervalMax)
             throw settings.Invalid(ArchiveIntervalFlag, "expected a time from 100ms to 20s");
-        if (queueBytes < QueueBytesMin)
+        if (queueBytes < QueueDiskBytesMin)
             throw settings.Invalid(ArchiveQueueBytesFlag, "expected a size of at least 16MiB");
         return new ArchiveSettings(
             ReadUrl(url),
@@ -77,7 +77,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         )
         {
             Interval = interval,
-            QueueBytes = queueBytes,
+            QueueDiskBytes = queueBytes,
         };
     }
 
@@ -86,7 +86,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         var options = new ArchiveOptions
         {
             QueueBytes = memory.ArchiveQueueBytes(),
-            QueueFileBytesMax = QueueBytes,
+            QueueFileBytesMax = QueueDiskBytes,
             Retention = Retention,
             SegmentInterval = Interval,
             UrlHash = UrlHash,

@@ -18,10 +18,10 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     : IDisposable
 {
     /// <summary>How long a stopping member tries to archive its last changes. The whole stop may take 9 s.</summary>
-    private static readonly TimeSpan StopTime = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _stopTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>The pause after an exception that nobody expects, so that it cannot flood the log.</summary>
-    private static readonly TimeSpan DefectPause = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _errorBackoff = TimeSpan.FromSeconds(10);
 
     private readonly ManualResetEventSlim _stopping = new(initialState: false, spinCount: 0);
     private readonly ManualResetEventSlim _queueWork = new(initialState: false, spinCount: 0);
@@ -87,7 +87,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             ("encrypted", settings.KeyFile is not null),
             ("retention", GoDuration.Format(settings.Retention)),
             ("queue-bytes", memory.ArchiveQueueBytes()),
-            ("queue-disk-bytes", settings.QueueBytes)
+            ("queue-disk-bytes", settings.QueueDiskBytes)
         );
         Feed.WakeQueue = _queueWork.Set;
         var queuing = Run("archive-queue", _queueWork, StepQueue, static _ => { }, archiver.FinishQueue);
@@ -106,7 +106,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
 
         void FinishWriting()
         {
-            queuing.Join(StopTime / 2);
+            queuing.Join(_stopTimeout / 2);
             archiver.FinishWriting();
         }
     }
@@ -133,7 +133,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         _stopping.Set();
         _queueWork.Set();
         var haveEnded = Array.TrueForAll(_threads, thread =>
-            thread.Join(TimeSpan.FromTicks(Math.Max((StopTime - Stopwatch.GetElapsedTime(started)).Ticks, 0)))
+            thread.Join(TimeSpan.FromTicks(Math.Max((_stopTimeout - Stopwatch.GetElapsedTime(started)).Ticks, 0)))
         );
         if (_archiver?.HasUnarchivedChanges == true && Feed.History != 0)
             logger.Warn("stopped before the archive was known to have this member's last changes");
@@ -148,7 +148,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
 
     private Thread Run(
         string name,
-        ManualResetEventSlim endsPause,
+        ManualResetEventSlim wake,
         Func<TimeSpan> step,
         Action<string> onFailed,
         Action finish
@@ -163,13 +163,13 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             var delay = TimeSpan.Zero;
             while (!_stopping.IsSet)
             {
-                var endsDelay = delay == DefectPause ? _stopping : endsPause;
+                var endsDelay = delay == _errorBackoff ? _stopping : wake;
                 if (endsDelay.Wait(delay) && _stopping.IsSet)
                     break;
-                delay = Guard(step, onFailed);
+                delay = TryStep(step, onFailed);
             }
 
-            Guard(Finish, onFailed);
+            TryStep(Finish, onFailed);
         }
 
         TimeSpan Finish()
@@ -182,7 +182,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     /// <summary>
     /// The archive only reads the member's state. So even a defect in it is no reason to stop serving.
     /// </summary>
-    private TimeSpan Guard(Func<TimeSpan> step, Action<string> onFailed)
+    private TimeSpan TryStep(Func<TimeSpan> step, Action<string> onFailed)
     {
         try
         {
@@ -193,7 +193,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
             if (!_stopping.IsSet)
                 logger.Fail(failed, "internal error in the archive; trying again");
             onFailed(failed.Message);
-            return DefectPause;
+            return _errorBackoff;
         }
     }
 }

@@ -33,7 +33,7 @@ internal sealed class AuditFile : IAuditFile
             // Rotation must move the file, not a link to it.
             _path = File.ResolveLinkTarget(_path, returnFinalTarget: true)?.FullName ?? _path;
         }
-        catch (Exception failure) when (IsOfFile(failure))
+        catch (Exception failure) when (IsFileError(failure))
         {
             var cause =
                 failure is DirectoryNotFoundException ? "its directory does not exist"
@@ -62,7 +62,7 @@ internal sealed class AuditFile : IAuditFile
             _isNameSynced &= file.Length > 0;
             AppendWhole(file, lines);
         }
-        catch (Exception failure) when (IsOfFile(failure))
+        catch (Exception failure) when (IsFileError(failure))
         {
             throw Failed(ref _appendFails, failure);
         }
@@ -80,7 +80,7 @@ internal sealed class AuditFile : IAuditFile
                 FileNames.Sync(_path);
             _isNameSynced = true;
         }
-        catch (Exception failure) when (IsOfFile(failure))
+        catch (Exception failure) when (IsFileError(failure))
         {
             throw Failed(ref _syncFails, failure);
         }
@@ -121,7 +121,7 @@ internal sealed class AuditFile : IAuditFile
             _old.BeginTidying();
             _rotationFails = false;
         }
-        catch (Exception failure) when (IsOfFile(failure))
+        catch (Exception failure) when (IsFileError(failure))
         {
             // A file that is too large is better than lost lines.
             if (!_rotationFails)
@@ -155,6 +155,6 @@ internal sealed class AuditFile : IAuditFile
     }
 
     // .NET reports EFBIG as an argument out of range, and a pipe as not supported.
-    private static bool IsOfFile(Exception failure) =>
+    private static bool IsFileError(Exception failure) =>
         failure is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException or NotSupportedException;
 }

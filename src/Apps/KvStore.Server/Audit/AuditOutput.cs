@@ -13,7 +13,7 @@ namespace KvStore.Server;
 internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger logger) : IAuditFile
 {
     /// <summary>The pause while a non-blocking output is full.</summary>
-    private static readonly TimeSpan FullPause = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(1);
 
     private int _written;
     private bool _fails;
@@ -33,7 +33,7 @@ internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger l
                 var bytes = write(lines[_written..]);
                 _written += bytes;
                 if (bytes == 0)
-                    Thread.Sleep(FullPause);
+                    Thread.Sleep(_retryDelay);
             }
         }
         catch (IOException failure)

@@ -53,8 +53,8 @@ internal sealed class AuditPolicyFile(string path)
         catch (YamlException malformed)
         {
             var line = Math.Max(malformed.Start.Line, 1);
-            var (place, advice) = YamlAdvice.Find(text, line) ?? (line, malformed.Message.ReplaceLineEndings(" "));
-            throw Refusal(place, advice);
+            var (errorLine, advice) = YamlAdvice.Find(text, line) ?? (line, malformed.Message.ReplaceLineEndings(" "));
+            throw Refusal(errorLine, advice);
         }
     }
 

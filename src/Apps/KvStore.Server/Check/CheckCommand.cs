@@ -47,7 +47,7 @@ internal static class CheckCommand
             // As in systemd, the file is read first, with the rights of root.
             var given = file is null ? variables : ReadVariables(file, report);
             if (user is not null)
-                Become(user);
+                SwitchToUser(user);
             result = Check(
                 ServerOptionsReader.Read(Settings.Join(commandLine, given)),
                 isService: file is not null && user is not null,
@@ -68,10 +68,10 @@ internal static class CheckCommand
         if (!isService)
             report.Try(() => DescriptorBudget.Of(report.Logger));
         report.Try(() => new AuthSetup(options, report.Logger, TimeProvider.System).Dispose());
-        var places = new PlaceCheck(options, isService ? ServiceUnit.OwnFile : null, report);
-        var hasData = places.CheckData();
-        places.CheckOutputs();
-        places.CheckListeners();
+        var host = new HostCheck(options, isService ? ServiceUnit.OwnFile : null, report);
+        var hasData = host.CheckData();
+        host.CheckOutputs();
+        host.CheckListeners();
         report.Try(() => SecurityCheck.Run(options, report));
         if (options.QuotaBytes is > 0 and < QuotaBytesMin and var quota)
             report.Warn(
@@ -123,7 +123,7 @@ internal static class CheckCommand
         || value.StartsWith('$')
         || value.Contains("${", StringComparison.Ordinal);
 
-    private static void Become(string name)
+    private static void SwitchToUser(string name)
     {
         var user = UserAccount.Find(name)
             ?? throw new ConfigurationException($"--{UserFlag}: this machine has no user {name}");

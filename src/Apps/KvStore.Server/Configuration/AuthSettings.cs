@@ -12,8 +12,8 @@ internal sealed record AuthSettings
     private const int BcryptCostMax = 31;
     private const int BcryptCostDefault = 10;
     private const string Invalid = "--auth-token: auth: invalid auth options";
-    private static readonly TimeSpan SignedLifetimeDefault = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan SimpleLifetimeDefault = TimeSpan.FromSeconds(300);
+    private static readonly TimeSpan _signedLifetimeDefault = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan _simpleLifetimeDefault = TimeSpan.FromSeconds(300);
 
     /// <summary>Null: simple tokens.</summary>
     public JwtKey? SigningKey { get; init; }
@@ -26,7 +26,7 @@ internal sealed record AuthSettings
     /// </summary>
     public string SigningFingerprint { get; init; } = "";
 
-    public TimeSpan SignedLifetime { get; init; } = SignedLifetimeDefault;
+    public TimeSpan SignedLifetime { get; init; } = _signedLifetimeDefault;
 
     public required TimeSpan SimpleLifetime { get; init; }
 
@@ -45,7 +45,7 @@ internal sealed record AuthSettings
         var common = new AuthSettings
         {
             SimpleLifetime =
-                lifetime == 0 ? SimpleLifetimeDefault : TimeSpan.FromSeconds(Math.Min(lifetime, uint.MaxValue)),
+                lifetime == 0 ? _simpleLifetimeDefault : TimeSpan.FromSeconds(Math.Min(lifetime, uint.MaxValue)),
             BcryptCost = isCost ? (int)cost : BcryptCostDefault,
             BcryptCostIsCorrected = !isCost,
             PasswordBytesMin = (int)Math.Min(settings.Get(AuthPasswordBytesMinFlag), int.MaxValue),
@@ -99,7 +99,7 @@ internal sealed record AuthSettings
     private static TimeSpan LifetimeOf(Dictionary<string, string> parameters)
     {
         if (!parameters.TryGetValue("ttl", out var text) || text.Length == 0)
-            return SignedLifetimeDefault;
+            return _signedLifetimeDefault;
         return GoDuration.TryParse(text, out var lifetime) ? lifetime : throw new ConfigurationException(Invalid);
     }
 }

@@ -26,13 +26,13 @@ internal sealed class ConfigFile
     /// <summary>
     /// The error for an ignored key that seems to name the data directory. It counts only if no known key does.
     /// </summary>
-    private ConfigurationException? _lostDirectory;
+    private ConfigurationException? _dataDirKeyError;
 
     /// <summary>
     /// The error for a place of the data that a later, empty key takes back. It does not count for a member that
     /// already runs so.
     /// </summary>
-    private ConfigurationException? _emptied;
+    private ConfigurationException? _emptiedKeyError;
 
     private ConfigFile(string path) => _path = path;
 
@@ -44,9 +44,9 @@ internal sealed class ConfigFile
             file.ReadBlock(root, "");
         else
             file._warnings.Add($"the configuration file {path} is empty; using the defaults");
-        if (file._lostDirectory is { } lost && !file._values.ContainsKey(ServerOptions.DataDirFlag.Name))
+        if (file._dataDirKeyError is { } lost && !file._values.ContainsKey(ServerOptions.DataDirFlag.Name))
             throw lost;
-        if (file._emptied is { } emptied && !FormerDataDirectory.HasData(file.DataDirectory()))
+        if (file._emptiedKeyError is { } emptied && !FormerDataDirectory.HasData(file.DataDirectory()))
             throw emptied;
         return new ConfigFileContent(file._values, file._lines, file._warnings);
     }
@@ -82,8 +82,8 @@ internal sealed class ConfigFile
 
     private ConfigurationException Malformed(string text, long line, string problem)
     {
-        var (place, advice) = YamlAdvice.Find(text, line) ?? (line, problem);
-        return Refusal(place, advice);
+        var (errorLine, advice) = YamlAdvice.Find(text, line) ?? (line, problem);
+        return Refusal(errorLine, advice);
     }
 
     private static string Sentence(string message) => message.ReplaceLineEndings(" ").TrimEnd('.', ' ');
@@ -95,7 +95,7 @@ internal sealed class ConfigFile
         {
             var key = entry.Key.Text ?? throw Refusal(entry.Key.Line, "expected a key");
             if (seen.TryGetValue(key, out var earlier))
-                Repeat(prefix + key, earlier, entry);
+                CheckDuplicate(prefix + key, earlier, entry);
             seen[key] = entry;
         }
 
@@ -107,7 +107,7 @@ internal sealed class ConfigFile
     /// Uses the last value of a repeated key, as in etcd. Refuses two spellings of a key, because etcd chooses one by
     /// alphabetical order.
     /// </summary>
-    private void Repeat(
+    private void CheckDuplicate(
         string key,
         (ConfigNode Key, ConfigNode Value) earlier,
         (ConfigNode Key, ConfigNode Value) entry
@@ -130,7 +130,7 @@ internal sealed class ConfigFile
             && IsEmpty(entry.Value)
             && !IsEmpty(earlier.Value)
         )
-            _emptied ??= Refusal(
+            _emptiedKeyError ??= Refusal(
                 entry.Key.Line,
                 string.Create(
                     CultureInfo.InvariantCulture,
@@ -175,7 +175,7 @@ internal sealed class ConfigFile
         else if (ConfigFileKeys.FlagOf(key) is { } name)
         {
             // An empty value means that the key is not set: etcd's sample file has such keys.
-            if (value.IsNull || Word(key, line, ServerOptions.Flags.Find(name)!, value) is not { Length: > 0 } word)
+            if (value.IsNull || FlagText(key, line, ServerOptions.Flags.Find(name)!, value) is not { Length: > 0 } word)
                 return;
             _values[name] = word;
             _lines[name] = line;
@@ -184,13 +184,13 @@ internal sealed class ConfigFile
         {
             throw Refusal(line, "the key " + odd);
         }
-        else if (ConfigFileKeys.Place(key) is { } place)
+        else if (ConfigFileKeys.AdviceIfMisplaced(key) is { } advice)
         {
-            throw Refusal(line, $"{written} has no effect here: {place}");
+            throw Refusal(line, $"{written} has no effect here: {advice}");
         }
-        else if (ConfigFileKeys.Meant(key) is { } meant)
+        else if (ConfigFileKeys.LikelyIntended(key) is { } meant)
         {
-            if (!ConfigFileKeys.MayBeLost(meant))
+            if (!ConfigFileKeys.HasHarmlessDefault(meant))
                 throw Refusal(line, $"unknown key {written}; did you mean {meant}?");
             _warnings.Add(
                 string.Create(
@@ -217,16 +217,16 @@ internal sealed class ConfigFile
             )
         );
         if (ConfigFileKeys.MayNameData(key))
-            _lostDirectory ??= Refusal(line, $"unknown key {key}; did you mean data-dir?");
+            _dataDirKeyError ??= Refusal(line, $"unknown key {key}; did you mean data-dir?");
         else if (value.Entries?.Any(static entry => ConfigFileKeys.MayNameData(entry.Key.Text ?? "")) == true)
-            _lostDirectory ??= Refusal(
+            _dataDirKeyError ??= Refusal(
                 line,
                 $"the keys below {key} have no effect: remove this line, and move them to the start of their lines"
             );
     }
 
     /// <summary>The value in the form that the flag accepts.</summary>
-    private string Word(string key, long line, ServerFlag flag, ConfigNode value)
+    private string FlagText(string key, long line, ServerFlag flag, ConfigNode value)
     {
         if (flag is ServerFlag<string[]> && value.Items is { } items)
             return string.Join(',', items.Select(item => Text(key, item.Line, flag, item)));

@@ -52,24 +52,24 @@ internal static class ConfigFileKeys
     /// The likely correct key for an unknown one. It has the same letters (data_dir), or differs by one wrong, missing
     /// or extra letter, or by two neighbouring letters in the wrong order. Null if there is no such key.
     /// </summary>
-    public static string? Meant(string path)
+    public static string? LikelyIntended(string path)
     {
         var typed = Letters(path);
         return _former.Contains(path) || ServerOptions.Flags.Find(path) is not null
             ? null
-            : _all.FirstOrDefault(key => IsSlip(typed, Letters(key)));
+            : _all.FirstOrDefault(key => IsTypo(typed, Letters(key)));
     }
 
     /// <summary>
     /// True if the default of a key does no harm: it does not decide which data a member has, or who may reach it.
     /// </summary>
-    public static bool MayBeLost(string key) =>
+    public static bool HasHarmlessDefault(string key) =>
         _byKey.TryGetValue(key, out var flag) && (flag.Effect == FlagEffect.Inert || ServerOptions.IsTuning(flag));
 
     /// <summary>
     /// How to correct a key in the wrong place, or one with the name of a variable. Null for any other unknown key.
     /// </summary>
-    public static string? Place(string path)
+    public static string? AdviceIfMisplaced(string path)
     {
         var name = path[(path.LastIndexOf('.') + 1)..];
         if (_ignored.Contains(path) || ServerOptions.Flags.Find(path) is { FileKey: "" })
@@ -102,7 +102,7 @@ internal static class ConfigFileKeys
     private static string Letters(string path) =>
         string.Concat(path.Where(static c => char.IsAsciiLetterOrDigit(c) || c == '.')).ToLowerInvariant();
 
-    private static bool IsSlip(string typed, string meant)
+    private static bool IsTypo(string typed, string meant)
     {
         var start = typed.AsSpan().CommonPrefixLength(meant);
         var end = 0;

@@ -15,17 +15,17 @@ internal static class ServerOptionsReader
 
     private const ulong ElectionMillisMax = 50_000;
 
-    private static readonly TimeSpan DefaultProgressInterval = TimeSpan.FromMinutes(10);
-    private static readonly TimeSpan DefaultKeepAliveInterval = TimeSpan.FromHours(2);
-    private static readonly TimeSpan DefaultKeepAliveTimeout = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan _defaultProgressInterval = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan _defaultKeepAliveInterval = TimeSpan.FromHours(2);
+    private static readonly TimeSpan _defaultKeepAliveTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>The default of Go's gRPC server, which etcd uses for 0.</summary>
-    private static readonly TimeSpan DefaultClientPingTimeMin = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan _defaultClientPingTimeMin = TimeSpan.FromMinutes(5);
 
     /// <summary>The minimum of Kestrel and of gRPC.</summary>
-    private static readonly TimeSpan KeepAliveMin = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _keepAliveMin = TimeSpan.FromSeconds(1);
 
-    private static readonly TimeSpan ProgressIntervalMin = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _progressIntervalMin = TimeSpan.FromMilliseconds(100);
 
     public static ServerOptions Read(Settings settings) => settings.Locate(() => ReadAll(settings));
 
@@ -98,7 +98,7 @@ internal static class ServerOptionsReader
             ClientPingTimeMin =
                 settings.Get(GrpcKeepaliveMinTimeFlag) is var least && least > TimeSpan.Zero
                     ? least
-                    : DefaultClientPingTimeMin,
+                    : _defaultClientPingTimeMin,
             KeepAliveInterval = keepAliveInterval,
             KeepAliveTimeout = keepAliveTimeout,
             // Not etcd's default of 10000: a busy member applies that many entries in 100 ms, and a flush costs more
@@ -110,8 +110,8 @@ internal static class ServerOptionsReader
             CompactionBatch = ReadCount(settings, CompactionBatchLimitFlag) is var batch && batch > 0 ? batch : null,
             CompactionPause = ReadPause(settings),
             WatchProgressInterval =
-                progress == TimeSpan.Zero ? DefaultProgressInterval
-                : progress < ProgressIntervalMin ? ProgressIntervalMin
+                progress == TimeSpan.Zero ? _defaultProgressInterval
+                : progress < _progressIntervalMin ? _progressIntervalMin
                 : progress,
             Tracing = TracingSettings.Read(settings),
             MeasuresCalls = ReadMeasuresCalls(settings),
@@ -362,7 +362,7 @@ internal static class ServerOptionsReader
             // With port 0, each is a new port.
             if (
                 (endpoint.IsUnix || endpoint.Port > 0)
-                && endpoints.Exists(other => other.Scheme == endpoint.Scheme && other.IsAtSamePlace(endpoint))
+                && endpoints.Exists(other => other.Scheme == endpoint.Scheme && other.HasSameAddress(endpoint))
             )
                 continue;
             if (!endpoint.IsUnix)
@@ -478,9 +478,9 @@ internal static class ServerOptionsReader
         var interval = settings.Get(GrpcKeepaliveIntervalFlag);
         var timeout = settings.Get(GrpcKeepaliveTimeoutFlag);
         if (interval <= TimeSpan.Zero || timeout <= TimeSpan.Zero)
-            return (DefaultKeepAliveInterval, DefaultKeepAliveTimeout);
+            return (_defaultKeepAliveInterval, _defaultKeepAliveTimeout);
         return (Longer(interval), Longer(timeout));
 
-        static TimeSpan Longer(TimeSpan time) => time < KeepAliveMin ? KeepAliveMin : time;
+        static TimeSpan Longer(TimeSpan time) => time < _keepAliveMin ? _keepAliveMin : time;
     }
 }

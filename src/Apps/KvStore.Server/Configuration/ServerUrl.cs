@@ -11,7 +11,7 @@ internal sealed record ServerUrl(string Scheme, string Host, int Port, string Ur
     public bool IsUnix => Scheme is "unix" or "unixs";
 
     /// <summary>Whether both URLs use the same port or socket. http and https may share one.</summary>
-    public bool IsAtSamePlace(ServerUrl other) => (IsUnix, Host, Port) == (other.IsUnix, other.Host, other.Port);
+    public bool HasSameAddress(ServerUrl other) => (IsUnix, Host, Port) == (other.IsUnix, other.Host, other.Port);
 
     /// <summary>
     /// The file of a unix socket. As in etcd, a host and port in the URL are part of the file's name.

@@ -69,9 +69,9 @@ internal sealed class Settings
                 .Select(static value => value.Value.Line)
                 .Order()
                 .ToArray();
-            var place = lines.Length == 0 ? "" : $"line {string.Join(" and ", lines)}: ";
+            var location = lines.Length == 0 ? "" : $"line {string.Join(" and ", lines)}: ";
             throw new ConfigurationException(
-                $"--{ConfigFileFlag.Name}: {ConfigFilePath}: {place}{problem.Message}",
+                $"--{ConfigFileFlag.Name}: {ConfigFilePath}: {location}{problem.Message}",
                 problem.ExitCode
             )
             {

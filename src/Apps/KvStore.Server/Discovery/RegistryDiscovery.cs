@@ -14,12 +14,12 @@ namespace KvStore.Server;
 internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
 {
     /// <summary>As in etcd, the pause after a failure is two seconds and doubles each time, up to this often.</summary>
-    private const int DoublingsMax = 8;
+    private const int BackoffExponentMax = 8;
 
     /// <summary>
     /// How often to look for new members. etcd uses a watch, but polling is simpler and enough for a few seconds.
     /// </summary>
-    private static readonly TimeSpan _askAfter = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <exception cref="StartException">The size is missing or invalid, or the cluster is full.</exception>
     public async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> JoinAsync(
@@ -32,7 +32,7 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
         var self = MemberIdentity.OfFounder(own, discovery.Token);
         var text = string.Join(',', own.Select(url => $"{options.Name}={url}"));
         using var registry = new Registry(discovery);
-        await RetryAsync("cluster status check", registry, () => LookAsync(registry, self, stop), stop);
+        await RetryAsync("cluster status check", registry, () => CheckStatusAsync(registry, self, stop), stop);
         await RetryAsync(
             "register member itself",
             registry,
@@ -55,7 +55,7 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
             var (size, members) = await RetryAsync(
                 "cluster status check",
                 registry,
-                () => LookAsync(registry, self, stop),
+                () => CheckStatusAsync(registry, self, stop),
                 stop
             );
             if (members.Count >= size)
@@ -67,11 +67,11 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
                     ("found-peers", members.Count)
                 );
             known = members.Count;
-            await Task.Delay(_askAfter, time, stop);
+            await Task.Delay(_pollInterval, time, stop);
         }
     }
 
-    private static async Task<(int Size, IReadOnlyList<string> Members)> LookAsync(
+    private static async Task<(int Size, IReadOnlyList<string> Members)> CheckStatusAsync(
         Registry registry,
         MemberId self,
         CancellationToken stop
@@ -82,8 +82,8 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
         if (!int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var size) || size <= 0)
             throw Failure("discovery: size key is bad");
         var members = await registry.ReadMembersAsync(stop);
-        var place = members.TakeWhile(member => member.Id != self.ToString()).Count();
-        return place < size
+        var position = members.TakeWhile(member => member.Id != self.ToString()).Count();
+        return position < size
             ? (size, [.. members.Select(member => member.Member)])
             : throw Failure("discovery: cluster is full");
     }
@@ -101,14 +101,14 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
             catch (GrpcException exception)
             {
                 stop.ThrowIfCancellationRequested();
-                var pause = TimeSpan.FromSeconds(1 << Math.Min(failures, DoublingsMax));
+                var backoff = TimeSpan.FromSeconds(1 << Math.Min(failures, BackoffExponentMax));
                 logger.Warn(
                     "retry connecting to discovery service",
                     ("reason", step),
-                    ("backoff", pause),
+                    ("backoff", backoff),
                     ("error", exception.Message)
                 );
-                await Task.Delay(pause, time, stop);
+                await Task.Delay(backoff, time, stop);
             }
         }
     }

@@ -18,10 +18,10 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
     /// How long to repeat a query if the name server does not answer or refuses, because it may be starting too. etcd
     /// resolves host names for the same time. systemd waits three times as long for a start.
     /// </summary>
-    private static readonly TimeSpan _patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _retryTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>The pause before the second attempt. It doubles each time.</summary>
-    private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _firstBackoff = TimeSpan.FromSeconds(1);
 
     private static readonly (string Scheme, string Service)[] _services =
     [
@@ -37,34 +37,34 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
     )
     {
         var started = time.GetTimestamp();
-        for (var pause = _firstPause; ; pause *= 2)
+        for (var backoff = _firstBackoff; ; backoff *= 2)
         {
             try
             {
-                return await LookAsync(options, domain, stop);
+                return await ResolveAsync(options, domain, stop);
             }
             catch (IOException unanswered)
             {
-                var left = _patience - time.GetElapsedTime(started);
+                var left = _retryTimeout - time.GetElapsedTime(started);
                 if (left <= TimeSpan.Zero)
                     throw new StartException(
                         $"--discovery-srv: {domain.Name} has no SRV records of members: {unanswered.Message}",
                         unanswered
                     );
-                pause = pause < left ? pause : left;
+                backoff = backoff < left ? backoff : left;
                 logger.Warn(
                     "failed to resolve during SRV discovery",
                     ("domain", domain.Name),
                     ("error", unanswered.Message),
-                    ("backoff", pause)
+                    ("backoff", backoff)
                 );
-                await Task.Delay(pause, time, stop);
+                await Task.Delay(backoff, time, stop);
             }
         }
     }
 
     /// <exception cref="IOException">No name server answers.</exception>
-    private async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> LookAsync(
+    private async Task<IReadOnlyDictionary<string, IReadOnlyList<string>>> ResolveAsync(
         ServerOptions options,
         SrvDomain domain,
         CancellationToken stop
@@ -79,7 +79,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
         }
 
         var cluster = new Dictionary<string, List<string>>(StringComparer.Ordinal);
-        IOException? silence = null;
+        IOException? noAnswer = null;
         var problem = "";
         foreach (var (scheme, service) in _services)
         {
@@ -91,16 +91,16 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
             // Records of one of the two services are enough.
             catch (IOException unanswered)
             {
-                silence = unanswered;
+                noAnswer = unanswered;
             }
-            catch (InvalidDataException nonsense)
+            catch (InvalidDataException invalid)
             {
-                problem = ": " + nonsense.Message;
+                problem = ": " + invalid.Message;
             }
         }
 
-        if (cluster.Count == 0 && silence is not null)
-            throw new IOException(silence.Message, silence);
+        if (cluster.Count == 0 && noAnswer is not null)
+            throw new IOException(noAnswer.Message, noAnswer);
         if (cluster.Count == 0)
             throw new StartException($"--discovery-srv: {domain.Name} has no SRV records of members{problem}");
         if (!cluster.ContainsKey(options.Name))

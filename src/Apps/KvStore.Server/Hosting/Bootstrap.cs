@@ -19,14 +19,14 @@ internal static class Bootstrap
     /// they are not running yet, so the connection fails at once. In a running cluster they may be slow, and without
     /// their answer the member could vote twice.
     /// </summary>
-    private static readonly TimeSpan FounderPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _founderTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// How long a joining member tries to reach its cluster. After that it exits, and the supervisor starts it again.
     /// </summary>
-    private static readonly TimeSpan JoinPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _joinTimeout = TimeSpan.FromSeconds(10);
 
-    private static readonly TimeSpan JoinPause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _joinRetryDelay = TimeSpan.FromMilliseconds(200);
 
     public static async Task<BootstrapPlan> PlanAsync(
         ServerOptions options,
@@ -62,7 +62,7 @@ internal static class Bootstrap
         if (!hasLog)
         {
             await Task.WhenAll(
-                EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop),
+                EtcdPeers.RefuseAsync(options, tls, _founderTimeout, stop),
                 RefuseIfBootstrappedAsync(options, founding.Self, tls, stop)
             );
         }
@@ -117,7 +117,7 @@ internal static class Bootstrap
         var answers = await Task.WhenAll(
             options
                 .InitialCluster.Where(entry => entry.Key != options.Name)
-                .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, FounderPatience, stop))
+                .Select(entry => ClusterInquiry.AskAsync(entry.Value, tls, _founderTimeout, stop))
         );
         foreach (var answer in answers)
         {
@@ -142,23 +142,23 @@ internal static class Bootstrap
             .ToArray();
         var until =
             TimeProvider.System.GetTimestamp()
-            + (long)(JoinPatience.TotalSeconds * TimeProvider.System.TimestampFrequency);
+            + (long)(_joinTimeout.TotalSeconds * TimeProvider.System.TimestampFrequency);
         while (true)
         {
-            var answer = await ClusterInquiry.AskAsync(others, tls, JoinPatience, stop);
+            var answer = await ClusterInquiry.AskAsync(others, tls, _joinTimeout, stop);
             var isOver = TimeProvider.System.GetTimestamp() >= until;
             // The answer may be from a member that has not yet applied the addition of this one. Then ask again.
             if (answer is not null && (isOver || answer.Members.Count == options.InitialCluster.Count))
                 return await JoinAsync(options, answer, logger, stop);
             if (isOver)
             {
-                await EtcdPeers.RefuseAsync(options, tls, FounderPatience, stop);
+                await EtcdPeers.RefuseAsync(options, tls, _founderTimeout, stop);
                 throw new StartException(
                     $"cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs {string.Join(',', others)}"
                 );
             }
 
-            await Task.Delay(JoinPause, stop);
+            await Task.Delay(_joinRetryDelay, stop);
         }
     }
 

@@ -18,9 +18,9 @@ internal sealed class CertificateExpiry(
     private const string MetricName = "kvstore_certificate_expiration_timestamp_seconds";
 
     /// <summary>The alert CertificateExpires has the same limit.</summary>
-    private static readonly TimeSpan WarnBefore = TimeSpan.FromDays(30);
+    private static readonly TimeSpan _warnBefore = TimeSpan.FromDays(30);
 
-    private static readonly TimeSpan WarnInterval = TimeSpan.FromHours(1);
+    private static readonly TimeSpan _warnInterval = TimeSpan.FromHours(1);
 
     private volatile (string Path, TlsMaterial Material)[] _read =
     [
@@ -34,7 +34,7 @@ internal sealed class CertificateExpiry(
     public ITimer StartLogging()
     {
         Log();
-        return time.CreateTimer(_ => Logged = LogAgainAsync(), state: null, WarnInterval, WarnInterval);
+        return time.CreateTimer(_ => Logged = LogAgainAsync(), state: null, _warnInterval, _warnInterval);
     }
 
     /// <summary>Reads the files that have changed. For files that hang, the last certificates stay.</summary>
@@ -81,7 +81,7 @@ internal sealed class CertificateExpiry(
         ];
         if (left < TimeSpan.Zero)
             logger.Fail(null, "a certificate has expired, so new connections that need it fail; replace it", fields);
-        else if (left < WarnBefore)
+        else if (left < _warnBefore)
             logger.Warn("a certificate expires within 30 days; replace it", fields);
     }
 

@@ -19,9 +19,9 @@ internal sealed class ClientListeners : IAsyncDisposable
     public const string HttpUrls = "listen-client-http-urls";
     public const string MetricsUrls = "listen-metrics-urls";
 
-    private static readonly TimeSpan SnapshotPoll = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _snapshotPoll = TimeSpan.FromMilliseconds(20);
 
-    private static readonly GrpcStatus NoLeader = new(StatusCode.Unavailable, EtcdErrors.NoLeader.Text);
+    private static readonly GrpcStatus _noLeader = new(StatusCode.Unavailable, EtcdErrors.NoLeader.Text);
 
     private readonly ServerOptions _options;
     private readonly ILogger _logger;
@@ -56,7 +56,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             Admit = call =>
             {
                 calls.OnAdmitted(call);
-                return gate.IsOutvoted && ShowsKeys(call.Method) ? NoLeader : services.Admit(call);
+                return gate.IsOutvoted && ShowsKeys(call.Method) ? _noLeader : services.Admit(call);
             },
             OnFinished = (call, status) =>
             {
@@ -106,7 +106,9 @@ internal sealed class ClientListeners : IAsyncDisposable
         if (_options.ListenClientHttp.Count > 0)
         {
             // With separate ports, this one serves only gRPC. As in etcd, an HTTP request closes the connection.
-            await ListenAsync(_options.ListenClient, ClientUrls, pipeline => pipeline.UseGrpc(_middleware).Run(HangUp));
+            await ListenAsync(_options.ListenClient, ClientUrls, pipeline =>
+                pipeline.UseGrpc(_middleware).Run(CloseConnection)
+            );
             await ListenAsync(_options.ListenClientHttp, HttpUrls, pipeline => pipeline.Run(plain));
         }
         else
@@ -117,11 +119,11 @@ internal sealed class ClientListeners : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        using var isOver = new CancellationTokenSource();
-        var stopped = Task.WhenAll(_open.Select(listener => listener.StopAsync(isOver.Token)));
+        using var timeout = new CancellationTokenSource();
+        var stopped = Task.WhenAll(_open.Select(listener => listener.StopAsync(timeout.Token)));
         // The listeners accept no new connections from here on.
         await Task.WhenAny(stopped, UntilSnapshotsAreSentAsync());
-        isOver.CancelAfter(Listeners.StopTime);
+        timeout.CancelAfter(Listeners.StopTime);
         await stopped;
         foreach (var listener in _open)
             await listener.DisposeAsync();
@@ -129,7 +131,7 @@ internal sealed class ClientListeners : IAsyncDisposable
 
     private async Task UntilSnapshotsAreSentAsync()
     {
-        using var poll = new PeriodicTimer(SnapshotPoll);
+        using var poll = new PeriodicTimer(_snapshotPoll);
         while (_middleware.HasFiniteStreams)
             await poll.WaitForNextTickAsync();
     }
@@ -163,7 +165,7 @@ internal sealed class ClientListeners : IAsyncDisposable
         method.Path.StartsWith("/etcdserverpb.KV/", StringComparison.Ordinal)
         || method.Path == "/etcdserverpb.Watch/Watch";
 
-    private static Task HangUp(HttpContext context)
+    private static Task CloseConnection(HttpContext context)
     {
         context.Abort();
         return Task.CompletedTask;

@@ -10,7 +10,7 @@ internal static class DebugVariables
     private const string Stars = "***";
 
     /// <summary>The flags whose value contains a password.</summary>
-    private static readonly string[] SecretFlags = ["discovery-password", "discovery-user"];
+    private static readonly string[] _secretFlags = ["discovery-password", "discovery-user"];
 
     public static string Describe(NodeStatus status)
     {
@@ -31,7 +31,7 @@ internal static class DebugVariables
         return Encoding.UTF8.GetString(buffer.ToArray()) + "\n";
     }
 
-    /// <summary>Replaces the values of <see cref="SecretFlags"/> by stars (TOB-012).</summary>
+    /// <summary>Replaces the values of <see cref="_secretFlags"/> by stars (TOB-012).</summary>
     internal static IEnumerable<string> WithoutSecrets(IEnumerable<string> words)
     {
         var isSecret = false;
@@ -45,7 +45,7 @@ internal static class DebugVariables
             }
 
             var name = word.TrimStart('-').Split('=', 2)[0];
-            var isSecretFlag = word.StartsWith('-') && SecretFlags.Contains(name);
+            var isSecretFlag = word.StartsWith('-') && _secretFlags.Contains(name);
             isSecret = isSecretFlag && !word.Contains('=', StringComparison.Ordinal);
             yield return isSecretFlag && !isSecret
                 ? word[..(word.IndexOf('=', StringComparison.Ordinal) + 1)] + Stars

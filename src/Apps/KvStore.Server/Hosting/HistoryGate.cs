@@ -20,10 +20,10 @@ internal sealed class HistoryGate : IPeerGate
     private const string Mismatch = "history mismatch";
 
     /// <summary>How often applied indexes are stored. On a busy cluster, each probe brings new ones.</summary>
-    private static readonly TimeSpan SaveInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _saveInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>A proposal may be lost with its leader.</summary>
-    private static readonly TimeSpan ProposeInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _proposeInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly IdentityFile _file;
@@ -180,13 +180,13 @@ internal sealed class HistoryGate : IPeerGate
             if (_known.Changes > _saved && (now >= _saveDue || learned != 0))
             {
                 unsaved = _known.Changes;
-                _saveDue = now + SaveInterval;
+                _saveDue = now + _saveInterval;
             }
 
             if (now >= _proposeDue && _known.MayProposeHistory(status))
             {
                 proposed = new MemberAttributes { History = Acquaintances.NewId(_prng) };
-                _proposeDue = now + ProposeInterval;
+                _proposeDue = now + _proposeInterval;
             }
         }
 

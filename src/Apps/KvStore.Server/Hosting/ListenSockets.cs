@@ -27,7 +27,7 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     /// </exception>
     public void Bind(string flag, IReadOnlyList<ServerUrl> endpoints)
     {
-        foreach (var endpoint in Listeners.ByPlace(endpoints).Select(static shared => shared[0]))
+        foreach (var endpoint in Listeners.ByAddress(endpoints).Select(static shared => shared[0]))
         {
             if (endpoint.IsUnix)
                 Bind(flag, endpoint.Url, SocketFile(flag, endpoint));

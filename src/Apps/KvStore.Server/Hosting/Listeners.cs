@@ -29,7 +29,7 @@ internal static class Listeners
     /// <summary>
     /// After this time without data, the kernel probes whether the client still exists, as with etcd.
     /// </summary>
-    private static readonly TimeSpan ProbeAfter = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _probeAfter = TimeSpan.FromSeconds(30);
 
     public static async Task<WebApplication> StartAsync(
         ListenSockets bound,
@@ -50,7 +50,7 @@ internal static class Listeners
             .ConfigureKestrel(kestrel =>
             {
                 GrpcKestrel.Configure(kestrel, limits);
-                foreach (var shared in ByPlace(options.Urls))
+                foreach (var shared in ByAddress(options.Urls))
                     Bind(kestrel, shared, options.Flag, limits, options.Tls);
             });
         // Reading a message from a peer and posting it to a lane is so quick that switching threads would cost more
@@ -71,7 +71,7 @@ internal static class Listeners
             sockets.CreateBoundListenSocket = address =>
             {
                 var socket = bound.Take(address);
-                SilentConnections.Probe(socket, ProbeAfter);
+                SilentConnections.Probe(socket, _probeAfter);
                 if (limits.Memory is not null && limits.StreamWindowBytes < new GrpcKestrelOptions().StreamWindowBytes)
                     LimitKernelBuffers(socket, limits);
                 return socket;
@@ -102,21 +102,21 @@ internal static class Listeners
     }
 
     /// <summary>Groups the URLs by port or socket. As in etcd, http and https may share one.</summary>
-    public static List<List<ServerUrl>> ByPlace(IReadOnlyList<ServerUrl> endpoints)
+    public static List<List<ServerUrl>> ByAddress(IReadOnlyList<ServerUrl> endpoints)
     {
-        var places = new List<List<ServerUrl>>();
+        var groups = new List<List<ServerUrl>>();
         foreach (var endpoint in endpoints)
         {
             if (
                 (endpoint.IsUnix || endpoint.Port > 0)
-                && places.Find(place => place[0].IsAtSamePlace(endpoint)) is { } shared
+                && groups.Find(group => group[0].HasSameAddress(endpoint)) is { } shared
             )
                 shared.Add(endpoint);
             else
-                places.Add([endpoint]);
+                groups.Add([endpoint]);
         }
 
-        return places;
+        return groups;
     }
 
     /// <summary>

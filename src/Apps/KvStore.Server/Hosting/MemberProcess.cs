@@ -160,7 +160,7 @@ internal static class MemberProcess
         finally
         {
             // Also without a signal: a member that was removed must end, too.
-            stop.Limit();
+            stop.StartDeadline();
             if (server is not null)
                 await server.DisposeAsync();
         }

@@ -63,7 +63,7 @@ internal static class NodeSetup
     /// <summary>The file has a file system of its own, so that its syncs do not count as those of the log.</summary>
     public static HistoryGate OpenGate(ServerOptions options, KvNode node, Takeover? takeover, ILogger logger)
     {
-        var file = new IdentityFile(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), Places(options));
+        var file = new IdentityFile(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), DirectoriesInUse(options));
         var opened = node.Opened with { MembersOfEtcd = takeover?.MembersWithData ?? [] };
         var gate = new HistoryGate(file, opened, () => node.Status, new Prng(Entropy.NextSeed()), logger);
         // Only now has a forced cluster its own history on disk.
@@ -76,7 +76,10 @@ internal static class NodeSetup
     public static void ReplaceStore(ServerOptions options, StoreRepair repair, ILogger logger)
     {
         var files = new OsFileSystem(waitsForDisk: !options.UnsafeNoSync);
-        if (repair.Finish(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), Places(options)) is { } old)
+        if (
+            repair.Finish(files, new RocksOrderedStoreProvider(new RocksStoreOptions()), DirectoriesInUse(options)) is
+            { } old
+        )
             logger.Warn(
                 "replaced this member's store with that of a majority; delete the old one when you no longer need it",
                 ("old-store", old)
@@ -86,7 +89,7 @@ internal static class NodeSetup
     /// <summary>The directories of the store's tables and the log's segments.</summary>
     public static IReadOnlyList<string> FileDirectories(ServerOptions options)
     {
-        var node = Places(options);
+        var node = DirectoriesInUse(options);
         return [node.StoreDirectory, node.WalDirectory];
     }
 
@@ -125,7 +128,7 @@ internal static class NodeSetup
         return !isSpent;
     }
 
-    private static NodeOptions Places(ServerOptions options) =>
+    private static NodeOptions DirectoriesInUse(ServerOptions options) =>
         TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
 
     /// <summary>Logs a defragmentation with etcd's lines.</summary>
@@ -151,7 +154,7 @@ internal static class NodeSetup
     private static NodeOptions Options(ServerParts parts)
     {
         var options = parts.Options;
-        var node = options.Memory.Limit(Places(options), parts.Memory.Entries);
+        var node = options.Memory.Limit(DirectoriesInUse(options), parts.Memory.Entries);
         return node with
         {
             Name = options.Name,

@@ -46,20 +46,20 @@ internal sealed class PeriodicMaintenance(
         {
             var compaction = Compaction(CompactionLog.ByTime(logger, settings.RetainedTime));
             var loop = compaction.RunAsync(now => CompactionSchedule.ByTime(settings.RetainedTime, now), stopping);
-            Keep("automatic compaction", loop);
+            LogIfFails("automatic compaction", loop);
         }
 
         if (settings.RetainedRevisions > 0)
         {
             var compaction = Compaction(CompactionLog.ByRevision(logger, settings.RetainedRevisions));
             var loop = compaction.RunAsync(_ => CompactionSchedule.ByRevision(settings.RetainedRevisions), stopping);
-            Keep("automatic compaction", loop);
+            LogIfFails("automatic compaction", loop);
         }
 
         if (settings.CheckInterval > TimeSpan.Zero)
-            Keep("the corruption check", _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping));
+            LogIfFails("the corruption check", _check.RunAsync(settings.CheckInterval, ofCompactions: false, stopping));
         if (settings.CompactionCheckInterval > TimeSpan.Zero)
-            Keep(
+            LogIfFails(
                 "the corruption check of compactions",
                 _check.RunAsync(settings.CompactionCheckInterval, ofCompactions: true, stopping)
             );
@@ -107,7 +107,7 @@ internal sealed class PeriodicMaintenance(
         new(node, services.Calls, options) { OnCompacted = onCompacted };
 
     /// <summary>Logs an error if a loop ends before the member stops.</summary>
-    private void Keep(string what, Task loop) =>
+    private void LogIfFails(string what, Task loop) =>
         _ = loop.ContinueWith(
             ended =>
                 logger.Fail(

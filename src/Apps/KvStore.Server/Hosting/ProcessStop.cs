@@ -16,22 +16,22 @@ internal sealed class ProcessStop : IDisposable
     private const int ExitFailure = 1;
 
     /// <summary>
-    /// Enough to transfer the leadership and to finish snapshots. With <see cref="LastLineTime"/> it stays below the 10
-    /// s that the manual states, and that Docker waits by default.
+    /// Enough to transfer the leadership and to finish snapshots. With <see cref="_lastLineTime"/> it stays below the
+    /// 10 s that the manual states, and that Docker waits by default.
     /// </summary>
-    private static readonly TimeSpan StopTimeMax = TimeSpan.FromSeconds(9);
+    private static readonly TimeSpan _stopTimeMax = TimeSpan.FromSeconds(9);
 
-    private static readonly TimeSpan LastLineTime = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _lastLineTime = TimeSpan.FromMilliseconds(500);
 
     /// <summary>How long a process that has stopped waits for the rest of its log to be written.</summary>
-    private static readonly TimeSpan LogTimeMax = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _logTimeMax = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource _asked = new();
     private readonly PosixSignalRegistration[] _signals;
     private readonly Lock _lock = new();
     private volatile Logger? _logger;
     private PosixSignal? _first;
-    private int _isLimited;
+    private int _isDeadlineStarted;
     private int _isClosing;
 
     /// <summary>
@@ -58,10 +58,10 @@ internal sealed class ProcessStop : IDisposable
     }
 
     /// <summary>The process ends within the time limit from now on. A signal also does this.</summary>
-    public void Limit()
+    public void StartDeadline()
     {
-        if (Interlocked.Exchange(ref _isLimited, 1) == 0)
-            new Thread(EndAtTheLimit) { Name = "stop limit", IsBackground = true }.Start();
+        if (Interlocked.Exchange(ref _isDeadlineStarted, 1) == 0)
+            new Thread(EndAtDeadline) { Name = "stop limit", IsBackground = true }.Start();
     }
 
     /// <summary>
@@ -71,7 +71,7 @@ internal sealed class ProcessStop : IDisposable
     {
         var closing = new Thread(CloseLog) { Name = "last lines", IsBackground = true };
         closing.Start();
-        if (!closing.Join(LogTimeMax))
+        if (!closing.Join(_logTimeMax))
             ProcessEnd.Now(code);
         return code;
     }
@@ -112,23 +112,23 @@ internal sealed class ProcessStop : IDisposable
             End();
         if (before is not null)
             return;
-        Limit();
+        StartDeadline();
         logger.Info("received signal; shutting down", ("signal", name));
         _asked.Cancel();
     }
 
-    private void EndAtTheLimit()
+    private void EndAtDeadline()
     {
-        Thread.Sleep(StopTimeMax);
+        Thread.Sleep(_stopTimeMax);
         _logger?.FatalEvent(
             "could not stop in time, so the process ends now; check whether a disk or a mount hangs",
-            ("waited", StopTimeMax)
+            ("waited", _stopTimeMax)
         );
         End();
     }
 
     [DoesNotReturn]
-    private void End() => ProcessEnd.Now(ExitFailure, CloseLog, LastLineTime);
+    private void End() => ProcessEnd.Now(ExitFailure, CloseLog, _lastLineTime);
 
     /// <summary>Closes the log only once, although the limit or a signal may come while it is being closed.</summary>
     private void CloseLog()

@@ -34,23 +34,23 @@ internal sealed class Readiness(Func<NodeStatus> status, Func<ValueTask<Reply>> 
     /// </summary>
     /// <param name="ready">The task of <see cref="WaitAsync"/>.</param>
     /// <param name="mayBeStranded">False while the member must go on waiting for a leader.</param>
-    /// <param name="patience">How long the member must have been without a leader.</param>
+    /// <param name="timeout">How long the member must have been without a leader.</param>
     /// <param name="time">The clock.</param>
     public async Task UntilReadyOrStrandedAsync(
         Task ready,
         Func<bool> mayBeStranded,
-        TimeSpan patience,
+        TimeSpan timeout,
         TimeProvider time
     )
     {
-        using var poll = new PeriodicTimer(patience / 10, time);
+        using var poll = new PeriodicTimer(timeout / 10, time);
         var since = time.GetTimestamp();
         while (await Task.WhenAny(ready, poll.WaitForNextTickAsync().AsTask()) != ready)
         {
             var now = status();
             if (now.HasLeader)
                 since = time.GetTimestamp();
-            else if (now.AppliedIndex >= now.CommitIndex && time.GetElapsedTime(since) >= patience && mayBeStranded())
+            else if (now.AppliedIndex >= now.CommitIndex && time.GetElapsedTime(since) >= timeout && mayBeStranded())
                 return;
         }
 

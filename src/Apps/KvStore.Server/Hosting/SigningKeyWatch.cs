@@ -16,18 +16,18 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
     private const string Unusable = "cannot load the new JWT signing keys; still using the old ones";
 
     /// <summary>Each check reads two small files.</summary>
-    private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(2);
 
-    public async Task RunAsync(string inForce, CancellationToken stopping)
+    public async Task RunAsync(string loaded, CancellationToken stopping)
     {
         try
         {
-            var keys = new BackgroundRead<string>(seen => Look(seen!), _lookAfter)
+            var keys = new BackgroundRead<string>(seen => ReloadIfChanged(seen!), _pollInterval)
             {
-                Last = inForce,
+                Last = loaded,
                 OnHanging = () => logger.Warn(Unusable, ("error", "reading the files hangs")),
             };
-            using var timer = new PeriodicTimer(_lookAfter);
+            using var timer = new PeriodicTimer(_pollInterval);
             while (await timer.WaitForNextTickAsync(stopping))
                 await keys.RefreshAsync(stopping);
         }
@@ -37,14 +37,14 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
         }
     }
 
-    private string Look(string inForce)
+    private string ReloadIfChanged(string loaded)
     {
-        var seen = inForce;
+        var seen = loaded;
         try
         {
             seen = files.Fingerprint();
-            if (seen == inForce)
-                return inForce;
+            if (seen == loaded)
+                return loaded;
             // The operator may replace one file before the other. If the keys do not match yet, the next change loads
             // them.
             tokens.Replace(files.Load());
@@ -53,7 +53,7 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
         catch (Exception unusable)
             when (unusable is ArgumentException or CryptographicException or IOException or UnauthorizedAccessException)
         {
-            if (seen != inForce)
+            if (seen != loaded)
                 logger.Warn(Unusable, ("error", unusable.Message));
         }
 

@@ -15,7 +15,7 @@ internal sealed class StartProbes(
 ) : IAsyncDisposable
 {
     /// <summary>A shorter conversion fails no liveness probe, and leaves the client port closed.</summary>
-    private static readonly TimeSpan LongConversion = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _longConversion = TimeSpan.FromSeconds(2);
 
     private WebApplication? _metrics;
     private volatile RequestDelegate _answer = AnswerAsync;
@@ -49,7 +49,7 @@ internal sealed class StartProbes(
         WebApplication? clients = null;
         try
         {
-            if (await Task.WhenAny(conversion, Task.Delay(LongConversion)) != conversion)
+            if (await Task.WhenAny(conversion, Task.Delay(_longConversion)) != conversion)
                 clients = await ListenAsync(urls, flag, speaksHttp2: false);
         }
         finally

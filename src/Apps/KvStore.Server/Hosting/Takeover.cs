@@ -13,12 +13,12 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class Takeover : IDisposable
 {
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// How often to check whether etcd's files were removed. The locks keep them open, and so their space in use.
     /// </summary>
-    private static readonly TimeSpan RemovalInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _removalInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly OsFileSystem _files;
@@ -111,7 +111,7 @@ internal sealed class Takeover : IDisposable
     /// <summary>Gives up etcd's locks when its files are gone.</summary>
     public async Task ReleaseRemovedFilesAsync(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(RemovalInterval);
+        using var timer = new PeriodicTimer(_removalInterval);
         try
         {
             while (!_isTaken || EtcdRemains.Exist(_files, _etcd))
@@ -147,13 +147,13 @@ internal sealed class Takeover : IDisposable
             ("later-entries", _directory.Tail.Count)
         );
         var started = Stopwatch.GetTimestamp();
-        var due = ProgressInterval;
+        var due = _progressInterval;
         var revision = _directory.Convert(stores, written =>
         {
             stop.ThrowIfCancellationRequested();
             if (Stopwatch.GetElapsedTime(started) < due)
                 return;
-            due = Stopwatch.GetElapsedTime(started) + ProgressInterval;
+            due = Stopwatch.GetElapsedTime(started) + _progressInterval;
             _logger.Info(
                 "still converting etcd's data directory",
                 ("written-bytes", written),

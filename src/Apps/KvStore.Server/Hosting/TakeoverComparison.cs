@@ -27,21 +27,21 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     private const int AttemptsMax = 5;
 
     /// <summary>Multiplied by the number of the attempt, so a voter has half a minute to come.</summary>
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _backoffStep = TimeSpan.FromSeconds(3);
 
     /// <summary>A follower first waits for the leader's entry, so that usually all members hash only once.</summary>
-    private static readonly TimeSpan FollowerPause = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan _followerDelay = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The time for a peer to begin sending.</summary>
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan _sendStartTimeout = TimeSpan.FromSeconds(30);
 
-    private static readonly TimeSpan RepairPoll = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _repairPoll = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
     /// True while an alarm says that members differ and no majority agrees. Earlier releases raised it for the hashes
     /// of passwords.
     /// </summary>
-    private bool IsStopped => node.Applied.IsNamedCorrupt(MemberId.None);
+    private bool HasNoMajorityAlarm => node.Applied.IsNamedCorrupt(MemberId.None);
 
     /// <summary>Every member answers, also one that has finished its own comparison or joined later.</summary>
     public void AnswerPeers() => network.Handle(SendMethod, (from, _, _) =>
@@ -58,7 +58,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     /// <returns>
     /// Whether the state is the majority's; and if not, possibly the majority's store, which is ready to replace it.
     /// </returns>
-    public async Task<(bool IsSound, StoreRepair? Repair)> RunAsync(bool wasRepaired, CancellationToken stopping)
+    public async Task<(bool IsHealthy, StoreRepair? Repair)> RunAsync(bool wasRepaired, CancellationToken stopping)
     {
         if (node.Status.Members.Count == 1)
         {
@@ -66,7 +66,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             return (true, null);
         }
 
-        await Task.Delay(node.Status.IsLeader ? TimeSpan.Zero : FollowerPause, stopping);
+        await Task.Delay(node.Status.IsLeader ? TimeSpan.Zero : _followerDelay, stopping);
         var differences = 0;
         for (var attempt = 1; ; attempt++)
         {
@@ -78,7 +78,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
                 // The passwords are aligned only when all members take part.
                 var waitsForAll =
                     verdict is { Groups.Count: 1, IsComplete: false }
-                    && (IsStopped || (verdict.NeedsAlignment && attempt < AttemptsMax));
+                    && (HasNoMajorityAlarm || (verdict.NeedsAlignment && attempt < AttemptsMax));
                 if (!waitsForAll && !verdict.NeedsOneRevision)
                 {
                     logger.Info(
@@ -111,8 +111,8 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             }
 
             // An upgrade may take long, and each attempt reads the whole store.
-            do await Task.Delay(Math.Min(attempt, AttemptsMax) * Pause, stopping);
-            while (IsStopped && comparison.HasOlderMember);
+            do await Task.Delay(Math.Min(attempt, AttemptsMax) * _backoffStep, stopping);
+            while (HasNoMajorityAlarm && comparison.HasOlderMember);
         }
     }
 
@@ -127,19 +127,19 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             return null;
         try
         {
-            await network.CallAsync(source, SendMethod, default, Patience, stopping);
+            await network.CallAsync(source, SendMethod, default, _sendStartTimeout, stopping);
         }
         catch (GrpcException)
         {
             // The request may have arrived all the same.
         }
 
-        using var poll = new PeriodicTimer(RepairPoll);
+        using var poll = new PeriodicTimer(_repairPoll);
         var asked = TimeProvider.System.GetTimestamp();
         // A transfer that stalls fails by itself.
         while (
             repair.Stage == RepairStage.Receiving
-            || (repair.Stage == RepairStage.Expected && TimeProvider.System.GetElapsedTime(asked) < Patience)
+            || (repair.Stage == RepairStage.Expected && TimeProvider.System.GetElapsedTime(asked) < _sendStartTimeout)
         )
             await poll.WaitForNextTickAsync(stopping);
         if (repair.Stage == RepairStage.Received)

@@ -8,7 +8,7 @@ namespace KvStore.Server;
 internal sealed class CatchUpLog(ILogger logger)
 {
     /// <summary>Keeps the line on the last screen of the log. A new stage or problem is logged at once.</summary>
-    private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<MemberId, (CatchUp Report, Instant At)> _logged = [];
 
@@ -25,7 +25,7 @@ internal sealed class CatchUpLog(ILogger logger)
             }
             else if (
                 !_logged.TryGetValue(report.Member, out var last)
-                || now - last.At >= RepeatAfter
+                || now - last.At >= _repeatAfter
                 || (last.Report.Stage, last.Report.Problem) != (report.Stage, report.Problem)
             )
             {

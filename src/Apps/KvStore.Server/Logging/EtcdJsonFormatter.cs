@@ -11,7 +11,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class EtcdJsonFormatter : ITextFormatter
 {
-    private static readonly JsonWriterOptions WriterOptions = new()
+    private static readonly JsonWriterOptions _writerOptions = new()
     {
         // Log lines are not embedded in web pages, so only the characters that JSON requires are escaped.
         Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
@@ -20,7 +20,7 @@ internal sealed class EtcdJsonFormatter : ITextFormatter
     public void Format(LogEvent logEvent, TextWriter output)
     {
         using var buffer = new MemoryStream();
-        using (var json = new Utf8JsonWriter(buffer, WriterOptions))
+        using (var json = new Utf8JsonWriter(buffer, _writerOptions))
         {
             json.WriteStartObject();
             json.WriteString("level", LevelName(logEvent.Level));

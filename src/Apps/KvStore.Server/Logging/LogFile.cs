@@ -37,7 +37,7 @@ internal sealed class LogFile : ILogEventSink, IDisposable
         var line = text.ToString();
         var bytes = Encoding.UTF8.GetByteCount(line);
         if (_rotation is { } rotation && _bytes > 0 && _bytes + bytes > rotation.FileBytesMax)
-            GiveWay(_old!);
+            Rotate(_old!);
         _writer.Write(line);
         _bytes += bytes;
     }
@@ -71,7 +71,7 @@ internal sealed class LogFile : ILogEventSink, IDisposable
         return options;
     }
 
-    private void GiveWay(OldLogFiles old)
+    private void Rotate(OldLogFiles old)
     {
         var before = _writer;
         try

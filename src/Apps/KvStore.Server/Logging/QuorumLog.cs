@@ -14,13 +14,13 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
     /// <summary>
     /// Often enough that the line is on the last screen of the log, between those of failed elections.
     /// </summary>
-    private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(15);
 
     /// <summary>
     /// A frozen member keeps its connections open. It is missing when it has not answered two probes, which are sent
     /// every four seconds.
     /// </summary>
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _silenceMax = TimeSpan.FromSeconds(10);
 
     private readonly ConcurrentDictionary<MemberId, Instant> _answeredAt = new();
     private Instant? _leaderlessSince;
@@ -43,7 +43,7 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
         }
         else if (now >= _due)
         {
-            _due = now + RepeatAfter;
+            _due = now + _repeatAfter;
             Log(status, now, since);
         }
     }
@@ -72,5 +72,5 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
 
     private bool IsReachable(MemberId member, Instant now) =>
         connectedFor(member) is { } age
-        && (age < SilenceMax || (_answeredAt.TryGetValue(member, out var answered) && now - answered < SilenceMax));
+        && (age < _silenceMax || (_answeredAt.TryGetValue(member, out var answered) && now - answered < _silenceMax));
 }

@@ -13,7 +13,7 @@ internal sealed class StallLog(ILogger logger)
     /// <summary>
     /// Keeps the line on the last screen of the log, and a disk that stalls at each sync from filling it.
     /// </summary>
-    private static readonly TimeSpan RepeatAfter = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(15);
 
     private Stall? _logged;
     private (StallKind Kind, Instant Until) _quiet;
@@ -35,7 +35,7 @@ internal sealed class StallLog(ILogger logger)
                 ("stalled-for", stall.Duration)
             );
             _logged = stall;
-            _quiet = (stall.Kind, now + RepeatAfter);
+            _quiet = (stall.Kind, now + _repeatAfter);
         }
         else if (_logged is not null)
         {

@@ -28,10 +28,10 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
 
     private readonly Lock _lock = new();
     private long _collectAbove = heapBytes / 16 * 11;
-    private TimeSpan _lastCollection;
+    private TimeSpan _lastCompactionTime;
     private long _rounds;
     private long _closedAt;
-    private long? _awaitedAfter;
+    private long? _collectionBeforeBackground;
 
     private bool IsLarge => heapBytes > ManagedHeap.StoppedBytesMax;
 
@@ -60,8 +60,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
                 return;
             if (IsLarge)
             {
-                _awaitedAfter ??= heap.LastCollection;
-                Volatile.Write(ref _collectAbove, NextAfter(heap.UsedBytes + bytes));
+                _collectionBeforeBackground ??= heap.LastCollection;
+                Volatile.Write(ref _collectAbove, NextThreshold(heap.UsedBytes + bytes));
                 heap.CollectInBackground();
                 return;
             }
@@ -71,7 +71,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             // Small objects cannot use the gaps between large arrays.
             if (live + heap.FragmentedBytes > LiveBytesMax)
                 Compact();
-            Volatile.Write(ref _collectAbove, NextAfter(live));
+            Volatile.Write(ref _collectAbove, NextThreshold(live));
             excess = live - LiveBytesMax;
         }
 
@@ -94,10 +94,10 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         bool isCollected;
         try
         {
-            isCollected = _awaitedAfter is { } before && heap.LastCollection != before;
+            isCollected = _collectionBeforeBackground is { } before && heap.LastCollection != before;
             if (isCollected)
-                _awaitedAfter = null;
-            Volatile.Write(ref _collectAbove, Math.Min(_collectAbove, NextAfter(heap.UsedBytes)));
+                _collectionBeforeBackground = null;
+            Volatile.Write(ref _collectAbove, Math.Min(_collectAbove, NextThreshold(heap.UsedBytes)));
         }
         finally
         {
@@ -144,7 +144,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             if (_rounds != rounds)
                 return true;
             if (attempt > 1)
-                Thread.Sleep(_lastCollection > _freeingTime ? _lastCollection : _freeingTime);
+                Thread.Sleep(_lastCompactionTime > _freeingTime ? _lastCompactionTime : _freeingTime);
             // The runtime has just collected, and does so with each attempt. An election is only better than the end of
             // the member.
             if (!IsLarge || attempt > GentleAttemptsMax)
@@ -174,12 +174,13 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     /// <summary>Under the lock.</summary>
     private void Compact()
     {
-        _lastCollection = heap.Compact();
+        _lastCompactionTime = heap.Compact();
         _rounds++;
     }
 
     private bool IsDue(int bytes) => heap.UsedBytes + bytes > Volatile.Read(ref _collectAbove);
 
     /// <summary>A heap that stays full must not be collected for each array.</summary>
-    private long NextAfter(long usedBytes) => Math.Max(heapBytes / 16 * 11, usedBytes + ((heapBytes - usedBytes) / 4));
+    private long NextThreshold(long usedBytes) =>
+        Math.Max(heapBytes / 16 * 11, usedBytes + ((heapBytes - usedBytes) / 4));
 }

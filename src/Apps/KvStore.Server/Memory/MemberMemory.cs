@@ -117,12 +117,12 @@ internal sealed class MemberMemory
         _budget.Limit(Entries, budgets.Select(static peer => peer.Bytes));
         if (before == (Entries.TxnBytesMax, Entries.DeletionBytesMax))
             return;
-        var told = budgets
+        var peerBudgets = budgets
             .OrderBy(static peer => peer.Bytes)
             .Select(static peer => FormattableString.Invariant($"{peer.Member}={peer.Bytes}"));
         _logger.Info(
             "the memory budgets of other members changed the limits",
-            ("peer-memory-bytes", string.Join(',', told)),
+            ("peer-memory-bytes", string.Join(',', peerBudgets)),
             ("txn-bytes-max", Entries.TxnBytesMax),
             ("deletion-bytes-max", Entries.DeletionBytesMax)
         );

@@ -28,7 +28,7 @@ internal sealed record MemoryBudget
     /// <summary>The heap of a member without keys and clients.</summary>
     private const long IdleHeapBytes = 8 * Mebi;
 
-    private static readonly RocksStoreOptions Store = new();
+    private static readonly RocksStoreOptions _storeDefaults = new();
 
     public required long Bytes { get; init; }
 
@@ -48,12 +48,12 @@ internal sealed record MemoryBudget
     public long BlockCacheBytes => IsSmall ? CacheShareBytes / 2 : CacheShareBytes;
 
     /// <summary>For each of the store's memory tables.</summary>
-    public long WriteBufferBytes => Math.Min(Bytes / 32, Store.WriteBufferBytes);
+    public long WriteBufferBytes => Math.Min(Bytes / 32, _storeDefaults.WriteBufferBytes);
 
     public long HeapBytes =>
         Bytes
         - CacheShareBytes
-        - (WriteBufferBytes * Store.WriteBuffersMax)
+        - (WriteBufferBytes * _storeDefaults.WriteBuffersMax)
         - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
 
     /// <summary>

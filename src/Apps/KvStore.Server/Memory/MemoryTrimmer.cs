@@ -16,34 +16,34 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
     /// <summary>Fewer connections use less than 40 MiB, which is not worth a collection.</summary>
     private const int ClosedConnectionsMin = 1000;
 
-    private static readonly TimeSpan _lookAfter = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// The minimum time between two collections for clients that are gone, because each one stops the member.
     /// </summary>
-    private static readonly TimeSpan _pause = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan _disconnectBackoff = TimeSpan.FromMinutes(5);
 
     private readonly ManagedHeap _heap = new();
-    private readonly QuietTime _quiet = new(_lookAfter);
-    private int _peak;
-    private int _before;
-    private long? _lastForClients;
+    private readonly QuietTime _quiet = new(_pollInterval);
+    private int _peakOpen;
+    private int _lastOpen;
+    private long? _lastTrimAfterDisconnects;
 
     public async Task RunAsync(CancellationToken stopping)
     {
         try
         {
-            using var timer = new PeriodicTimer(_lookAfter);
+            using var timer = new PeriodicTimer(_pollInterval);
             while (await timer.WaitForNextTickAsync(stopping))
             {
                 if (_quiet.HasBegun(GC.GetTotalAllocatedBytes()))
                 {
                     memory.Cache.Clear();
-                    GiveBack("freed memory after a load");
+                    Trim("freed memory after a load");
                 }
                 else if (AreClientsGone())
                 {
-                    GiveBack("freed memory after many clients disconnected");
+                    Trim("freed memory after many clients disconnected");
                 }
             }
         }
@@ -59,21 +59,21 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
     private bool AreClientsGone()
     {
         // Clients may connect and disconnect between two ticks.
-        _peak = Math.Max(_peak, clients.TakePeak());
+        _peakOpen = Math.Max(_peakOpen, clients.TakePeak());
         var open = clients.Open;
-        var isFalling = open < _before;
-        _before = open;
-        var isPaused = _lastForClients is { } last && Stopwatch.GetElapsedTime(last) < _pause;
-        var haveManyClosed = _peak - open >= ClosedConnectionsMin && open <= _peak / 2;
-        if (isPaused || !haveManyClosed || isFalling)
+        var isFalling = open < _lastOpen;
+        _lastOpen = open;
+        var isBackingOff = _lastTrimAfterDisconnects is { } last && Stopwatch.GetElapsedTime(last) < _disconnectBackoff;
+        var haveManyClosed = _peakOpen - open >= ClosedConnectionsMin && open <= _peakOpen / 2;
+        if (isBackingOff || !haveManyClosed || isFalling)
             return false;
-        _lastForClients = Stopwatch.GetTimestamp();
+        _lastTrimAfterDisconnects = Stopwatch.GetTimestamp();
         return true;
     }
 
-    private void GiveBack(string message)
+    private void Trim(string message)
     {
-        _peak = 0;
+        _peakOpen = 0;
         var started = Stopwatch.GetTimestamp();
         var before = Environment.WorkingSet;
         memory.Clients.Trim();

@@ -11,7 +11,7 @@ internal sealed class ApplyTimes(TimeProvider time)
 {
     private const string Family = "etcd_server_apply_duration_seconds";
 
-    private static readonly double[] Seconds = Histogram.Exponential(0.0001, 2, 20);
+    private static readonly double[] _buckets = Histogram.Exponential(0.0001, 2, 20);
 
     private readonly ConcurrentDictionary<(CommandKind Kind, bool Done), Histogram> _times = new();
     private long _last;
@@ -28,7 +28,7 @@ internal sealed class ApplyTimes(TimeProvider time)
             _times
                 .GetOrAdd((kind, isDone), static key => new Histogram(
                     Family,
-                    Seconds,
+                    _buckets,
                     $"op=\"{NameOf(key.Kind)}\",success=\"{(key.Done ? "true" : "false")}\",version=\"v3\""
                 ))
                 .Observe(took);

@@ -9,11 +9,11 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directories)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan _readTimeout = TimeSpan.FromMilliseconds(200);
 
     private readonly BackgroundRead<Dictionary<string, DiskSpace>> _disks = new(
         _ => Measure(files, directories),
-        Patience
+        _readTimeout
     )
     {
         Last = [],

@@ -11,16 +11,16 @@ namespace KvStore.Server;
 internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow, ConnectionLimit clients)
 {
     /// <summary>As in etcd, a longer sync is logged.</summary>
-    private static readonly TimeSpan SlowSync = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _slowSync = TimeSpan.FromSeconds(1);
 
-    private static readonly double[] MilliSeconds = Histogram.Exponential(0.001, 2, 14);
+    private static readonly double[] _latencyBuckets = Histogram.Exponential(0.001, 2, 14);
 
-    private readonly Histogram _walSync = new("etcd_disk_wal_fsync_duration_seconds", MilliSeconds);
-    private readonly Histogram _walWrite = new("etcd_disk_wal_write_duration_seconds", MilliSeconds);
-    private readonly Histogram _backendCommit = new("etcd_disk_backend_commit_duration_seconds", MilliSeconds);
+    private readonly Histogram _walSync = new("etcd_disk_wal_fsync_duration_seconds", _latencyBuckets);
+    private readonly Histogram _walWrite = new("etcd_disk_wal_write_duration_seconds", _latencyBuckets);
+    private readonly Histogram _backendCommit = new("etcd_disk_backend_commit_duration_seconds", _latencyBuckets);
     private readonly Histogram _backendWrite = new(
         "etcd_debugging_disk_backend_commit_write_duration_seconds",
-        MilliSeconds
+        _latencyBuckets
     );
 
     /// <summary>
@@ -29,9 +29,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// </summary>
     private readonly Histogram[] _flushes =
     [
-        new("etcd_snap_fsync_duration_seconds", MilliSeconds),
-        new("etcd_snap_db_fsync_duration_seconds", MilliSeconds),
-        new("etcd_debugging_snap_save_total_duration_seconds", MilliSeconds),
+        new("etcd_snap_fsync_duration_seconds", _latencyBuckets),
+        new("etcd_snap_db_fsync_duration_seconds", _latencyBuckets),
+        new("etcd_debugging_snap_save_total_duration_seconds", _latencyBuckets),
     ];
 
     /// <summary>
@@ -39,9 +39,9 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     /// </summary>
     private readonly Histogram[] _never =
     [
-        new("etcd_debugging_disk_backend_commit_rebalance_duration_seconds", MilliSeconds),
-        new("etcd_debugging_disk_backend_commit_spill_duration_seconds", MilliSeconds),
-        new("etcd_debugging_snap_save_marshalling_duration_seconds", MilliSeconds),
+        new("etcd_debugging_disk_backend_commit_rebalance_duration_seconds", _latencyBuckets),
+        new("etcd_debugging_disk_backend_commit_spill_duration_seconds", _latencyBuckets),
+        new("etcd_debugging_snap_save_marshalling_duration_seconds", _latencyBuckets),
     ];
 
     private readonly ScrapeCounts _scrapes = new();
@@ -52,7 +52,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
 
     public SlowRequests Slow => slow;
 
-    /// <summary>Called after each sync that took longer than <see cref="SlowSync"/>.</summary>
+    /// <summary>Called after each sync that took longer than <see cref="_slowSync"/>.</summary>
     public Action<TimeSpan>? OnSlowSync { get; set; }
 
     public PeerMetrics Peers { get; } = new();
@@ -79,7 +79,7 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
     {
         _walSync.Observe(took);
         Trace?.Stages?.OnSynced(took);
-        if (took > SlowSync)
+        if (took > _slowSync)
             OnSlowSync?.Invoke(took);
     }
 

@@ -10,7 +10,7 @@ namespace KvStore.Server;
 /// <summary>The metrics of connections to other members. Thread-safe.</summary>
 internal sealed class PeerMetrics
 {
-    private static readonly double[] RoundTripSeconds = Histogram.Exponential(0.0001, 2, 16);
+    private static readonly double[] _roundTripSeconds = Histogram.Exponential(0.0001, 2, 16);
 
     private readonly ConcurrentDictionary<MemberId, Histogram> _roundTrips = new();
     private readonly ConcurrentDictionary<(MemberId Peer, PeerChannel Channel), bool> _connected = new();
@@ -28,7 +28,7 @@ internal sealed class PeerMetrics
         _roundTrips
             .GetOrAdd(peer, static peer => new Histogram(
                 "etcd_network_peer_round_trip_time_seconds",
-                RoundTripSeconds,
+                _roundTripSeconds,
                 $"To=\"{peer}\""
             ))
             .Observe(time);

@@ -12,12 +12,12 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceSink
 {
-    private static readonly double[] SnapshotSeconds = Histogram.Exponential(0.1, 2, 10);
+    private static readonly double[] _snapshotSeconds = Histogram.Exponential(0.1, 2, 10);
 
     private readonly ApplyTimes _applied = new(time);
     private readonly CompactionTimes _compactions = new(time);
     private readonly Histogram _leaseSeconds = new("etcd_debugging_lease_ttl_total", Histogram.Exponential(1, 2, 24));
-    private readonly Histogram _snapshotSaved = new("etcd_snap_db_save_total_duration_seconds", SnapshotSeconds);
+    private readonly Histogram _snapshotSaved = new("etcd_snap_db_save_total_duration_seconds", _snapshotSeconds);
     private readonly ConcurrentDictionary<MemberId, Transfers> _sends = new();
     private readonly ConcurrentDictionary<MemberId, Transfers> _receipts = new();
 
@@ -157,7 +157,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
 
         public string Label => label;
 
-        public Histogram Durations { get; } = new(name, SnapshotSeconds, label);
+        public Histogram Durations { get; } = new(name, _snapshotSeconds, label);
 
         public long InFlight => Interlocked.Read(ref _inFlight);
 

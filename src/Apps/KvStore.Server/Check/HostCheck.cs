@@ -10,7 +10,7 @@ namespace KvStore.Server;
 /// The operator's file for the unit of deploy/systemd, which need not exist. Null unless that unit starts the member.
 /// </param>
 /// <param name="report">Gets the findings.</param>
-internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckReport report)
+internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckReport report)
 {
     /// <summary>The unit creates these, and makes all other directories read-only.</summary>
     private static readonly string[] _ofUnit = ["/var/lib/kvstore", "/var/log/kvstore"];
@@ -78,16 +78,16 @@ internal sealed class PlaceCheck(ServerOptions options, string? unitFile, CheckR
         );
         foreach (var (flag, urls) in KvServer.ListenersOf(options))
         {
-            foreach (var place in Listeners.ByPlace(urls))
+            foreach (var group in Listeners.ByAddress(urls))
             {
-                if (place[0].IsUnix)
+                if (group[0].IsUnix)
                     CheckDirectory(
                         flag,
-                        Path.GetDirectoryName(Path.GetFullPath(place[0].SocketPath))!,
+                        Path.GetDirectoryName(Path.GetFullPath(group[0].SocketPath))!,
                         isCreated: false
                     );
                 else
-                    report.Try(() => Bind(sockets, flag, place[0]));
+                    report.Try(() => Bind(sockets, flag, group[0]));
             }
         }
     }
