@@ -67,7 +67,7 @@ internal sealed class ServeCommand : Command
         log.WriteLine(Notice);
         if ((line.GetValue(_unknownWords) ?? []).Concat(_unreadVariables.Keys).FirstOrDefault() is { } unsupported)
         {
-            // Without the value, which may be a password.
+            // The message omits the value, which may be a password.
             log.WriteLine($"{unsupported.Split('=')[0]} is not supported here; remove it. {Advice}");
             return ExitUsage;
         }

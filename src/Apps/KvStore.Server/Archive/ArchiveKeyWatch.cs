@@ -6,8 +6,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Reads the key file again now and then, so that keys are rotated without a restart. For the archive's threads, which
-/// may wait.
+/// Rereads the archive's key file, so that keys can be rotated without a restart. Only the archive's threads use it,
+/// because it may block.
 /// </summary>
 internal sealed class ArchiveKeyWatch(ArchiveSettings settings, ILogger logger)
 {

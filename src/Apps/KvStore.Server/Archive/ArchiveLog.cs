@@ -7,7 +7,7 @@ namespace KvStore.Server;
 /// <summary>Writes the archive's events to the member's log. Any thread.</summary>
 internal sealed class ArchiveLog(ILogger logger)
 {
-    /// <summary>A store that is down fails twice a second.</summary>
+    /// <summary>Throttles the log: an unreachable archive fails twice a second.</summary>
     private static readonly TimeSpan _failureInterval = TimeSpan.FromMinutes(1);
 
     private long _lastFailure;

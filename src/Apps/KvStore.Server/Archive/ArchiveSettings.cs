@@ -8,24 +8,23 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>The settings of --archive-url.</summary>
-/// <param name="Url">The archive.</param>
-/// <param name="KeyFile">Null: no encryption.</param>
-/// <param name="Keys">The content of the key file at the start.</param>
-/// <param name="Retention">Zero: for ever.</param>
+/// <summary>
+/// The settings of --archive-url. Without a key file, nothing is encrypted; the keys are its content at the start. A
+/// retention of zero keeps everything.
+/// </summary>
 internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveKeys Keys, TimeSpan Retention)
 {
     private const long QueueDiskBytesMin = 16 << 20;
 
-    /// <summary>More would make the alert for a lag of 30 s fire.</summary>
+    /// <summary>A longer interval would trigger the alert for an archive lag of 30 s.</summary>
     private static readonly TimeSpan _intervalMax = TimeSpan.FromSeconds(20);
 
     private static readonly TimeSpan _intervalMin = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The least time between two uploads of changes that fill no object.</summary>
+    /// <summary>The minimum time between two uploads, unless the changes fill an object.</summary>
     public required TimeSpan Interval { get; init; }
 
-    /// <summary>The most disk space for changes that wait.</summary>
+    /// <summary>The maximum disk space for changes that wait for upload.</summary>
     public required long QueueDiskBytes { get; init; }
 
     public ulong UrlHash => BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(Url.Text)));
@@ -38,7 +37,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         var time = settings.WordOrDefault(ArchiveRetentionFlag);
         if (url.Length == 0)
         {
-            // An operator who sets one of these believes that there is an archive.
+            // Refuse these flags without --archive-url: the operator would believe that there is an archive.
             ServerFlag[] others =
             [
                 ArchiveKeyFileFlag,
@@ -92,7 +91,8 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
             UrlHash = UrlHash,
             IsInDirectory = Url.LocalPath is not null,
         };
-        // A follower stands in if the archive has not advanced between two of its checks.
+        // A follower takes over the upload if the archive has not advanced between two checks, so they must span two
+        // uploads.
         return options with
         {
             CheckInterval = options.CheckInterval > 2 * Interval ? options.CheckInterval : 2 * Interval,
@@ -107,7 +107,7 @@ internal sealed record ArchiveSettings(ArchiveUrl Url, string? KeyFile, ArchiveK
         }
         catch (FormatException invalid)
         {
-            // Without the value, which may have a secret.
+            // The error omits the URL, which may contain a secret.
             throw new ConfigurationException($"invalid --{ArchiveUrlFlag.Name}: {invalid.Message}")
             {
                 Setting = ArchiveUrlFlag.Name,

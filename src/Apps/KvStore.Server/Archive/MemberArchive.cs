@@ -11,7 +11,7 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The archive of a member, with its three threads. Create it before the node, and dispose it between the lanes and the
+/// A member's archive and its three threads. Create it before the node. Dispose it after the lanes, but before the
 /// node.
 /// </summary>
 internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memory, QueueDirectory queue, ILogger logger)
@@ -20,7 +20,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     /// <summary>How long a stopping member tries to archive its last changes. The whole stop may take 9 s.</summary>
     private static readonly TimeSpan _stopTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>The pause after an exception that nobody expects, so that it cannot flood the log.</summary>
+    /// <summary>The backoff after an unexpected exception, which could otherwise flood the log.</summary>
     private static readonly TimeSpan _errorBackoff = TimeSpan.FromSeconds(10);
 
     private readonly ManualResetEventSlim _stopping = new(initialState: false, spinCount: 0);
@@ -42,8 +42,8 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     }
 
     /// <summary>
-    /// Call this for a member without an archive, when it has its locks. No later change would follow those that it has
-    /// kept.
+    /// Deletes the archive queue of a member that now has no archive, because no later change would continue it. The
+    /// member must hold its directory locks.
     /// </summary>
     public static void RemoveQueue(ServerOptions options) =>
         new OsFileSystem().DeleteDirectory(QueueDirectory.Of(new OsFileSystem(), NodeSetup.AsGiven(options)).Path);
@@ -137,7 +137,7 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
         );
         if (_archiver?.HasUnarchivedChanges == true && Feed.History != 0)
             logger.Warn("stopped before the archive was known to have this member's last changes");
-        // A thread that hangs in the store still uses these.
+        // A thread that hangs in the archive's store still uses the objects below.
         if (!haveEnded)
             return;
         _archiver?.Dispose();
@@ -180,7 +180,8 @@ internal sealed class MemberArchive(ArchiveSettings settings, MemoryBudget memor
     }
 
     /// <summary>
-    /// The archive only reads the member's state. So even a defect in it is no reason to stop serving.
+    /// Runs one step and logs any exception. The archive only reads the member's state, so even a bug in it must not
+    /// stop the member.
     /// </summary>
     private TimeSpan TryStep(Func<TimeSpan> step, Action<string> onFailed)
     {

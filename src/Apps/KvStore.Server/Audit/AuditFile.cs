@@ -28,7 +28,7 @@ internal sealed class AuditFile : IAuditFile
         try
         {
             using var file = Open();
-            // This fails for pipes and devices, from which a partly written line could not be removed.
+            // SetLength rejects pipes and devices, from which a partly written line could not be removed.
             file.SetLength(file.Length);
             // Rotation must move the file, not a link to it.
             _path = File.ResolveLinkTarget(_path, returnFinalTarget: true)?.FullName ?? _path;
@@ -47,7 +47,7 @@ internal sealed class AuditFile : IAuditFile
         _old = new OldLogFiles(_path, rotation, time);
     }
 
-    /// <summary>Completes when the old files are compressed and deleted.</summary>
+    /// <summary>Completes when rotated files have been compressed or deleted.</summary>
     public Task Tidied => _old.Tidied;
 
     public void Append(ReadOnlySpan<byte> lines)
@@ -154,7 +154,7 @@ internal sealed class AuditFile : IAuditFile
         fails = false;
     }
 
-    // .NET reports EFBIG as an argument out of range, and a pipe as not supported.
+    // .NET throws ArgumentOutOfRangeException for EFBIG, and NotSupportedException for a pipe.
     private static bool IsFileError(Exception failure) =>
         failure is IOException or UnauthorizedAccessException or ArgumentOutOfRangeException or NotSupportedException;
 }

@@ -5,14 +5,14 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The audit trail on standard output, for containers. Written bytes cannot be taken back, so a repeated append goes on
-/// where the failed one ended. The reader keeps and rotates the lines.
+/// Writes the audit trail to standard output, for containers. Written bytes cannot be undone, so a retried append
+/// resumes where the failed one ended. The reader stores and rotates the lines.
 /// </summary>
 /// <param name="write">As <see cref="StandardOutput.Write"/>.</param>
 /// <param name="logger">The member's log.</param>
 internal sealed class AuditOutput(Func<ReadOnlySpan<byte>, int> write, ILogger logger) : IAuditFile
 {
-    /// <summary>The pause while a non-blocking output is full.</summary>
+    /// <summary>The wait between writes while a non-blocking output is full.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(1);
 
     private int _written;

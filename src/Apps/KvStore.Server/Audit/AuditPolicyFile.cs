@@ -10,7 +10,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class AuditPolicyFile(string path)
 {
-    /// <summary>Each read is compared with all prefixes.</summary>
+    /// <summary>Limited because each read is compared with every prefix.</summary>
     private const int PrefixesMax = 1000;
 
     private const string Expected = "expected a list of prefixes, such as \"reads: [/secrets/]\"";

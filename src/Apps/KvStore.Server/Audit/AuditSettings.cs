@@ -3,11 +3,11 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>The settings of --audit-log.</summary>
 internal sealed record AuditSettings(string File, AuditPolicy Policy, bool RefusesCalls, LogRotation Rotation)
 {
     /// <summary>
-    /// For megabytes, files and days. It is above any useful value, and keeps sizes and times from overflowing.
+    /// The maximum for the rotation flags (megabytes, files, days). It exceeds any useful value, and prevents
+    /// overflows.
     /// </summary>
     private const int NumberMax = 1_000_000;
 
@@ -33,7 +33,7 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
         };
         if (file.Length == 0)
         {
-            // An operator who sets one of these believes that calls are recorded.
+            // Refuse these flags without --audit-log: the operator would believe that calls are recorded.
             var flag =
                 policy.Length > 0 ? AuditPolicyFileFlag
                 : refusesCalls ? AuditLogOnFailureFlag
@@ -68,7 +68,9 @@ internal sealed record AuditSettings(string File, AuditPolicy Policy, bool Refus
         );
     }
 
-    /// <summary>As in --log-outputs, as in Kubernetes' --audit-log-path, and as in many images.</summary>
+    /// <summary>
+    /// Accepts the spellings of --log-outputs, Kubernetes' --audit-log-path, and many container images.
+    /// </summary>
     private static bool NamesStandardOutput(string file) => file is LogOutput.StandardOutput or "-" or "/dev/stdout";
 
     private static int Number(Settings settings, ServerFlag<long> flag, int least) =>

@@ -3,9 +3,8 @@ using KvStore.Platform.Linux;
 namespace KvStore.Server;
 
 /// <summary>
-/// `kvstore check` says what a start would refuse or warn of. It runs the steps of a start that change nothing, with
-/// the same code. Where a start would create a file, it asks the system for the permission instead. It contacts no
-/// other machine.
+/// `kvstore check` reports what a start would refuse or warn of, by running the start's read-only steps. Instead of
+/// creating files, it checks permissions. It contacts no other machine.
 /// </summary>
 internal static class CheckCommand
 {
@@ -64,7 +63,7 @@ internal static class CheckCommand
     private static string Check(ServerOptions options, bool isService, CheckReport report)
     {
         MemberProcess.WarnOfSettings(options, report.Logger);
-        // A service has the limit of its unit.
+        // Skip the open-files check for a service, which gets its limit from its systemd unit.
         if (!isService)
             report.Try(() => DescriptorBudget.Of(report.Logger));
         report.Try(() => new AuthSetup(options, report.Logger, TimeProvider.System).Dispose());
@@ -133,7 +132,7 @@ internal static class CheckCommand
         Environment.CurrentDirectory = Directory.Exists(user.Home) ? user.Home : "/";
     }
 
-    /// <summary>Removes a flag that a start does not have. Null if it is not there.</summary>
+    /// <summary>Removes one of `check`'s own flags from the words, and returns its value or null.</summary>
     private static string? Take(List<string> words, string name)
     {
         string? value = null;

@@ -7,7 +7,7 @@ using Serilog.Events;
 namespace KvStore.Server;
 
 /// <summary>
-/// The findings of `kvstore check`. It is also a log, so that it gets the warnings of the code that a start runs.
+/// The findings of `kvstore check`. It is also a log sink, to collect the warnings of the startup code.
 /// </summary>
 internal sealed class CheckReport : ILogEventSink
 {
@@ -31,7 +31,9 @@ internal sealed class CheckReport : ILogEventSink
 
     public void Warn(string text) => _warnings.Add(text);
 
-    /// <summary>Runs one step. What would end a start becomes an error, and the other steps still run.</summary>
+    /// <summary>
+    /// Runs one step. An exception that would abort a start is recorded as an error, so later steps still run.
+    /// </summary>
     public bool Try(Action step)
     {
         try
@@ -55,7 +57,7 @@ internal sealed class CheckReport : ILogEventSink
 
     public void Emit(LogEvent logEvent)
     {
-        // The format "l" leaves out the quotes of a string, but a number refuses it.
+        // The format "l" omits a string's quotes, but is invalid for numbers.
         var fields = logEvent.Properties.Select(static field =>
             $"{field.Key}: {field.Value.ToString(field.Value is ScalarValue { Value: string } ? "l" : null, CultureInfo.InvariantCulture)}"
         );

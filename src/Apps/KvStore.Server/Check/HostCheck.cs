@@ -4,18 +4,16 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
-/// <summary>Checks the directories, files and addresses of a member, which may be running.</summary>
-/// <param name="options">The member's settings.</param>
-/// <param name="unitFile">
-/// The operator's file for the unit of deploy/systemd, which need not exist. Null unless that unit starts the member.
-/// </param>
-/// <param name="report">Gets the findings.</param>
+/// <summary>
+/// Checks the directories, files and addresses of a member, which may be running. <paramref name="unitFile"/> is the
+/// operator's file for the unit of deploy/systemd. It need not exist, and is null unless that unit starts the member.
+/// </summary>
 internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckReport report)
 {
-    /// <summary>The unit creates these, and makes all other directories read-only.</summary>
+    /// <summary>The systemd unit creates these directories, and makes all others read-only.</summary>
     private static readonly string[] _ofUnit = ["/var/lib/kvstore", "/var/log/kvstore"];
 
-    /// <summary>By ProtectHome= and PrivateTmp=. ReadWritePaths= opens nothing below them.</summary>
+    /// <summary>The systemd unit hides these (ProtectHome=, PrivateTmp=), even from ReadWritePaths=.</summary>
     private static readonly string[] _hiddenByUnit = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
 
     private readonly OsFileSystem _files = new();
@@ -40,7 +38,7 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
                 );
             var used = TakeoverFiles.InUse(_files, _given);
             hasData = TakeoverFiles.Find(_files, _given) == DirectoryOwner.Etcd || MemberData.HasLog(_files, used);
-            // Not an error, because a first start that was killed leaves the same, with an empty log.
+            // A log without a store is only a warning: a first start that was killed leaves an empty log and no store.
             if (hasData && _files.List(used.StoreDirectory).Count == 0)
                 report.Warn(
                     $"--data-dir: the member has a log, but no store in {used.StoreDirectory}, so a start may fail; is its disk mounted?"
@@ -55,7 +53,7 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
             CheckFile("log-outputs", output, createsDirectory: options.LogRotation is not null);
         if (options.Audit is { IsStandardOutput: false } audit)
             CheckFile("audit-log", audit.File, createsDirectory: false);
-        // A member starts without its archive, which may be mounted later.
+        // Only a warning: a member starts without its archive, which may be mounted later.
         if (
             options.Archive?.Url.LocalPath is { } archive
             && ProblemOf("archive-url", archive, isCreated: true) is { } problem
@@ -93,8 +91,8 @@ internal sealed class HostCheck(ServerOptions options, string? unitFile, CheckRe
     }
 
     /// <summary>
-    /// Only for a host that both flags name. Another host may be a proxy, or a container's machine, with ports of its
-    /// own.
+    /// Warns if an advertised URL has a listener's host, but not its port or scheme. Other hosts may be proxies or
+    /// container hosts, with their own ports.
     /// </summary>
     private void CheckAdvertised(string flag, IEnumerable<string> advertised, List<ServerUrl> listened)
     {

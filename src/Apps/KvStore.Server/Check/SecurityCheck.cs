@@ -12,7 +12,7 @@ internal static class SecurityCheck
     public static void Run(ServerOptions given, CheckReport report)
     {
         WarnOfOpenPorts(given, report);
-        // A start creates self-signed certificates, and nobody verifies them.
+        // Skip self-signed certificates: a start creates them, and nobody verifies them.
         var none = new TlsSettings("", "", "", ClientCertificateDemanded: false);
         TlsSettings Stored(TlsSettings files) => files.IsSelfSigned ? none : files;
         var options = given with
@@ -60,7 +60,10 @@ internal static class SecurityCheck
             );
     }
 
-    /// <summary>Clients may trust another CA than the member does, and may reach it by other names.</summary>
+    /// <summary>
+    /// Skips the CA check, because clients may trust another CA. A missing name is only a warning, because they may use
+    /// other names.
+    /// </summary>
     private static void CheckForClients(ServerOptions options, CheckReport report)
     {
         var path = options.ClientTls.Certificate;
@@ -78,7 +81,9 @@ internal static class SecurityCheck
             );
     }
 
-    /// <summary>Assumes that the other members have the same CA file.</summary>
+    /// <summary>
+    /// Verifies the peer certificates as other members would, assuming that they have the same CA file.
+    /// </summary>
     private static void CheckForPeers(ServerOptions options, CheckReport report)
     {
         var peer = options.PeerTls;

@@ -2,9 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace KvStore.Server;
 
-/// <summary>
-/// Reads what the operator has added to a unit of systemd, in the place where `systemctl edit` writes it.
-/// </summary>
+/// <summary>Reads the operator's additions to a systemd unit, where `systemctl edit` writes them.</summary>
 internal static partial class ServiceUnit
 {
     public const string OwnFile = "/etc/systemd/system/kvstore.service";
@@ -22,7 +20,7 @@ internal static partial class ServiceUnit
             if (!assignment.Success)
                 continue;
             var values = assignment.Groups["path"].Captures;
-            // An empty value takes back the earlier ones.
+            // In systemd, an empty value resets the list.
             if (values.Count == 0)
                 paths.Clear();
             paths.AddRange(values.Select(static path => path.Value.TrimStart('-', '+')).Where(Path.IsPathRooted));

@@ -5,7 +5,6 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>The settings of --auth-token and of the other flags about users.</summary>
 internal sealed record AuthSettings
 {
     private const int BcryptCostMin = 4;
@@ -18,11 +17,10 @@ internal sealed record AuthSettings
     /// <summary>Null: simple tokens.</summary>
     public JwtKey? SigningKey { get; init; }
 
-    /// <summary>The files of <see cref="SigningKey"/>.</summary>
     public SigningFiles? SigningFiles { get; init; }
 
     /// <summary>
-    /// The fingerprint of the files from before they were loaded, so that a change during loading is noticed.
+    /// The key files' fingerprint from before they were loaded, so that a change during loading is noticed.
     /// </summary>
     public string SigningFingerprint { get; init; } = "";
 

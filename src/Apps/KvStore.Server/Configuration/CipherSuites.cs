@@ -40,7 +40,7 @@ internal static class CipherSuites
         "TLS_RSA_WITH_AES_128_CBC_SHA256",
     };
 
-    /// <summary>etcd accepts these, too. They are broken, and OpenSSL 3 does not offer them.</summary>
+    /// <summary>Insecure suites that etcd accepts. OpenSSL 3 does not offer them.</summary>
     private static readonly HashSet<string> _broken = new(StringComparer.OrdinalIgnoreCase)
     {
         "TLS_RSA_WITH_RC4_128_SHA",
@@ -64,7 +64,7 @@ internal static class CipherSuites
                 continue;
             }
 
-            // In etcd, two names lack the end of their IANA name.
+            // etcd also spells the two ChaCha20 suites without the _SHA256 of their IANA names.
             var upper = name.ToUpperInvariant();
             var full = upper.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal) ? upper + "_SHA256" : upper;
             if (!_names.Contains(full))

@@ -5,16 +5,14 @@ using YamlDotNet.Core;
 namespace KvStore.Server;
 
 /// <summary>
-/// Reads etcd's configuration file: YAML or JSON, with etcd's keys in any letter case. Its values are checked like
-/// those of flags. Common mistakes of people and editors are accepted if their meaning is clear. For anything else, the
-/// member does not start, and the error names the line and the reason: with a default value instead, the member might
-/// start without its data.
+/// Reads etcd's configuration file: YAML or JSON, with keys in any letter case. Values are checked like flags. Common
+/// mistakes are accepted if their meaning is clear. Anything else stops the start, naming the line and the reason,
+/// because with a default the member might start without its data.
 /// </summary>
 internal sealed class ConfigFile
 {
     /// <summary>
-    /// These keys accept any text, so only a special check finds the separators that a spreadsheet adds at the end of a
-    /// line.
+    /// These keys accept any text, so they need their own check for trailing separators from spreadsheets.
     /// </summary>
     private static readonly string[] _anyText = ["name", "data-dir", "wal-dir", "initial-cluster-token"];
 
@@ -24,13 +22,13 @@ internal sealed class ConfigFile
     private readonly List<string> _warnings = [];
 
     /// <summary>
-    /// The error for an ignored key that seems to name the data directory. It counts only if no known key does.
+    /// The error for an unknown key that seems to mean data-dir. It is thrown only if data-dir is not set.
     /// </summary>
     private ConfigurationException? _dataDirKeyError;
 
     /// <summary>
-    /// The error for a place of the data that a later, empty key takes back. It does not count for a member that
-    /// already runs so.
+    /// The error for a data-dir, wal-dir or name that a later, empty key overrides. It is not thrown if the resulting
+    /// directory has data.
     /// </summary>
     private ConfigurationException? _emptiedKeyError;
 
@@ -123,8 +121,7 @@ internal sealed class ConfigFile
                     $"{key} is also in line {earlier.Key.Line}, as {earlier.Key.Text}, with another value; remove one of them"
                 )
             );
-        // etcd's sample file has keys without values. Such a line below the operator's own one would bring the default
-        // back.
+        // etcd's sample file has keys without values. One below the operator's own line would restore the default.
         if (
             key.ToLowerInvariant() is "data-dir" or "wal-dir" or "name"
             && IsEmpty(entry.Value)
@@ -137,7 +134,7 @@ internal sealed class ConfigFile
                     $"{key} has no value here, but has one in line {earlier.Key.Line}; remove one of them"
                 )
             );
-        // etcd would drop the whole first block, and with it perhaps the check of certificates.
+        // etcd would drop the earlier of two such blocks, and with it perhaps the certificate checks.
         if (ConfigFileKeys.IsBlock(key.ToLowerInvariant()) && LacksKeyOf(entry.Value, earlier.Value))
             throw Refusal(
                 entry.Key.Line,
@@ -238,7 +235,7 @@ internal sealed class ConfigFile
             ServerFlag<ulong> => AsNumber(text) is { } number && number[0] != '-'
                 ? number
                 : throw Expected("a whole number that is not negative"),
-            // etcd accepts only nanoseconds.
+            // A plain number means nanoseconds, the only form that etcd accepts.
             ServerFlag<TimeSpan> => AsNumber(text) is { } nanoseconds ? nanoseconds + "ns"
             : GoDuration.TryParse(text, out _) ? text
             : throw Expected("a duration in nanoseconds or with a unit, such as 5s"),
@@ -279,8 +276,8 @@ internal sealed class ConfigFile
 
 /// <summary>The settings of a configuration file.</summary>
 /// <param name="Values">By flag name, in the form that the flag accepts.</param>
-/// <param name="Lines">The line of each value, by flag name.</param>
-/// <param name="Warnings">Parts of the file that are ignored.</param>
+/// <param name="Lines">Line numbers, by flag name.</param>
+/// <param name="Warnings">Ignored parts of the file.</param>
 internal sealed record ConfigFileContent(
     IReadOnlyDictionary<string, string> Values,
     IReadOnlyDictionary<string, long> Lines,

@@ -7,8 +7,7 @@ namespace KvStore.Server;
 internal static class ConfigFileKeys
 {
     /// <summary>
-    /// etcd's file has no keys for revocation lists. With these names at its top level, etcd starts and ignores them,
-    /// so KvStore does too.
+    /// etcd's file has no keys for revocation lists. etcd ignores these names at the top level, so KvStore does too.
     /// </summary>
     private static readonly string[] _ignored =
     [
@@ -23,7 +22,7 @@ internal static class ConfigFileKeys
         .Flags.Known.Where(static flag => flag.FileKey.Length > 0)
         .ToDictionary(static flag => flag.FileKey, StringComparer.Ordinal);
 
-    /// <summary>The keys inside blocks, with their path.</summary>
+    /// <summary>The keys inside blocks, as dotted paths.</summary>
     private static readonly string[] _nested =
     [
         .. _byKey.Keys.Where(static key => key.Contains('.', StringComparison.Ordinal)),
@@ -61,13 +60,14 @@ internal static class ConfigFileKeys
     }
 
     /// <summary>
-    /// True if the default of a key does no harm: it does not decide which data a member has, or who may reach it.
+    /// True if a member can safely use the key's default: the key affects neither which data it has nor who may reach
+    /// it.
     /// </summary>
     public static bool HasHarmlessDefault(string key) =>
         _byKey.TryGetValue(key, out var flag) && (flag.Effect == FlagEffect.Inert || ServerOptions.IsTuning(flag));
 
     /// <summary>
-    /// How to correct a key in the wrong place, or one with the name of a variable. Null for any other unknown key.
+    /// Advice for a key in the wrong block, or named like an environment variable. Null for other unknown keys.
     /// </summary>
     public static string? AdviceIfMisplaced(string path)
     {

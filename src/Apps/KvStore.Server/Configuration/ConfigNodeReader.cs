@@ -4,17 +4,16 @@ using YamlDotNet.Core.Events;
 namespace KvStore.Server;
 
 /// <summary>
-/// Builds nodes from the events of the YAML parser. The parser's own document tree is not used, because it refuses
-/// repeated keys, which etcd accepts, and does not resolve merged keys ("&lt;&lt;").
+/// Builds nodes from the YAML parser's events. Its own document tree refuses repeated keys, which etcd accepts, and
+/// does not resolve merged keys ("&lt;&lt;").
 /// </summary>
 internal sealed class ConfigNodeReader
 {
-    /// <summary>The keys of etcd need three levels.</summary>
+    /// <summary>Limits nesting. etcd's keys need three levels.</summary>
     private const int DepthMax = 20;
 
     /// <summary>
-    /// Each alias repeats a value of any size, so a small file could stand for gigabytes. A member has fewer than 200
-    /// settings.
+    /// Limits YAML aliases, with which a small file could expand to gigabytes. A member has fewer than 200 settings.
     /// </summary>
     private const int AliasesMax = 200;
 
@@ -96,7 +95,7 @@ internal sealed class ConfigNodeReader
         return items;
     }
 
-    /// <summary>A block's own keys replace merged ones.</summary>
+    /// <summary>Reads a block. Its own keys override those merged in with "&lt;&lt;".</summary>
     private List<(ConfigNode Key, ConfigNode Value)> ReadEntries(int depth)
     {
         var merged = new List<(ConfigNode Key, ConfigNode Value)>();
@@ -117,11 +116,10 @@ internal sealed class ConfigNodeReader
     }
 }
 
-/// <summary>A value of the configuration file: a text, a list or a block of keys. Two of the three are null.</summary>
-/// <param name="Line">The first line of the value, from 1.</param>
-/// <param name="Text">The text, without quotation marks and escapes.</param>
-/// <param name="Items">The items of a list.</param>
-/// <param name="Entries">The keys and values of a block, in the order of the file. Keys may be repeated.</param>
+/// <summary>
+/// A value of the configuration file. Exactly one is set: a text without quotes and escapes, a list's items, or a
+/// block's entries in file order, where keys may repeat. Its first line counts from 1.
+/// </summary>
 internal sealed record ConfigNode(
     long Line,
     string? Text = null,

@@ -6,11 +6,9 @@ internal sealed class ConfigurationException(string message, int exitCode = 1) :
     /// <summary>2 for a command line that cannot be parsed, as in Go's flag package. Otherwise 1.</summary>
     public int ExitCode { get; } = exitCode;
 
-    /// <summary>
-    /// The name of the invalid setting, if the message does not contain it. Messages of etcd are not changed.
-    /// </summary>
+    /// <summary>The name of the invalid setting, for etcd's messages that lack it and must stay unchanged.</summary>
     public string? Setting { get; init; }
 
-    /// <summary>True if the message already begins with the flag of the file that has the problem.</summary>
+    /// <summary>True if the message already begins with the file's flag, such as --config-file.</summary>
     public bool NamesFileFlag { get; init; }
 }

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace KvStore.Server;
 
 /// <summary>
-/// The host that a member advertises if it listens on all addresses and no advertised URL is set: the address that this
-/// machine uses to reach others. The default, "localhost", would lead other machines to themselves.
+/// The host to advertise if a member listens on all addresses and no URL is set: this machine's outgoing address.
+/// "localhost" would lead other machines to themselves.
 /// </summary>
 internal static class DefaultHost
 {
@@ -15,15 +15,15 @@ internal static class DefaultHost
     private static readonly IPEndPoint _elsewhereOnIpv6 = new(IPAddress.Parse("2001:db8::1"), 9);
 
     /// <summary>
-    /// As it stands in a URL; of IPv4 if the machine has both. Null on a machine without a route to other networks.
+    /// This machine's outgoing address in URL form, preferring IPv4. Null without a route to other networks.
     /// </summary>
     public static string? Find(bool isIpv4Only) =>
         SourceFor(_elsewhere)?.ToString()
         ?? (!isIpv4Only && SourceFor(_elsewhereOnIpv6) is { IsIPv6LinkLocal: false } address ? $"[{address}]" : null);
 
     /// <summary>
-    /// The URLs to advertise: the configured ones. If these are the default and the member listens on 0.0.0.0, a URL
-    /// with the host.
+    /// Returns the advertised URLs. If they are the default and the member listens on 0.0.0.0, substitutes
+    /// <paramref name="host"/>.
     /// </summary>
     public static IReadOnlyList<string> Replace(
         IReadOnlyList<string> advertised,

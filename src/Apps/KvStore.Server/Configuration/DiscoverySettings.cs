@@ -8,7 +8,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed record DiscoverySettings
 {
-    /// <summary>With their schemes.</summary>
+    /// <summary>URLs, including their schemes.</summary>
     public required IReadOnlyList<string> Endpoints { get; init; }
 
     /// <summary>Identifies the new cluster at the service, and is part of its members' ids.</summary>

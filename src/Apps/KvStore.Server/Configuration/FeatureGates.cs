@@ -26,10 +26,8 @@ internal sealed class FeatureGates
     public IEnumerable<FeatureGate> Inert =>
         All.Where(gate => gate.Note.Length > 0 && IsEnabled(gate.Name) != gate.Default);
 
-    /// <summary>Reads "A=true,B=false".</summary>
-    /// <param name="text">
-    /// The flag's value. Of repeated names, the last one counts. The name of a gate wins over AllAlpha and AllBeta.
-    /// </param>
+    /// <summary>Parses "A=true,B=false".</summary>
+    /// <param name="text">The last of repeated names wins, and a gate's name wins over AllAlpha and AllBeta.</param>
     /// <param name="problem">The first error, in etcd's words, or null.</param>
     public static FeatureGates Read(string text, out string? problem)
     {
@@ -62,16 +60,14 @@ internal sealed class FeatureGates
         return new FeatureGates(given);
     }
 
-    /// <summary>A copy with one gate set.</summary>
     public FeatureGates With(string name, bool enabled) =>
         new(new Dictionary<string, bool>(_given, StringComparer.Ordinal) { [name] = enabled });
 
     private static FeatureGate? Find(string name) => All.FirstOrDefault(gate => gate.Name == name);
 }
 
-/// <summary>One feature of --feature-gates.</summary>
-/// <param name="Name">The name in etcd.</param>
-/// <param name="Default">The value if the flag does not name the gate.</param>
-/// <param name="IsBeta">True: AllBeta sets it. False: AllAlpha sets it.</param>
-/// <param name="Note">Why the gate has no effect in KvStore. Empty if it has one.</param>
+/// <summary>
+/// One feature of --feature-gates, with etcd's name. AllBeta sets it if it is beta, otherwise AllAlpha does. The note
+/// says why it has no effect in KvStore, or is empty.
+/// </summary>
 internal sealed record FeatureGate(string Name, bool Default, bool IsBeta, string Note);

@@ -8,7 +8,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class FlagSet
 {
-    /// <summary>`@file` is a value, not a file with more arguments.</summary>
+    /// <summary>Parser settings under which `@file` is a value, not a file with more arguments.</summary>
     private static readonly ParserConfiguration _literally = new()
     {
         EnablePosixBundling = false,
@@ -26,10 +26,10 @@ internal sealed class FlagSet
             Know(new ServerFlag<bool>(name, "false", $"The feature gate {gate}.", FlagValue.Bool) { FileKey = name });
     }
 
-    /// <summary>In the order of the help.</summary>
+    /// <summary>In the order in which --help lists them.</summary>
     public IReadOnlyList<FlagGroup> Groups => _groups;
 
-    /// <summary>The flags that the help lists.</summary>
+    /// <summary>The flags that --help lists.</summary>
     public IReadOnlyList<ServerFlag> All => _all;
 
     /// <summary><see cref="All"/>, and the flags that became feature gates.</summary>

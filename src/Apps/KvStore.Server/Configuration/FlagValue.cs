@@ -8,7 +8,7 @@ namespace KvStore.Server;
 /// <summary>Reads values as Go's flag package does, with its error texts.</summary>
 internal static class FlagValue
 {
-    /// <summary>Go's text for most errors.</summary>
+    /// <summary>The error text of Go's flag package for most invalid values.</summary>
     public const string NoValue = "parse error";
 
     public static (string Value, string? Problem) Text(string text) => (text, null);
@@ -50,12 +50,12 @@ internal static class FlagValue
     }
 
     /// <summary>
-    /// Go also reads 0x3e8 and 1_000, and templates write 1e+03. Flags take the same forms as the configuration file.
+    /// Normalizes a number as the configuration file does: Go also reads 0x3e8 and 1_000, and templates write 1e+03.
     /// </summary>
     private static string InDigits(string text) =>
         YamlNumber.Read(text)?.ToString(CultureInfo.InvariantCulture) ?? text;
 
-    /// <summary>Go has another text for a number that is too large.</summary>
+    /// <summary>Go's error text for an invalid number, which differs if the number is too large.</summary>
     private static string NoNumber(string digits) =>
         digits.Length > 0 && digits.All(char.IsAsciiDigit) ? "value out of range" : NoValue;
 }

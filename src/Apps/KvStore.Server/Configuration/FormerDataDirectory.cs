@@ -3,9 +3,8 @@ using System.Text.RegularExpressions;
 namespace KvStore.Server;
 
 /// <summary>
-/// Version 0.1.1 ignored keys in capitals, and read letters that were not UTF-8 as U+FFFD. With such a configuration
-/// file, it kept the data in a directory other than the configured one. This version would find an empty directory
-/// there, so the member must not start.
+/// Stops a start that would miss the data of version 0.1.1. That version ignored keys in capitals, and read non-UTF-8
+/// letters as U+FFFD, so it may have used another directory than the configured one.
 /// </summary>
 internal static partial class FormerDataDirectory
 {
@@ -18,7 +17,7 @@ internal static partial class FormerDataDirectory
             return;
         var text = File.ReadAllText(configFile);
         var named = ValueOf(text, "data-dir") ?? (ValueOf(text, "name") ?? ServerOptions.NameFlag.Default) + ".etcd";
-        // Version 0.1.1 read an umlaut in Latin-1 so. The file may have been saved as UTF-8 since.
+        // Version 0.1.1 read Latin-1 letters such as umlauts as U+FFFD. The file may have been saved as UTF-8 since.
         var lost = string.Concat(dataDirectory.Select(static letter => char.IsAscii(letter) ? letter : '\ufffd'));
         foreach (var former in new[] { named, lost })
         {
@@ -41,7 +40,7 @@ internal static partial class FormerDataDirectory
         Setting().Matches(text).LastOrDefault(match => match.Groups["key"].Value == key)?.Groups["value"].Value;
 
     /// <summary>
-    /// A key and its value, without quotation marks and comments: in a line of its own, or among others in JSON.
+    /// Matches data-dir or name and its value, without quotes and comments, on its own line or within JSON.
     /// </summary>
     [GeneratedRegex(
         """^[ \t{]*["']?(?<key>data-dir|name)["']?[ \t]*:[ \t]*["']?(?<value>[^\r\n"']+?)["']?[ \t]*,?[ \t]*(?: #[^\r\n]*)?\r?$"""

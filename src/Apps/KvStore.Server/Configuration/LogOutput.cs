@@ -41,8 +41,8 @@ internal static class LogOutput
     }
 
     /// <summary>
-    /// etcd's logger also takes the URL of a file. The standard streams must not be opened again, because lines would
-    /// overwrite each other.
+    /// Normalizes an output. etcd also accepts file URLs. /dev/stdout and /dev/stderr must not be reopened, because
+    /// lines would overwrite each other.
     /// </summary>
     private static string Plain(string output) =>
         output switch

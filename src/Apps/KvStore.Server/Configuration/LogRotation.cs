@@ -9,10 +9,9 @@ internal sealed record LogRotation
     private const int MegabytesDefault = 100;
     private const int MegabytesMax = 1 << 20;
 
-    /// <summary>A hundred years. Much more cannot be subtracted from a date.</summary>
+    /// <summary>A hundred years. Subtracting much more from a date would overflow.</summary>
     private const int AgeDaysLimit = 36_500;
 
-    /// <summary>Maximum size of a file.</summary>
     public long FileBytesMax { get; init; } = MegabytesDefault * 1024L * 1024;
 
     /// <summary>Old files are deleted after this many days. 0: never.</summary>
@@ -24,7 +23,6 @@ internal sealed record LogRotation
     /// <summary>True: the names of old files contain the local time. False: UTC.</summary>
     public bool UsesLocalTime { get; init; }
 
-    /// <summary>Compress old files with gzip.</summary>
     public bool Compresses { get; init; }
 
     /// <summary>Null when --enable-log-rotation is off.</summary>

@@ -4,10 +4,10 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>The settings of automatic compaction and of the checks of the members' data.</summary>
+/// <summary>The settings of automatic compaction and corruption checks.</summary>
 internal sealed record MaintenanceSettings
 {
-    /// <summary>Automatic compaction keeps the history of this time. Zero: no compaction by time.</summary>
+    /// <summary>Automatic compaction keeps revisions for this long. Zero: no compaction by time.</summary>
     public required TimeSpan RetainedTime { get; init; }
 
     /// <summary>Automatic compaction keeps this many revisions. Zero: no compaction by revisions.</summary>
@@ -20,11 +20,10 @@ internal sealed record MaintenanceSettings
     public required TimeSpan CheckInterval { get; init; }
 
     /// <summary>
-    /// How often to look for a new compaction, after which the members' data is compared. Zero: never.
+    /// How often to poll for a new compaction, after which the members' data is compared. Zero: never.
     /// </summary>
     public required TimeSpan CompactionCheckInterval { get; init; }
 
-    /// <summary>Start a one-member cluster from this member's data.</summary>
     public required bool ForcesNewCluster { get; init; }
 
     /// <summary>The minimum of .NET's timers.</summary>
@@ -63,11 +62,12 @@ internal sealed record MaintenanceSettings
     }
 
     /// <summary>
-    /// A plain number means hours. A time that is negative or shorter than a second is refused (TOB-011).
+    /// Reads a retention time; a plain number means hours. A negative or sub-second time other than 0 is refused
+    /// (etcd's audit finding TOB-011).
     /// </summary>
     private static TimeSpan ReadTime(Settings settings)
     {
-        // Not in lower case: 1M may mean a month.
+        // Keep the letter case: 1M may mean a month, and must not become a minute.
         var text = settings.Get(AutoCompactionRetentionFlag) is { Length: > 0 } given
             ? given
             : AutoCompactionRetentionFlag.Default;
@@ -80,7 +80,7 @@ internal sealed record MaintenanceSettings
 
     private static TimeSpan Longer(TimeSpan interval) => interval < _intervalMin ? _intervalMin : interval;
 
-    /// <summary>As in etcd, a time counts as the number of its nanoseconds.</summary>
+    /// <summary>Reads the number of revisions to keep. As in etcd, a duration counts as its nanoseconds.</summary>
     private static long ReadRevisions(Settings settings)
     {
         var text = settings.WordOrDefault(AutoCompactionRetentionFlag);

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds characters that word processors, web pages and conversions leave in a file, and that are invisible or look
-/// like plain ones. With them, a member would use another name or data directory, and would not find its data.
+/// Finds invisible or look-alike characters from word processors, web pages and conversions. With them, a member would
+/// use another name or directory, and miss its data.
 /// </summary>
 internal static class OddCharacters
 {
@@ -40,7 +40,7 @@ internal static class OddCharacters
                 "a character that is not UTF-8, or was lost when the file was converted; type it again and save the file as UTF-8",
             UnicodeCategory.SpaceSeparator when character != ' ' =>
                 $"a special space ({Code(character)}); type a plain space",
-            // Some scripts and emoji need the two joiners.
+            // Allow the two zero-width joiners, which some scripts and emoji need.
             UnicodeCategory.Format when character is not ('\u200C' or '\u200D') =>
                 $"an invisible character ({Code(character)}); remove it",
             _ => null,

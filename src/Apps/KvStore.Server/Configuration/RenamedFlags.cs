@@ -5,7 +5,7 @@ namespace KvStore.Server;
 /// </summary>
 internal static class RenamedFlags
 {
-    /// <summary>The prefix of experimental flags in 3.5. Later versions have the same flags without it.</summary>
+    /// <summary>The prefix of experimental flags in etcd 3.5. Later versions drop it.</summary>
     public const string ExperimentalPrefix = "experimental-";
 
     private static readonly string[] _graduated =

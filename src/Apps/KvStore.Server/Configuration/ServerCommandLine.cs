@@ -77,7 +77,7 @@ internal static class ServerCommandLine
             : value;
     }
 
-    // Other values are checked when they are used, with the same error texts.
+    // Only booleans are checked here. Other values are checked when they are used, with the same error texts.
     private static string Checked(ServerFlag flag, string name, string value) =>
         flag is not ServerFlag<bool> || FlagValue.TryReadBool(value, out _) ? value : throw NoBool(name, value);
 

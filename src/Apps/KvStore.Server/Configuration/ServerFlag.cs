@@ -8,10 +8,10 @@ namespace KvStore.Server;
 /// </summary>
 internal abstract class ServerFlag(string name)
 {
-    /// <summary>Without dashes.</summary>
+    /// <summary>Without the leading dashes.</summary>
     public string Name { get; } = name;
 
-    /// <summary>The environment variable, as in etcd: --data-dir is ETCD_DATA_DIR.</summary>
+    /// <summary>As in etcd: --data-dir is ETCD_DATA_DIR.</summary>
     public string Variable => "ETCD_" + Name.ToUpperInvariant().Replace('-', '_');
 
     /// <summary>Its key in the configuration file, with dots between the levels. Empty: no key.</summary>
@@ -22,10 +22,9 @@ internal abstract class ServerFlag(string name)
     /// <summary>Why the flag is inert or refused.</summary>
     public string Note { get; init; } = "";
 
-    /// <summary>The flag in System.CommandLine, with its type, help and default.</summary>
     public abstract Option Option { get; }
 
-    /// <summary>The default, as --help shows it.</summary>
+    /// <summary>The default in --help.</summary>
     public string Default => Option.HelpName!;
 
     public string Help => Option.Description!;
@@ -35,10 +34,10 @@ internal abstract class ServerFlag(string name)
 /// <typeparam name="T">The type of its value.</typeparam>
 internal sealed class ServerFlag<T> : ServerFlag
 {
-    /// <param name="name">Without dashes.</param>
-    /// <param name="standard">The default value.</param>
-    /// <param name="help">What the flag does, then its special values.</param>
-    /// <param name="read">Reads a value, or returns an error text.</param>
+    /// <summary>
+    /// The default value is <paramref name="standard"/>. The help says what the flag does, then its special values.
+    /// <paramref name="read"/> returns a value or an error text.
+    /// </summary>
     public ServerFlag(string name, string standard, string help, Func<string, (T Value, string? Problem)> read)
         : base(name) =>
         Option = new Option<T>("--" + name)
@@ -59,10 +58,9 @@ internal sealed class ServerFlag<T> : ServerFlag
     public override Option<T> Option { get; }
 }
 
-/// <summary>The effect of a flag in KvStore.</summary>
 internal enum FlagEffect
 {
-    /// <summary>As in etcd.</summary>
+    /// <summary>The flag works as in etcd.</summary>
     Effective,
 
     /// <summary>Accepted without effect, so that unit files and manifests for etcd work. A warning is logged.</summary>

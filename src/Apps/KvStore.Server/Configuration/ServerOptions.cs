@@ -42,7 +42,6 @@ internal sealed record ServerOptions(Settings Settings)
     public required string DataDirectory { get; init; }
 
     public static readonly ServerFlag<string> WalDirFlag = Member.Text("wal-dir", "", "Directory for the write-ahead log. Empty: inside the data directory.");
-    /// <summary>Null: inside the data directory.</summary>
     public required string? WalDirectory { get; init; }
 
     public static readonly ServerFlag<ulong> SnapshotCountFlag = Limits.Uint("snapshot-count", "10000", "Flush the store after this many applied entries, so that old log files can be deleted. Entries of --snapshot-catchup-entries are kept. KvStore's default is 100000; the value shown is etcd's.");
@@ -68,7 +67,6 @@ internal sealed record ServerOptions(Settings Settings)
     public required IReadOnlyList<ServerUrl> ListenClient { get; init; }
 
     public static readonly ServerFlag<string[]> ListenClientHttpUrlsFlag = Member.List("listen-client-http-urls", "", "URLs to listen on for HTTP clients only. --listen-client-urls then serves only gRPC.");
-    /// <summary>Empty: HTTP shares the client listeners with gRPC.</summary>
     public required IReadOnlyList<ServerUrl> ListenClientHttp { get; init; }
 
     public static readonly ServerFlag<string[]> ListenMetricsUrlsFlag = Member.List("listen-metrics-urls", "", "URLs that serve only /metrics, /health, /livez and /readyz.");
@@ -78,7 +76,6 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<ulong> MaxWalsFlag = Limits.Uint("max-wals", "5", "Maximum number of log files to keep.", inert: "a log file is deleted as soon as the flushed store no longer needs it");
 
     public static readonly ServerFlag<long> QuotaBackendBytesFlag = Limits.Int("quota-backend-bytes", "0", "Maximum size of the database in bytes. At this size, the NOSPACE alarm is raised. 0: 2 GiB. Negative: no maximum.");
-    /// <summary>Negative: no quota.</summary>
     public required long QuotaBytes { get; init; }
 
     public static readonly ServerFlag<string> BackendBboltFreelistTypeFlag = Limits.Text("backend-bbolt-freelist-type", "map", "Type of bbolt's free list.", inert: BoltOnly);
@@ -129,7 +126,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string[]> AdvertiseClientUrlsFlag = Cluster.List("advertise-client-urls", "http://localhost:2379", "This member's client URLs. Clients read them from the member list.");
     public required IReadOnlyList<string> AdvertiseClient { get; init; }
 
-    // Both are part of Discovery.
+    // The discovery service's flags are read into Discovery.
     public static readonly ServerFlag<string> DiscoveryTokenFlag = Cluster.Text("discovery-token", "", "Token of the new cluster at the discovery service.", key: "discovery-config.token");
     public static readonly ServerFlag<string[]> DiscoveryEndpointsFlag = Cluster.List("discovery-endpoints", "", "Endpoints of the discovery service: a running cluster where the members of a new cluster find each other.", key: "discovery-config.client.endpoints");
 
@@ -151,7 +148,6 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> DiscoveryCacertFlag = Cluster.Text("discovery-cacert", "", "CA file (PEM) for the discovery service's certificate.", key: "discovery-config.client.secure.cacert");
     public static readonly ServerFlag<string> DiscoveryUserFlag = Cluster.Text("discovery-user", "", "User name at the discovery service, or user:password.", key: "discovery-config.client.auth.username");
     public static readonly ServerFlag<string> DiscoveryPasswordFlag = Cluster.Text("discovery-password", "", "Password for --discovery-user.", key: "discovery-config.client.auth.password");
-    /// <summary>Null: there is no discovery service.</summary>
     public required DiscoverySettings? Discovery { get; init; }
 
     public static readonly ServerFlag<string> DiscoveryFlag = Cluster.Text("discovery", "", "URL of a v2 discovery service.", refused: "etcd 3.6 removed v2 discovery; list the members in --initial-cluster");
@@ -207,14 +203,12 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<bool> PeerSkipClientSanVerificationFlag = Tls.Bool("peer-skip-client-san-verification", "false", "Do not check that the certificate of a connecting member contains its address.", key: "peer-transport-security.skip-client-san-verification");
     public required TlsSettings PeerTls { get; init; }
 
-    /// <summary>Certificate and key for connections to other members.</summary>
     public required TlsSettings PeerClientTls { get; init; }
 
     public static readonly ServerFlag<ulong> SelfSignedCertValidityFlag = Tls.Uint("self-signed-cert-validity", "1", "How many years a self-signed certificate is valid.");
     public required int SelfSignedYears { get; init; }
 
     public static readonly ServerFlag<string[]> CipherSuitesFlag = Tls.List("cipher-suites", "", "TLS 1.2 cipher suites, by their IANA names. Empty: the defaults of the platform, which has no weak ones.");
-    /// <summary>Empty: the platform's defaults.</summary>
     public required IReadOnlyList<TlsCipherSuite> CipherSuites { get; init; }
 
     public static readonly ServerFlag<string> TlsMinVersionFlag = Tls.Text("tls-min-version", "TLS1.2", "Minimum TLS version: TLS1.2 or TLS1.3.");
@@ -247,13 +241,11 @@ internal sealed record ServerOptions(Settings Settings)
 
     public static readonly ServerFlag<bool> EnableLogRotationFlag = Logging.Bool("enable-log-rotation", "false", "Rotate the log file when it reaches its maximum size (--log-rotation-config-json). Needs one file in --log-outputs; stdout and stderr may stand beside it.");
     public static readonly ServerFlag<string> LogRotationConfigJsonFlag = Logging.Text("log-rotation-config-json", """{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}""", "Maximum size (megabytes) of a log file, and maximum age (days) and number of the old ones. For age and number, 0 means no maximum.");
-    /// <summary>Null: a log file has no maximum size.</summary>
     public required LogRotation? LogRotation { get; init; }
 
     public static readonly ServerFlag<bool> EnablePprofFlag = Logging.Bool("enable-pprof", "false", "Serve Go profiles.", inert: "KvStore is a .NET program; use perf for profiles");
 
     public static readonly ServerFlag<string> MetricsFlag = Logging.Text("metrics", "basic", "Which metrics to serve: basic, or extensive, which adds the times of calls.");
-    /// <summary>True: measure the time of each call.</summary>
     public required bool MeasuresCalls { get; init; }
 
     public static readonly ServerFlag<long> MetricsPrefixDepthFlag = Logging.Int("metrics-prefix-depth", "0", "Show the largest key prefixes of this depth in the metrics, which need no login. 0: off.");
@@ -266,7 +258,6 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> DistributedTracingServiceNameFlag = Logging.Text("distributed-tracing-service-name", "etcd", "Service name in traces.");
     public static readonly ServerFlag<string> DistributedTracingInstanceIdFlag = Logging.Text("distributed-tracing-instance-id", "", "Instance ID in traces. Empty: none.");
     public static readonly ServerFlag<long> DistributedTracingSamplingRateFlag = Logging.Int("distributed-tracing-sampling-rate", "0", "Calls to trace per million, 0 to 1000000. If the caller sends its own trace, its choice applies.");
-    /// <summary>Null: do not send traces.</summary>
     public required TracingSettings? Tracing { get; init; }
 
     public static readonly ServerFlag<string> AuditLogFlag = Auditing.Text("audit-log", "", "Write one JSON line to this file for each call that changes something. stdout: standard output. Empty: off.");
@@ -283,7 +274,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<string> ArchiveKeyFileFlag = Archiving.Text("archive-key-file", "", "Encrypt the archive with the first key in this file. Each line has a key from `openssl rand -hex 32`. Empty: no encryption.");
     public static readonly ServerFlag<TimeSpan> ArchiveIntervalFlag = Archiving.Duration("archive-interval", "450ms", "Time between two uploads of changes, from 100ms to 20s. A longer one saves requests, and a disaster loses more.");
     public static readonly ServerFlag<long> ArchiveQueueBytesFlag = Archiving.Int("archive-queue-bytes", "3221225472", "Maximum disk space for changes that wait for the archive. They take at most half of what the member can spare.");
-    // Text, because a flag of a duration is cut to what a timer can wait for, which is less than two months.
+    // A text flag, because duration flags are capped at a timer's maximum, which is under two months.
     public static readonly ServerFlag<string> ArchiveRetentionFlag = Archiving.Text("archive-retention", "168h", "How far back the archive can restore, such as 720h; older objects are removed. 0: keep everything.");
     /// <summary>Null: the member has no archive.</summary>
     public required ArchiveSettings? Archive { get; init; }
@@ -291,7 +282,7 @@ internal sealed record ServerOptions(Settings Settings)
     public static readonly ServerFlag<bool> EnableGrpcGatewayFlag = Member.Bool("enable-grpc-gateway", "true", "Serve the JSON API under /v3.");
     public bool ServesJson { get; } = Settings.Get(EnableGrpcGatewayFlag);
 
-    // Both are part of Maintenance.
+    // The next two flags are read into Maintenance.
     public static readonly ServerFlag<TimeSpan> CorruptCheckTimeFlag = Cluster.Duration("corrupt-check-time", "0s", "How often the leader compares the members' data. It raises the CORRUPT alarm for a member that differs. 0: never.");
     public static readonly ServerFlag<TimeSpan> CompactHashCheckTimeFlag = Cluster.Duration("compact-hash-check-time", "1m0s", "How often the leader compares the members' data after a new compaction. Needs --feature-gates=CompactHashCheck=true.");
 
@@ -329,13 +320,13 @@ internal sealed record ServerOptions(Settings Settings)
     /// <summary>The configuration file. Null: the settings are from flags and variables.</summary>
     public string? ConfigFilePath { get; } = Settings.ConfigFilePath;
 
-    // Part of Auth.
+    // This flag is read into Auth.
     public static readonly ServerFlag<ulong> AuthPasswordBytesMinFlag = Users.Uint("auth-password-bytes-min", "0", "Minimum length of a new password, in bytes. Nobody can log in with an empty password, whatever the minimum.");
 
     public static readonly ServerFlag<long> MemoryBytesFlag = Limits.Int("memory-bytes", "0", "Memory budget in bytes, at least 64 MiB. It cannot raise the limit of a container. 0: use what the container or the machine has.");
     public required MemoryBudget Memory { get; init; }
     // csharpier-ignore-end
 
-    /// <summary>Warnings for the operator. The member starts in spite of them.</summary>
+    /// <summary>The member starts despite these warnings.</summary>
     public IReadOnlyList<string> Warnings { get; } = Settings.Warnings;
 }

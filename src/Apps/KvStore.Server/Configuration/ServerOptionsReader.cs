@@ -10,7 +10,7 @@ internal static class ServerOptionsReader
 {
     private const long DefaultQuotaBytes = 2L * 1024 * 1024 * 1024;
 
-    /// <summary>As the value of a label in Kubernetes.</summary>
+    /// <summary>The limit for a label's value in Kubernetes.</summary>
     private const int ZoneLengthMax = 63;
 
     private const ulong ElectionMillisMax = 50_000;
@@ -22,7 +22,7 @@ internal static class ServerOptionsReader
     /// <summary>The default of Go's gRPC server, which etcd uses for 0.</summary>
     private static readonly TimeSpan _defaultClientPingTimeMin = TimeSpan.FromMinutes(5);
 
-    /// <summary>The minimum of Kestrel and of gRPC.</summary>
+    /// <summary>The shortest keep-alive time that Kestrel and gRPC allow.</summary>
     private static readonly TimeSpan _keepAliveMin = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan _progressIntervalMin = TimeSpan.FromMilliseconds(100);
@@ -47,7 +47,7 @@ internal static class ServerOptionsReader
         var cluster = ReadClusterOfNewMember(settings, name, advertisePeer, joins, hasLog);
         if (joins && !hasLog)
             advertisePeer = UrlsOfJoiningMember(settings, name, cluster[name], advertisePeer);
-        // As in etcd, this applies only to flags and variables. A file without the key means the default.
+        // As in etcd, a configuration file is exempt from this check: a missing key means the default.
         if (
             settings.ConfigFilePath is null
             && settings.IsSet(ListenClientUrlsFlag)
@@ -80,7 +80,7 @@ internal static class ServerOptionsReader
                 ? new SrvDomain(domain, settings.Get(DiscoverySrvNameFlag))
                 : null,
             Discovery = DiscoverySettings.Read(settings),
-            // The discovery token is unique for each cluster at the service.
+            // With discovery, its token serves as the cluster token, because it is unique for each cluster.
             InitialClusterToken = settings.Get(
                 settings.HasValue(DiscoveryEndpointsFlag) ? DiscoveryTokenFlag : InitialClusterTokenFlag
             ),
@@ -144,15 +144,13 @@ internal static class ServerOptionsReader
         };
     }
 
-    /// <summary>
-    /// Null for an empty value, which an unset variable of the shell leaves. etcd then uses the default, too.
-    /// </summary>
+    /// <summary>Null for an empty value, as from an unset shell variable. etcd then uses the default, too.</summary>
     private static string? ReadDirectory(Settings settings, ServerFlag<string> flag) =>
         settings.Get(flag) is { Length: > 0 } directory ? WithoutLostBytes(settings, flag, directory) : null;
 
     /// <summary>
-    /// .NET reads bytes of arguments and variables that are not UTF-8 as U+FFFD, so the member would start empty in
-    /// another directory. If that directory exists, an earlier release has put the data there.
+    /// Refuses a name with bytes that are not UTF-8. .NET reads them as U+FFFD, so the member would start empty in
+    /// another directory. That directory is accepted if it exists, because an earlier release put the data there.
     /// </summary>
     private static string WithoutLostBytes(Settings settings, ServerFlag flag, string directory) =>
         directory.Contains('\uFFFD', StringComparison.Ordinal) && !Directory.Exists(directory)
@@ -178,7 +176,7 @@ internal static class ServerOptionsReader
         return (TimeSpan.FromMilliseconds(heartbeat), TimeSpan.FromMilliseconds(election));
     }
 
-    /// <summary>A directory that cannot be read is reported when the log is opened.</summary>
+    /// <summary>False for an unreadable directory, which is reported when the log is opened.</summary>
     private static bool HasLog(string walDirectory) =>
         HasSegments(walDirectory) || HasSegments(TakeoverFiles.ConvertedLog(walDirectory));
 
@@ -232,8 +230,8 @@ internal static class ServerOptionsReader
         };
 
     /// <summary>
-    /// As in etcd, the two flags may differ for a member that joins: the cluster knows it by the URLs in
-    /// --initial-cluster.
+    /// A joining member uses its URLs from --initial-cluster, by which the cluster knows it. As in etcd, the advertised
+    /// URLs may differ.
     /// </summary>
     private static IReadOnlyList<string> UrlsOfJoiningMember(
         Settings settings,
@@ -300,9 +298,9 @@ internal static class ServerOptionsReader
     }
 
     /// <summary>
-    /// False: this member is the only one, or discovery finds the others. As in etcd, the flag's default follows the
-    /// member's name, even if it is written out. An empty value without discovery is an error, because the member would
-    /// found a cluster of its own.
+    /// False if this member is alone, or discovery finds the others. As in etcd, the default of --initial-cluster
+    /// adapts to --name, even if given explicitly. An empty value without discovery is an error, because the member
+    /// would found its own cluster.
     /// </summary>
     private static bool ListsMembers(Settings settings, string name) =>
         settings.IsSet(InitialClusterFlag)
@@ -374,7 +372,7 @@ internal static class ServerOptionsReader
             endpoints.Add(endpoint);
         }
 
-        // In etcd, "localhost" is only 127.0.0.1, so people add [::1]. Here it is both.
+        // Drop [::1] if "localhost" covers it. People list both, because in etcd "localhost" is only 127.0.0.1.
         var named = endpoints.FindAll(static endpoint => endpoint is { Host: "localhost", Port: > 0 });
         endpoints.RemoveAll(endpoint =>
             endpoint.Host == "::1"
@@ -407,7 +405,7 @@ internal static class ServerOptionsReader
             : given;
     }
 
-    /// <summary>Values that etcd removed after 3.5.</summary>
+    /// <summary>Refuses flag values that etcd removed after 3.5.</summary>
     private static void CheckFormerChoices(Settings settings)
     {
         string[] stages = ["write-only", "write-only-skip-check", "write-only-drop-data", "gone"];
@@ -454,9 +452,7 @@ internal static class ServerOptionsReader
         return count;
     }
 
-    /// <summary>
-    /// A larger value than the maximum is reduced with a warning, because etcd starts with any value.
-    /// </summary>
+    /// <summary>A value above the maximum is capped with a warning, because etcd starts with any value.</summary>
     private static int ReadLimit(Settings settings, ServerFlag<ulong> flag, int max)
     {
         var value = settings.Get(flag);
@@ -472,7 +468,7 @@ internal static class ServerOptionsReader
         return streams is 0 or > uint.MaxValue ? uint.MaxValue : (long)streams;
     }
 
-    /// <summary>As in etcd, both get their default if one of them is zero or negative.</summary>
+    /// <summary>As in etcd, both interval and timeout get their defaults if either is zero or negative.</summary>
     private static (TimeSpan Interval, TimeSpan Timeout) ReadKeepAlive(Settings settings)
     {
         var interval = settings.Get(GrpcKeepaliveIntervalFlag);

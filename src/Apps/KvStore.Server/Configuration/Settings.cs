@@ -15,7 +15,7 @@ internal sealed class Settings
 
     private Settings() { }
 
-    /// <summary>Warnings for the operator. The member starts in spite of them.</summary>
+    /// <summary>The member starts despite these warnings.</summary>
     public IReadOnlyList<string> Warnings => _warnings;
 
     /// <summary>Null without a configuration file.</summary>
@@ -82,7 +82,7 @@ internal sealed class Settings
 
     public bool IsSet(ServerFlag flag) => _values.ContainsKey(flag.Name);
 
-    /// <summary>False for an empty value, too, which an unset variable of the shell or of a template leaves.</summary>
+    /// <summary>False also for an empty value, as from an unset shell or template variable.</summary>
     public bool HasValue(ServerFlag flag) => _values.TryGetValue(flag.Name, out var value) && value.Text.Length > 0;
 
     /// <exception cref="ConfigurationException">The flag's value is invalid.</exception>
@@ -102,12 +102,11 @@ internal sealed class Settings
     public string Word(ServerFlag<string> flag) => Get(flag).ToLowerInvariant();
 
     /// <summary>
-    /// As <see cref="Word"/>, for flags where etcd takes an empty value, such as an unset variable of the shell, for
-    /// the default.
+    /// As <see cref="Word"/>, but an empty value, as from an unset shell variable, means the default, as in etcd.
     /// </summary>
     public string WordOrDefault(ServerFlag<string> flag) => Word(flag) is { Length: > 0 } word ? word : flag.Default;
 
-    /// <summary>The value as the operator wrote it.</summary>
+    /// <summary>The unparsed value.</summary>
     public string TextOf(ServerFlag flag) => _values.TryGetValue(flag.Name, out var value) ? value.Text : flag.Default;
 
     /// <summary>
@@ -208,7 +207,10 @@ internal sealed class Settings
         }
     }
 
-    /// <summary>etcd 3.7 ignores an old name in a variable or a file, and refuses it on the command line.</summary>
+    /// <summary>
+    /// True if a deprecated flag is ignored because its successor is set. etcd 3.7 ignores old names in variables and
+    /// files, and refuses them on the command line.
+    /// </summary>
     private bool YieldsToNewName(string old, GivenValue value, string name)
     {
         if (value.Source == ValueSource.CommandLine)
@@ -220,7 +222,7 @@ internal sealed class Settings
     /// <summary>Only one way to find the cluster may be set.</summary>
     private void CheckBootstrap()
     {
-        // In a file, the default does not count, because etcd cannot tell it from a missing key.
+        // In a file, initial-cluster at its default counts as unset, because etcd cannot tell it from a missing key.
         if (ConfigFilePath is not null && TextOf(InitialClusterFlag) == InitialClusterFlag.Default)
             _values.Remove(InitialClusterFlag.Name);
         ServerFlag[] ways = [InitialClusterFlag, DiscoveryEndpointsFlag, DiscoverySrvFlag];
@@ -249,13 +251,12 @@ internal sealed class Settings
     }
 }
 
-/// <summary>A value as the operator wrote it.</summary>
+/// <summary>A value as the operator wrote it, with its source and its line in the configuration file.</summary>
 /// <param name="Text">The value.</param>
 /// <param name="Source">Where it was written.</param>
 /// <param name="Line">The line in the configuration file.</param>
 internal readonly record struct GivenValue(string Text, ValueSource Source, long Line = 0);
 
-/// <summary>Where a value was written. Errors name the source.</summary>
 internal enum ValueSource
 {
     CommandLine,

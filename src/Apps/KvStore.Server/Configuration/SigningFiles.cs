@@ -13,7 +13,7 @@ internal sealed record SigningFiles(string Method, string PublicKey, string Priv
     public JwtKey Load() => JwtKey.Load(Method, Read(PublicKey), Read(PrivateKey));
 
     /// <summary>
-    /// A hash of the files' content. Their times do not show every change: a mounted secret may keep them.
+    /// A hash of the files' content. Modification times are not enough: a mounted secret may change without them.
     /// </summary>
     public string Fingerprint() => $"{Of(PublicKey)} {Of(PrivateKey)}";
 

@@ -6,6 +6,5 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed record SrvDomain(string Name, string ClusterName)
 {
-    /// <summary>The end of the SRV service names.</summary>
     public string Suffix => ClusterName.Length == 0 ? "" : "-" + ClusterName;
 }

@@ -2,10 +2,9 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>Reads the TLS flags by etcd's rules.</summary>
 internal static class TlsReader
 {
-    /// <summary>A larger number is probably a mistake.</summary>
+    /// <summary>A longer validity is probably a mistake.</summary>
     private const int SelfSignedYearsMax = 100;
 
     private static readonly ServerFlag<string[]>[] _clientListeners =
@@ -47,7 +46,7 @@ internal static class TlsReader
         CheckAuthorities(files, ClientCertAuthFlag, TrustedCaFileFlag);
         return files with
         {
-            // if it is missing, the member starts but refuses all certificates
+            // If this file is missing, the member starts but refuses all certificates.
             RevocationList = settings.Get(ClientCrlFileFlag),
             AllowedHostNames = settings.Get(ClientCertAllowedHostnameFlag),
         };
@@ -55,8 +54,7 @@ internal static class TlsReader
 
     public static TlsSettings ReadPeer(Settings settings, string dataDirectory)
     {
-        // A self-signed certificate passes no check, so members with any would never form a cluster. etcd drops the
-        // checks, too.
+        // Self-signed certificates fail every peer check, so no cluster could form. Ignore those checks, as etcd does.
         if (settings.Get(PeerAutoTlsFlag) && !_peerCertificates.Any(settings.HasValue))
         {
             var ignored = _peerChecks.Where(flag =>
@@ -180,8 +178,8 @@ internal static class TlsReader
     }
 
     /// <summary>
-    /// etcd would trust the system's CAs, and so everybody who has a certificate for a public web site. With
-    /// --auto-tls, it lets everybody in.
+    /// Requires a CA file for client certificates. Without one, etcd would trust the system's CAs, and so every public
+    /// web site's certificate; with --auto-tls, everybody.
     /// </summary>
     private static void CheckAuthorities(TlsSettings files, ServerFlag demanded, ServerFlag authorities)
     {

@@ -4,10 +4,9 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>Reads the flags for `kvctl top` and for the metrics of prefixes.</summary>
 internal static class TopSettings
 {
-    /// <summary>Four times what the processors' open blocks may take.</summary>
+    /// <summary>Four times the size of the per-processor blocks that the buffer may be filling at once.</summary>
     private const int BufferBytesMin = 1 << 20;
 
     /// <summary>A report on a full buffer of this size takes about a second.</summary>

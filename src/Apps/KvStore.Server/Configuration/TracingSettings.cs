@@ -4,13 +4,10 @@ using static KvStore.Server.ServerOptions;
 
 namespace KvStore.Server;
 
-/// <summary>The settings of --enable-distributed-tracing.</summary>
-/// <param name="Collector">Receives the traces: OTLP over gRPC without TLS, as in etcd.</param>
-/// <param name="ServiceName">The service name in traces.</param>
-/// <param name="InstanceId">The instance ID in traces. Empty: none.</param>
-/// <param name="SampledInAMillion">
-/// Calls to trace per million, 0 to 1,000,000, if the caller does not send its own trace.
-/// </param>
+/// <summary>
+/// The settings of --enable-distributed-tracing. The collector gets OTLP over gRPC without TLS, as in etcd. An empty
+/// instance ID is omitted. The sampling rate, 0 to 1,000,000, applies if the caller sends no trace.
+/// </summary>
 internal sealed record TracingSettings(Uri Collector, string ServiceName, string InstanceId, long SampledInAMillion)
 {
     private const long Million = 1_000_000;

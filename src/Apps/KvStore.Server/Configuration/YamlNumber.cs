@@ -3,8 +3,8 @@ using System.Globalization;
 namespace KvStore.Server;
 
 /// <summary>
-/// Reads whole numbers in the forms that etcd accepts: 1_000, 0x3e8, 0o1750, 0b11 and +5. Also 1e3 and 1000.0, because
-/// some programs write large numbers so.
+/// Reads whole numbers in the forms that etcd accepts: 1_000, 0x3e8, 0o1750, 0b11 and +5. Also 1e3 and 1000.0, which
+/// some programs write.
 /// </summary>
 internal static class YamlNumber
 {

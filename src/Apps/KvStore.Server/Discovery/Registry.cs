@@ -16,7 +16,7 @@ namespace KvStore.Server;
 /// </summary>
 internal sealed class Registry : IDisposable
 {
-    /// <summary>The addresses of all members, some kilobytes.</summary>
+    /// <summary>Ample: the addresses of all members take only kilobytes.</summary>
     private const int AnswerBytesMax = 1024 * 1024;
 
     private readonly DiscoverySettings _settings;

@@ -7,17 +7,16 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Finds the members of a new cluster with a discovery service, as etcd does (v3). Each member registers itself and
-/// waits until there are as many as the operator has configured. The first ones form the cluster. Later members get the
-/// error that the cluster is full.
+/// Finds a new cluster's members with a discovery service, as etcd v3 does. Each member registers, and waits for the
+/// configured number. The first ones form the cluster; later ones get "cluster is full".
 /// </summary>
 internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
 {
-    /// <summary>As in etcd, the pause after a failure is two seconds and doubles each time, up to this often.</summary>
+    /// <summary>As in etcd, the backoff starts at 2 s and doubles, up to 2 to this power in seconds.</summary>
     private const int BackoffExponentMax = 8;
 
     /// <summary>
-    /// How often to look for new members. etcd uses a watch, but polling is simpler and enough for a few seconds.
+    /// How often to poll for new members. etcd uses a watch, but polling is simpler and enough for a few seconds.
     /// </summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(250);
 
@@ -78,7 +77,7 @@ internal sealed class RegistryDiscovery(ILogger logger, TimeProvider time)
     )
     {
         var text = await registry.ReadSizeAsync(stop) ?? throw Failure("discovery: size key not found");
-        // TOB-014: the size may be any text.
+        // The size key may hold any text (etcd's audit finding TOB-014).
         if (!int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var size) || size <= 0)
             throw Failure("discovery: size key is bad");
         var members = await registry.ReadMembersAsync(stop);

@@ -15,12 +15,12 @@ namespace KvStore.Server;
 internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, TimeProvider time)
 {
     /// <summary>
-    /// How long to repeat a query if the name server does not answer or refuses, because it may be starting too. etcd
-    /// resolves host names for the same time. systemd waits three times as long for a start.
+    /// How long to retry a DNS query that is refused or unanswered, because the name server may be starting too. etcd
+    /// retries host names equally long. systemd's start timeout is three times as long.
     /// </summary>
     private static readonly TimeSpan _retryTimeout = TimeSpan.FromSeconds(30);
 
-    /// <summary>The pause before the second attempt. It doubles each time.</summary>
+    /// <summary>The backoff before the second attempt. It doubles each time.</summary>
     private static readonly TimeSpan _firstBackoff = TimeSpan.FromSeconds(1);
 
     private static readonly (string Scheme, string Service)[] _services =
@@ -88,7 +88,7 @@ internal sealed class SrvDiscovery(DnsServiceLookup lookup, ILogger logger, Time
                 foreach (var record in await lookup.FindAsync($"_{service}{domain.Suffix}._tcp.{domain.Name}", stop))
                     await AddAsync(cluster, own, scheme, record, options.Name, stop);
             }
-            // Records of one of the two services are enough.
+            // Keep going: one of the two SRV services is enough.
             catch (IOException unanswered)
             {
                 noAnswer = unanswered;

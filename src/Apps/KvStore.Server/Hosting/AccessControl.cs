@@ -24,7 +24,7 @@ internal sealed class AccessControl(
 {
     private const string Any = "*";
 
-    // etcd's text. Clients compare it.
+    // etcd's error text, which clients compare.
     private const string IgnoredName =
         "CommonName of client sending a request against gateway will be ignored and not used as expected\n";
 
@@ -51,14 +51,14 @@ internal sealed class AccessControl(
 
         if (HttpMethods.IsOptions(http.Request.Method))
             return Task.CompletedTask;
-        // A browser sends a POST of plain text and opens a WebSocket without asking first, so missing headers would
-        // stop neither.
+        // Refuse other origins outright: browsers send plain-text POSTs and open WebSockets without a preflight, so
+        // omitting CORS headers would stop neither.
         return origin.Length == 0 || IsAllowed(origins, origin)
             ? next(http)
             : WriteAsync(http, StatusCodes.Status403Forbidden, OtherOrigin);
     }
 
-    /// <summary>etcd lists an IPv6 address without its brackets.</summary>
+    /// <summary>In etcd's --host-whitelist, an IPv6 address has no brackets.</summary>
     private bool IsAllowedHost(string host) =>
         IsAllowed(hosts, host) || (host is ['[', .. var address, ']'] && IsAllowed(hosts, address));
 
@@ -66,7 +66,8 @@ internal sealed class AccessControl(
         list.Count == 0 || list.Contains(Any) || list.Contains(name);
 
     /// <summary>
-    /// Whether a client may expect to be the user in its certificate. The JSON gateway does not support that.
+    /// True if a JSON client may expect to be authenticated by its certificate's common name, which the gateway does
+    /// not support.
     /// </summary>
     private bool IsMistakenForItsName(HttpContext http) =>
         GrpcKestrel.IsEncrypted(http)

@@ -21,7 +21,7 @@ internal sealed class AnyAddress(bool isIpv4Only, ILogger logger)
             ? new IPEndPoint(IPAddress.Any, address.Port)
             : address;
 
-    /// <summary>True if a listener at this address should accept IPv6, although the address is of IPv4.</summary>
+    /// <summary>True if a listener at this IPv4 wildcard address should also accept IPv6.</summary>
     public bool Widens(IPEndPoint address) =>
         address.Address.Equals(IPAddress.Any) && !isIpv4Only && Socket.OSSupportsIPv6;
 
@@ -42,8 +42,8 @@ internal sealed class AnyAddress(bool isIpv4Only, ILogger logger)
         }
         catch (SocketException refused)
         {
-            // Another program may have the port for IPv6, such as a relay in front of a release that listened only on
-            // IPv4.
+            // Fall back to IPv4. Another program may hold the IPv6 port, such as a relay set up for an IPv4-only
+            // release.
             var socket = bind(address);
             if (_loggedPorts.TryAdd(address.Port, true))
                 logger.Warn(

@@ -20,9 +20,6 @@ internal sealed class AuthSetup : IDisposable
     private readonly ILogger _logger;
     private readonly LogThrottle _refusals;
 
-    /// <param name="options">The settings for authentication and client certificates.</param>
-    /// <param name="logger">Logs refused log-ins.</param>
-    /// <param name="time">The clock for the lifetime of tokens and for limiting log lines.</param>
     public AuthSetup(ServerOptions options, ILogger logger, TimeProvider time)
     {
         var auth = options.Auth;
@@ -56,7 +53,9 @@ internal sealed class AuthSetup : IDisposable
             _ = new SigningKeyWatch(_files, _signed, _logger).RunAsync(_fingerprint, stopping);
     }
 
-    /// <summary>Only simple tokens are assigned through the log.</summary>
+    /// <summary>
+    /// Receives the tokens that applied log entries assign. Only simple tokens are assigned that way, not JWTs.
+    /// </summary>
     public ITokenAssignments Assignments => (ITokenAssignments?)_simple ?? NoTokens.Instance;
 
     public void Dispose()

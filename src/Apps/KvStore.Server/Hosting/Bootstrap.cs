@@ -15,9 +15,9 @@ namespace KvStore.Server;
 internal static class Bootstrap
 {
     /// <summary>
-    /// How long a member of a new cluster waits for the other members to say whether they know it. In a new cluster
-    /// they are not running yet, so the connection fails at once. In a running cluster they may be slow, and without
-    /// their answer the member could vote twice.
+    /// How long a founding member waits for the others to say whether they already know it. In a new cluster they are
+    /// not running yet, so connecting fails at once. In a running cluster they may be slow, and without their answer
+    /// the member could vote twice.
     /// </summary>
     private static readonly TimeSpan _founderTimeout = TimeSpan.FromSeconds(5);
 
@@ -70,9 +70,7 @@ internal static class Bootstrap
         return founding;
     }
 
-    /// <summary>
-    /// Checks that two flags have the same URLs, also if one has the host's name and the other its address.
-    /// </summary>
+    /// <summary>Checks that --initial-cluster and the advertised peer URLs agree, resolving host names.</summary>
     private static async Task CheckOwnUrlsAsync(ServerOptions options, ILogger logger, CancellationToken stop)
     {
         var own = options.InitialCluster[options.Name];
@@ -103,8 +101,8 @@ internal static class Bootstrap
         );
 
     /// <summary>
-    /// C8: a member that lost its data must not start again under its old id. It has forgotten its votes and could
-    /// elect a leader without writes that it had acknowledged. The other members know that it had started, because they
+    /// A member that lost its data must not restart under its old ID (failure C8). It has forgotten its votes, and
+    /// could elect a leader that lacks acknowledged writes. The other members know that it had started, because they
     /// have its client URLs.
     /// </summary>
     private static async Task RefuseIfBootstrappedAsync(

@@ -17,7 +17,7 @@ internal sealed class CertificateExpiry(
 {
     private const string MetricName = "kvstore_certificate_expiration_timestamp_seconds";
 
-    /// <summary>The alert CertificateExpires has the same limit.</summary>
+    /// <summary>The Prometheus alert CertificateExpires uses the same 30 days.</summary>
     private static readonly TimeSpan _warnBefore = TimeSpan.FromDays(30);
 
     private static readonly TimeSpan _warnInterval = TimeSpan.FromHours(1);
@@ -27,7 +27,7 @@ internal sealed class CertificateExpiry(
         .. files.Select(static file => (file.Path, file.Source.Current())),
     ];
 
-    /// <summary>Ends when the latest hourly check has logged its lines.</summary>
+    /// <summary>Completes when the latest hourly check has logged its lines.</summary>
     public Task Logged { get; private set; } = Task.CompletedTask;
 
     /// <summary>Checks the certificates now, and then every hour until the timer is disposed.</summary>
@@ -37,7 +37,7 @@ internal sealed class CertificateExpiry(
         return time.CreateTimer(_ => Logged = LogAgainAsync(), state: null, _warnInterval, _warnInterval);
     }
 
-    /// <summary>Reads the files that have changed. For files that hang, the last certificates stay.</summary>
+    /// <summary>Rereads changed files. If a read hangs, that file's previous certificates are kept.</summary>
     public async Task RefreshAsync() =>
         _read = await Task.WhenAll(
             files.Select(static async file => (file.Path, await file.Source.CurrentAsync(CancellationToken.None)))
@@ -85,7 +85,7 @@ internal sealed class CertificateExpiry(
             logger.Warn("a certificate expires within 30 days; replace it", fields);
     }
 
-    // Several flags may name the same file.
+    // One result for each file, although several flags may name the same file.
     private IEnumerable<(string Path, X509Certificate2 Certificate)> FirstToExpire() =>
         _read
             .GroupBy(static file => file.Path, StringComparer.Ordinal)

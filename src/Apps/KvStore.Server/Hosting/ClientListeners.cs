@@ -60,7 +60,7 @@ internal sealed class ClientListeners : IAsyncDisposable
             },
             OnFinished = (call, status) =>
             {
-                // Reading the clock is a large part of the cost of these three, so they share one reading.
+                // The three observers below share one clock reading, which is a large part of their cost.
                 var ended = TimeProvider.System.GetTimestamp();
                 var took = TimeProvider.System.GetElapsedTime(call.Arrived, ended);
                 calls.OnFinished(call, status, took);
@@ -86,7 +86,7 @@ internal sealed class ClientListeners : IAsyncDisposable
     public static GrpcKestrelOptions Limits(ServerOptions options, string flag) =>
         options.Memory.Limit(new GrpcKestrelOptions()) with
         {
-            // The ping limit counts gRPC calls as activity. On a port without them, it would close connections with
+            // The ping limit counts only gRPC calls as activity. On other ports, it would close connections that carry
             // plain HTTP requests.
             ClientPingTimeMin = flag == ClientUrls ? options.ClientPingTimeMin : null,
             KeepAliveInterval = options.KeepAliveInterval,
@@ -137,7 +137,8 @@ internal sealed class ClientListeners : IAsyncDisposable
     }
 
     /// <summary>
-    /// Starts a listener. All of them use the client TLS rules, with the revocation list (GHSA-3wh4-j44w-pg92).
+    /// Starts a listener. Even the metrics listener uses the client TLS rules and revocation list
+    /// (GHSA-3wh4-j44w-pg92).
     /// </summary>
     private async Task ListenAsync(
         IReadOnlyList<ServerUrl> endpoints,
@@ -145,8 +146,8 @@ internal sealed class ClientListeners : IAsyncDisposable
         Action<IApplicationBuilder> pipeline
     )
     {
-        // Probes and scrapes must arrive when clients have used up their memory. Their few connections have a limit of
-        // their own.
+        // The metrics port is exempt from the clients' memory limit, so that probes and scrapes always arrive. It has
+        // its own connection limit.
         var limits = Limits(_options, flag) with { Memory = flag == MetricsUrls ? null : _memory };
         var role = flag == MetricsUrls ? "metrics" : "client";
         var listener = new ListenerOptions

@@ -21,8 +21,9 @@ internal sealed class ClientStartup(
     /// </summary>
     private const int StrandedTimeouts = 3;
 
+    /// <summary>If the ports cannot be opened, the exception goes to <paramref name="ending"/>.</summary>
     /// <param name="ending">
-    /// Gets the exception if the ports cannot be opened. <see cref="MemberProcess"/> logs it.
+    ///  Gets the exception if the ports cannot be opened. <see cref="MemberProcess"/> logs it.
     /// </param>
     /// <param name="stopping">Ends the wait without an error.</param>
     public async Task RunAsync(TaskCompletionSource<int> ending, CancellationToken stopping)

@@ -3,7 +3,7 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs automatic compactions with etcd's lines.</summary>
+/// <summary>Uses etcd's log messages.</summary>
 internal static class CompactionLog
 {
     public static Action<Revision, TimeSpan> ByTime(ILogger logger, TimeSpan retained) =>

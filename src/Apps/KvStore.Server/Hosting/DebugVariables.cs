@@ -9,7 +9,6 @@ internal static class DebugVariables
 {
     private const string Stars = "***";
 
-    /// <summary>The flags whose value contains a password.</summary>
     private static readonly string[] _secretFlags = ["discovery-password", "discovery-user"];
 
     public static string Describe(NodeStatus status)
@@ -31,7 +30,7 @@ internal static class DebugVariables
         return Encoding.UTF8.GetString(buffer.ToArray()) + "\n";
     }
 
-    /// <summary>Replaces the values of <see cref="_secretFlags"/> by stars (TOB-012).</summary>
+    /// <summary>Replaces the values of <see cref="_secretFlags"/> by stars (etcd's audit finding TOB-012).</summary>
     internal static IEnumerable<string> WithoutSecrets(IEnumerable<string> words)
     {
         var isSecret = false;

@@ -4,18 +4,20 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Divides the file descriptors of the process between the store and the connections. Without these limits, a flood of
-/// connections could take the descriptors that the log and the store need, and the member would have to stop.
+/// Divides the file descriptors between the store and the connections. Otherwise a flood of connections could starve
+/// the log and the store, and stop the member.
 /// </summary>
 internal sealed record DescriptorBudget
 {
     /// <summary>
-    /// For the member itself. An idle one uses 35, or about 200 on .NET's runtime. The rest is for log files, snapshots
-    /// and calls to peers.
+    /// Descriptors for the member itself. When idle it uses 35, or about 200 on .NET's runtime. The rest is for log
+    /// files, snapshots and calls to peers.
     /// </summary>
     private const int Reserved = 300;
 
-    /// <summary>KvStore's default for RocksDB, which closes and reopens rarely used files above it.</summary>
+    /// <summary>
+    /// KvStore's default limit for RocksDB's open files. Above it, RocksDB closes and reopens rarely used files.
+    /// </summary>
     private const int StoreFilesMax = 1024;
 
     /// <summary>Enough for probes and one or two metrics collectors.</summary>
@@ -27,7 +29,9 @@ internal sealed record DescriptorBudget
     /// <summary>Members need only a few connections to each other. The rest is for handshakes.</summary>
     private const int PeerConnectionsMax = 256;
 
-    /// <summary>Fewer connections are not useful. A limit of 560 open files leaves this many.</summary>
+    /// <summary>
+    /// A member with fewer client connections is not useful. A limit of 560 open files leaves this many.
+    /// </summary>
     private const int ClientConnectionsMin = 128;
 
     /// <summary>The system's limit of open files. Zero: unknown.</summary>

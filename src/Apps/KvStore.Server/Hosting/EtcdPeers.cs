@@ -32,7 +32,7 @@ internal static class EtcdPeers
         }
     }
 
-    /// <summary>etcd lists its members at this path; KvStore answers 404.</summary>
+    /// <summary>Probes /members, where etcd lists its members and KvStore answers 404.</summary>
     private static async Task<bool> IsEtcdAsync(
         string url,
         TlsClientOptions? tls,

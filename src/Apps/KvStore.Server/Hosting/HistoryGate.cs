@@ -11,18 +11,20 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps out peers of another history, and peers that have lost data: it applies the rules of
-/// <see cref="Acquaintances"/> to connections, and stores what they learn. The file is written on a thread of its own.
-/// A peer waits only for its own ID and the history's. Any thread.
+/// Rejects connections from peers that have lost data or belong to another history (a separate founding or restore). It
+/// applies the rules of <see cref="Acquaintances"/>, and stores the learned IDs on a separate thread. A peer waits only
+/// until its own ID and the history's are stored. Thread-safe.
 /// </summary>
 internal sealed class HistoryGate : IPeerGate
 {
     private const string Mismatch = "history mismatch";
 
-    /// <summary>How often applied indexes are stored. On a busy cluster, each probe brings new ones.</summary>
+    /// <summary>
+    /// How often the peers' applied indexes are stored. On a busy cluster, each probe brings new ones.
+    /// </summary>
     private static readonly TimeSpan _saveInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>A proposal may be lost with its leader.</summary>
+    /// <summary>How often the history ID is proposed again, because a leader change may lose the proposal.</summary>
     private static readonly TimeSpan _proposeInterval = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -39,7 +41,7 @@ internal sealed class HistoryGate : IPeerGate
     private Instant _proposeDue;
     private volatile string? _ownFault;
 
-    /// <summary>Reads the file, and writes it if this start has changed it.</summary>
+    /// <summary>Reads the identity file, and rewrites it if this start changes it.</summary>
     /// <exception cref="StorageException">The file is damaged or cannot be written.</exception>
     public HistoryGate(IdentityFile file, OpenedData opened, Func<NodeStatus> status, Prng prng, ILogger logger)
     {
@@ -54,7 +56,7 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>
-    /// Why this member must stop, once a peer has shown that its data directory is not the right one.
+    /// Why this member must stop, once a peer has shown that this member has the wrong data directory.
     /// </summary>
     public string? OwnFault => _ownFault;
 
@@ -69,7 +71,8 @@ internal sealed class HistoryGate : IPeerGate
     }
 
     /// <summary>
-    /// True if the cluster has gone on with another history. This member's data must then not pass for the cluster's.
+    /// True if so many voters have another history that this member can get no leader. It must then not serve its data
+    /// as the cluster's.
     /// </summary>
     public bool IsOutvoted
     {
@@ -131,8 +134,8 @@ internal sealed class HistoryGate : IPeerGate
 
         if (learned > needed)
             _ = SaveUpTo(learned);
-        // Otherwise this member could count a vote of the peer, crash, and not know afterwards which directory had
-        // voted.
+        // Store the peer's directory ID first. Otherwise this member could count its vote, crash, and forget which
+        // directory had voted.
         while (answer.IsOK && SaveUpTo(needed) is { } saving)
         {
             if (!await saving.WaitAsync(cancellationToken))
@@ -142,11 +145,8 @@ internal sealed class HistoryGate : IPeerGate
         return answer;
     }
 
-    /// <summary>Call this when a peer has accepted a stream of this member, or refused it.</summary>
-    /// <remarks>
-    /// A member whose peer port is closed gets no introductions, so it learns only from these answers that its data is
-    /// refused.
-    /// </remarks>
+    /// <summary>Call this when a peer has accepted or refused a stream from this member.</summary>
+    /// <remarks>If no peer can connect to this member, only these answers tell it that its data is refused.</remarks>
     public void OnAnswer(MemberId peer, GrpcStatus answer)
     {
         var self = _status().Self;
@@ -198,7 +198,9 @@ internal sealed class HistoryGate : IPeerGate
 
     private static GrpcStatus Invalid => new(StatusCode.InvalidArgument, "the peer's introduction is invalid");
 
-    /// <summary>Null if the changes are stored. Otherwise a write, which may have begun before them.</summary>
+    /// <summary>
+    /// Null if the changes are stored. Otherwise the running write, which may be too old to include them.
+    /// </summary>
     private Task<bool>? SaveUpTo(long changes)
     {
         lock (_lock)
@@ -216,7 +218,10 @@ internal sealed class HistoryGate : IPeerGate
         }
     }
 
-    /// <summary>A failure is not final, as it is for the log: the next attempt writes a whole new file.</summary>
+    /// <summary>
+    /// Writes the identity file. Unlike for the log, a failure can be retried, because each attempt writes a whole new
+    /// file.
+    /// </summary>
     private bool Save()
     {
         Introduction known;

@@ -9,8 +9,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// The composition root: starts and stops the parts of a member in the right order. It creates the node with its files,
-/// threads, network and store, and then the listeners.
+/// The composition root: starts the node with its files, threads, network and store, then the listeners, and stops them
+/// in order.
 /// </summary>
 internal sealed class KvServer : IAsyncDisposable
 {
@@ -150,7 +150,7 @@ internal sealed class KvServer : IAsyncDisposable
             _ = verification.RunAsync(_clientStartup, wasRepaired, _repair.SetResult, _stopping.Token);
     }
 
-    /// <summary>Gets the locks, ports, directories, certificates and output files that the node will need.</summary>
+    /// <summary>Acquires the locks, ports, directories, certificates and output files.</summary>
     private void PrepareHost()
     {
         Logger.Info(
@@ -232,9 +232,7 @@ internal sealed class KvServer : IAsyncDisposable
             MemberProcess.Crash(Logger, "read", failed);
     }
 
-    /// <summary>
-    /// Connects the node to the archive, the peer transport and etcd's services. Nothing listens yet.
-    /// </summary>
+    /// <summary>Connects the node to the archive, peer transport and services. Nothing listens yet.</summary>
     private RunningMember BuildAround(KvNode node, LatePeerNetwork lateNetwork)
     {
         var gate = NodeSetup.OpenGate(Options, node, _takeover, Logger);

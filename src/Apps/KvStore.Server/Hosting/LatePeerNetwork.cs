@@ -4,12 +4,12 @@ using KvStore.Primitives;
 namespace KvStore.Server;
 
 /// <summary>
-/// Stands in for the peer transport until it exists, because the transport needs ids that only a restored node knows.
-/// It remembers which peers were set or removed, and drops messages, as the interface allows.
+/// A placeholder until the peer transport exists, which needs IDs that the node knows only after reading its data. It
+/// remembers added and removed peers, and drops messages, as the interface allows.
 /// </summary>
 internal sealed class LatePeerNetwork : IPeerNetwork
 {
-    // A restarted node reports removed members only once, before the transport exists (C1).
+    // A restarted node reports removed members only once, before the transport exists (failure C1).
     private readonly HashSet<MemberId> _removedEarly = [];
 
     private readonly Lock _lock = new();

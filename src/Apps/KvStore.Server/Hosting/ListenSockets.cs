@@ -39,14 +39,14 @@ internal sealed class ListenSockets(bool sharesPorts, AnyAddress anyAddress) : I
     }
 
     /// <summary>
-    /// Returns a socket for Kestrel, which closes it. If binding the address failed before, tries it again.
+    /// Hands a bound socket to Kestrel, which closes it. Binds the address now if that failed earlier.
     /// </summary>
     public Socket Take(EndPoint address)
     {
         var socket =
             _bound.TryGetValue(address.ToString()!, out var bound) && bound.TryDequeue(out var first) ? first : null;
-        // 0.0.0.0 gets IPv6 only now, when all listeners are known: it leaves that family to one that names an IPv6
-        // address with its port.
+        // Widen 0.0.0.0 to IPv6 only now, when all listeners are known, and only if none has an IPv6 address with this
+        // port.
         if (
             address is not IPEndPoint ip
             || !anyAddress.Widens(ip)

@@ -18,7 +18,7 @@ namespace KvStore.Server;
 /// <summary>Starts one Kestrel server for each kind of listener: clients, peers and metrics.</summary>
 internal static class Listeners
 {
-    /// <summary>How long a stopping listener waits for open requests. Streams were ended before.</summary>
+    /// <summary>How long a stopping listener waits for open requests. Streams have already been ended.</summary>
     public static readonly TimeSpan StopTime = TimeSpan.FromMilliseconds(300);
 
     /// <summary>
@@ -60,7 +60,7 @@ internal static class Listeners
             sockets.UnsafePreferInlineScheduling = options.IsForPeers;
             if (limits.Memory is not null)
             {
-                // These buffers are not counted, so they shrink with the memory, as the window of a stream does.
+                // The memory budget does not count these buffers, so they shrink with it, like the stream window.
                 sockets.MaxReadBufferSize = limits.StreamWindowBytes / 4;
                 sockets.MaxWriteBufferSize = Math.Min(
                     sockets.MaxWriteBufferSize ?? long.MaxValue,
@@ -120,9 +120,9 @@ internal static class Listeners
     }
 
     /// <summary>
-    /// Version 2 of control groups counts the buffers of sockets, which Linux lets grow to several megabytes each.
-    /// TCP_NOTSENT_LOWAT limits only what the client has no room for, so it slows down no distant client. A fixed
-    /// receive buffer does. Accepted sockets inherit both options.
+    /// Limits socket buffers, which cgroup v2 counts and Linux lets grow to megabytes each. TCP_NOTSENT_LOWAT limits
+    /// only unsent data, so it does not slow distant clients; a fixed receive buffer does. Accepted sockets inherit
+    /// both options.
     /// </summary>
     private static void LimitKernelBuffers(Socket listening, GrpcKestrelOptions limits)
     {

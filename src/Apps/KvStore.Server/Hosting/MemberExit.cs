@@ -4,12 +4,9 @@ using KvStore.Node;
 namespace KvStore.Server;
 
 /// <summary>
-/// Ends the process when the member can no longer belong to its cluster: it was removed, the peers reject its data
-/// directory, or its log does not match the cluster's (R10).
+/// Ends the process when the member was removed, the peers reject its data directory, or its log does not match the
+/// cluster's (failure R10). The exit code or exception goes to <paramref name="ending"/>.
 /// </summary>
-/// <param name="parts">Gives the options and the logger.</param>
-/// <param name="member">The member to watch.</param>
-/// <param name="ending">Gets the exit code, or an exception that <see cref="MemberProcess"/> logs.</param>
 internal sealed class MemberExit(ServerParts parts, RunningMember member, TaskCompletionSource<int> ending)
 {
     /// <summary>

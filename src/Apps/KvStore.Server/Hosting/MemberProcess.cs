@@ -6,9 +6,7 @@ using Serilog.Events;
 
 namespace KvStore.Server;
 
-/// <summary>
-/// Starts the member, waits for a signal or a fatal error, stops the member, and returns the exit code.
-/// </summary>
+/// <summary>Runs the member until a signal or a fatal error, and returns the exit code.</summary>
 internal static class MemberProcess
 {
     private const int ExitFailure = 1;
@@ -114,7 +112,7 @@ internal static class MemberProcess
     private static void End(ILogger logger, string? reason) =>
         ProcessEnd.Now(ExitFailure, () => WriteLastLines(logger, reason), _lastLinesMax);
 
-    /// <summary>Standard error comes first, because the log file may be on the disk that hangs.</summary>
+    /// <summary>Writes to standard error first, because the log file's disk may hang.</summary>
     private static void WriteLastLines(ILogger logger, string? reason)
     {
         try
@@ -154,12 +152,12 @@ internal static class MemberProcess
         }
         catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
         {
-            // stopped while joining the cluster, before the node started
+            // The member was stopped while joining the cluster, before the node started.
             return 0;
         }
         finally
         {
-            // Also without a signal: a member that was removed must end, too.
+            // Start the deadline even without a signal, because a removed member must exit in time, too.
             stop.StartDeadline();
             if (server is not null)
                 await server.DisposeAsync();

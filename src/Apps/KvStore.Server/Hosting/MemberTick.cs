@@ -24,7 +24,8 @@ internal sealed class MemberTick(
     public void Run(Instant now)
     {
         var (node, gate, peers, services) = member;
-        // This must be first: peers answer a heartbeat at once, and those answers must not count as waiting work.
+        // Check the thread pool first: peers answer heartbeats at once, and those answers must not count as queued
+        // work.
         threadPool.OnTick();
         parts.Calls.Expire();
         node.Tick(now);
@@ -33,8 +34,7 @@ internal sealed class MemberTick(
         _catchUps.OnTick(now, node.Status.CatchUpReports);
         _corruptLeader.OnTick();
         parts.Memory.OnTick(now, services, peers.Network, node.Status);
-        // Propose the command as a group of one. The thread that proposes a single command may have to wait for the
-        // disk.
+        // Propose a group, because proposing a single command may make this thread wait for the disk.
         if (gate.OnTick(now) is { } command)
             node.TryPropose([new Proposal(RequestId.None, command)]);
         archive?.Feed.ClusterHistory = gate.History;

@@ -4,17 +4,14 @@ using KvStore.Platform;
 
 namespace KvStore.Server;
 
-/// <summary>The objects that a node needs in addition to the <see cref="ServerParts"/>.</summary>
 internal sealed record NodeDependencies
 {
     public required IPeerNetwork Network { get; init; }
 
     public required ITraceSink Trace { get; init; }
 
-    /// <summary>Null if the member has no audit log.</summary>
     public required AuditTrail? Audit { get; init; }
 
-    /// <summary>Null if the member has no archive.</summary>
     public required IChangeObserver? ArchiveFeed { get; init; }
 
     /// <summary>Null unless this start converted etcd's data directory.</summary>

@@ -47,8 +47,8 @@ internal static class NodeSetup
             Now = () => parts.Clock.Now,
             Seed = Entropy.NextSeed(),
         };
-        // Without pre-votes, a converted member that waits for the others would vote for itself, and so close the way
-        // back. Its leader was an etcd, and clients are waiting, so it asks early.
+        // A member just converted from etcd always uses pre-votes: voting for itself would rule out a rollback to etcd.
+        // It campaigns early, because its etcd leader is gone and clients are waiting.
         var node = Options(parts) with
         {
             PreVote = options.PreVote || takeover is not null,
@@ -60,13 +60,15 @@ internal static class NodeSetup
         return KvNode.Start(platform, node, plan);
     }
 
-    /// <summary>The file has a file system of its own, so that its syncs do not count as those of the log.</summary>
+    /// <summary>
+    /// The identity file gets its own file system object, so that its syncs do not count in the log's metrics.
+    /// </summary>
     public static HistoryGate OpenGate(ServerOptions options, KvNode node, Takeover? takeover, ILogger logger)
     {
         var file = new IdentityFile(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), DirectoriesInUse(options));
         var opened = node.Opened with { MembersOfEtcd = takeover?.MembersWithData ?? [] };
         var gate = new HistoryGate(file, opened, () => node.Status, new Prng(Entropy.NextSeed()), logger);
-        // Only now has a forced cluster its own history on disk.
+        // Mark --force-new-cluster as used only now, when the new cluster's history is on disk.
         if (options.Maintenance.ForcesNewCluster)
             MarkOf(options).Spend();
         return gate;
@@ -93,7 +95,9 @@ internal static class NodeSetup
         return [node.StoreDirectory, node.WalDirectory];
     }
 
-    /// <summary>The directories that the flags name, and the flags that affect how etcd applies an entry.</summary>
+    /// <summary>
+    /// Node options with only the configured directories, and the flags that affect how etcd applies an entry.
+    /// </summary>
     public static NodeOptions AsGiven(ServerOptions options)
     {
         var node = new NodeOptions
@@ -109,7 +113,10 @@ internal static class NodeSetup
     public static ForceMarker MarkOf(ServerOptions options) =>
         new(new OsFileSystem(waitsForDisk: !options.UnsafeNoSync), AsGiven(options));
 
-    /// <summary>A start without the flag arms it, even if that start then fails: its data may need the flag.</summary>
+    /// <summary>
+    /// --force-new-cluster acts only once. A start without the flag re-arms it, even if that start fails, because
+    /// recovery may then need the flag.
+    /// </summary>
     private static bool IsForced(ServerOptions options, ILogger logger)
     {
         var mark = MarkOf(options);
@@ -131,7 +138,7 @@ internal static class NodeSetup
     private static NodeOptions DirectoriesInUse(ServerOptions options) =>
         TakeoverFiles.InUse(new OsFileSystem(), AsGiven(options));
 
-    /// <summary>Logs a defragmentation with etcd's lines.</summary>
+    /// <summary>Uses etcd's log messages.</summary>
     private static void LogMerge(ILogger logger, StoreMerge merge)
     {
         if (merge.Problem is not null)
@@ -164,8 +171,8 @@ internal static class NodeSetup
             CommandBytesMax = options.RequestBytesMax,
             FlushAfterEntries = options.SnapshotCount ?? node.FlushAfterEntries,
             CatchUpEntries = options.SnapshotCatchUpEntries,
-            // This matters only with --snapshot-catchup-entries or on a lone member. Otherwise the other members and
-            // the disk decide when old entries are deleted.
+            // CompactLogEvery matters only with --snapshot-catchup-entries or on a lone member. Otherwise the other
+            // members and the disk decide when old entries are deleted.
             CompactLogEvery = Math.Min(options.SnapshotCount ?? node.CompactLogEvery, node.CompactLogEvery),
             SweepVersionsMax = options.CompactionBatch ?? node.SweepVersionsMax,
             SweepPause = options.CompactionPause ?? node.SweepPause,

@@ -5,7 +5,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs when a member without a vote stops serving, and keeps for its next start that its data differs.
+/// Logs when a non-voting member stops serving. If its data differs from the voters', records that on disk for the next
+/// start.
 /// </summary>
 internal static class NonVoterSetup
 {

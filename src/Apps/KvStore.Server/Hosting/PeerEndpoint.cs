@@ -34,7 +34,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
 
     public QuorumLog Quorum { get; }
 
-    /// <summary>True once a peer has rejected a connection because this member was removed from the cluster.</summary>
+    /// <summary>True once a peer has said that this member was removed.</summary>
     public bool WasToldRemoved => _wasToldRemoved;
 
     public static PeerTransportOptions TransportOptions(ServerOptions options, ClusterId cluster, MemberId self) =>
@@ -51,7 +51,6 @@ internal sealed class PeerEndpoint : IAsyncDisposable
             Tls = TlsSetup.ForPeers(options),
         };
 
-    /// <summary>Starts the peer listener, and then connects to the other members.</summary>
     public async Task StartAsync()
     {
         Network.RefuseStreamsOf(IsDismissed);
@@ -84,7 +83,7 @@ internal sealed class PeerEndpoint : IAsyncDisposable
         await _listener.DisposeAsync();
     }
 
-    /// <summary>Closes the transport. Call <see cref="StopListeningAsync"/> first.</summary>
+    /// <summary>Call <see cref="StopListeningAsync"/> first.</summary>
     public ValueTask DisposeAsync() => Network.DisposeAsync();
 
     private PeerEvents Observers(HistoryGate gate)

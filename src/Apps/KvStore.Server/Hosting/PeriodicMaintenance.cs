@@ -5,7 +5,7 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Runs automatic compaction and compares the members' data.</summary>
+/// <summary>Runs automatic compaction and corruption checks.</summary>
 internal sealed class PeriodicMaintenance(
     IKvNode node,
     EtcdServices services,
@@ -29,7 +29,6 @@ internal sealed class PeriodicMaintenance(
         logger.Info("initial corruption checking passed; no corruption", ("member-id", node.Status.Self.ToString()));
     }
 
-    /// <summary>Starts the loops, which run until <paramref name="stopping"/> is cancelled.</summary>
     public void Start(CancellationToken stopping)
     {
         _check.OnCorrupt = LogCorrupt;
@@ -83,7 +82,7 @@ internal sealed class PeriodicMaintenance(
             ("users", users)
         );
 
-    /// <summary>With etcd's lines.</summary>
+    /// <summary>Logs a corruption check with etcd's messages.</summary>
     private void LogChecked(CorruptionCheckRun run)
     {
         if (run.Revision == Revision.Zero)
@@ -106,7 +105,6 @@ internal sealed class PeriodicMaintenance(
     private AutoCompaction Compaction(Action<Revision, TimeSpan> onCompacted) =>
         new(node, services.Calls, options) { OnCompacted = onCompacted };
 
-    /// <summary>Logs an error if a loop ends before the member stops.</summary>
     private void LogIfFails(string what, Task loop) =>
         _ = loop.ContinueWith(
             ended =>

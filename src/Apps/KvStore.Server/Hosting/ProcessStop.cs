@@ -7,17 +7,16 @@ using Serilog.Core;
 namespace KvStore.Server;
 
 /// <summary>
-/// Turns signals into an orderly stop of a member or a proxy, and ends the process if that takes too long, because a
-/// file may hang at any step. That is as safe as a crash: everything acknowledged is in the log. It needs no thread of
-/// the pool.
+/// Turns signals into an orderly stop of a member or proxy. Because a file may hang at any step, it ends the process at
+/// a deadline. That is as safe as a crash: all acknowledged writes are in the log. It does not need the thread pool.
 /// </summary>
 internal sealed class ProcessStop : IDisposable
 {
     private const int ExitFailure = 1;
 
     /// <summary>
-    /// Enough to transfer the leadership and to finish snapshots. With <see cref="_lastLineTime"/> it stays below the
-    /// 10 s that the manual states, and that Docker waits by default.
+    /// Enough to transfer the leadership and finish snapshots. With <see cref="_lastLineTime"/>, it stays below the 10
+    /// s that the manual promises and Docker waits by default.
     /// </summary>
     private static readonly TimeSpan _stopTimeMax = TimeSpan.FromSeconds(9);
 
@@ -35,7 +34,7 @@ internal sealed class ProcessStop : IDisposable
     private int _isClosing;
 
     /// <summary>
-    /// Create it before any file is read. The first process of a container ignores the signals that it does not handle.
+    /// Create this before reading any file, because a container's first process ignores unhandled signals.
     /// </summary>
     public ProcessStop() =>
         // SIGQUIT too, because the web server's own handler would ignore it.
@@ -49,7 +48,7 @@ internal sealed class ProcessStop : IDisposable
     public CancellationToken Asked => _asked.Token;
 
     /// <summary>
-    /// Creates the log. Until then there is nothing to put in order, and a signal ends the process at once.
+    /// Creates the log. Before this call, a signal ends the process at once, because nothing needs cleaning up.
     /// </summary>
     public ILogger OpenLog(ServerOptions options)
     {
@@ -57,7 +56,7 @@ internal sealed class ProcessStop : IDisposable
         return _logger;
     }
 
-    /// <summary>The process ends within the time limit from now on. A signal also does this.</summary>
+    /// <summary>Ends the process if it has not stopped in time. A signal also starts this deadline.</summary>
     public void StartDeadline()
     {
         if (Interlocked.Exchange(ref _isDeadlineStarted, 1) == 0)
@@ -65,7 +64,7 @@ internal sealed class ProcessStop : IDisposable
     }
 
     /// <summary>
-    /// Writes the rest of the log, and returns the exit code. If the log hangs, it ends the process with that code.
+    /// Flushes the log, and returns the exit code. If the log hangs, ends the process with that code.
     /// </summary>
     public int Finish(int code)
     {
@@ -78,7 +77,7 @@ internal sealed class ProcessStop : IDisposable
 
     public void Dispose()
     {
-        // The source of the token stays usable, for a signal that is being handled. It holds no handle.
+        // Do not dispose _asked: a signal handler may still use it, and it holds no handle.
         foreach (var signal in _signals)
             signal.Dispose();
     }
@@ -95,7 +94,7 @@ internal sealed class ProcessStop : IDisposable
         };
         if (_logger is not { } logger)
         {
-            // The code that a shell reports for a process that a signal has ended.
+            // The exit code that shells report for a process killed by a signal.
             ProcessEnd.Now(128 + number);
             return;
         }
@@ -130,7 +129,7 @@ internal sealed class ProcessStop : IDisposable
     [DoesNotReturn]
     private void End() => ProcessEnd.Now(ExitFailure, CloseLog, _lastLineTime);
 
-    /// <summary>Closes the log only once, although the limit or a signal may come while it is being closed.</summary>
+    /// <summary>Closes the log only once, even if the deadline or a signal comes meanwhile.</summary>
     private void CloseLog()
     {
         if (Interlocked.Exchange(ref _isClosing, 1) == 0)

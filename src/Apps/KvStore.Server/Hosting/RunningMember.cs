@@ -3,5 +3,5 @@ using KvStore.Node;
 
 namespace KvStore.Server;
 
-/// <summary>The node of a member, and the objects that are built around the node during the start.</summary>
+/// <summary>A started node and the objects built around it.</summary>
 internal sealed record RunningMember(KvNode Node, HistoryGate Gate, PeerEndpoint Peers, EtcdServices Services);

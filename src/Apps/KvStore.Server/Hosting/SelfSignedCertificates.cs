@@ -8,9 +8,8 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Creates the certificates of --auto-tls and --peer-auto-tls in the data directory, for the hosts that the member
-/// listens on. The next start uses them again. They encrypt but do not authenticate: a client cannot tell which server
-/// it has reached.
+/// Creates the certificates of --auto-tls and --peer-auto-tls for the listeners' hosts, and keeps them in the data
+/// directory for later starts. They encrypt, but do not authenticate the server.
 /// </summary>
 internal static class SelfSignedCertificates
 {
@@ -96,7 +95,7 @@ internal static class SelfSignedCertificates
         }
 
         request.CertificateExtensions.Add(names.Build());
-        // The clocks of other machines may be a little behind.
+        // Backdate the certificate, because other machines' clocks may be behind.
         return request.CreateSelfSigned(now.AddMinutes(-5), now.AddYears(years));
     }
 
@@ -105,7 +104,7 @@ internal static class SelfSignedCertificates
         var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        // A start would fail on a file that a loss of power has left empty.
+        // Write to a temporary name first: a file left empty by a power loss would make the next start fail.
         var unfinished = path + ".part";
         using (var file = new FileStream(unfinished, options))
         {

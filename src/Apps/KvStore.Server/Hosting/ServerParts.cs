@@ -6,10 +6,7 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>
-/// The parts of a server that follow from its options alone, and so exist before the node does.
-/// <see cref="KvServer"/> disposes them.
-/// </summary>
+/// <summary>The parts of a server that exist before its node does. <see cref="KvServer"/> disposes them.</summary>
 internal sealed class ServerParts
 {
     public ServerParts(ServerOptions options, ILogger logger)

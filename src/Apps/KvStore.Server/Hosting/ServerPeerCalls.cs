@@ -5,7 +5,6 @@ using KvStore.Primitives;
 
 namespace KvStore.Server;
 
-/// <summary>Sends the services' calls to other members through the peer transport.</summary>
 internal sealed class ServerPeerCalls(PeerNetwork network) : IPeerCalls
 {
     public static void Handle(PeerNetwork network, PeerCalls calls)

@@ -8,14 +8,14 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Loads new JWT keys when their files change. Tokens signed with the old keys stop working, which is the purpose of a
-/// key change; clients log in again. If the new files are invalid, the old keys stay in use and one warning is logged.
+/// Loads new JWT keys when their files change. Tokens signed with the old keys stop working, as intended; clients log
+/// in again. If the new files are invalid, the old keys stay, with one warning.
 /// </summary>
 internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILogger logger)
 {
     private const string Unusable = "cannot load the new JWT signing keys; still using the old ones";
 
-    /// <summary>Each check reads two small files.</summary>
+    /// <summary>Polling is cheap: each check reads two small files.</summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(2);
 
     public async Task RunAsync(string loaded, CancellationToken stopping)
@@ -33,7 +33,7 @@ internal sealed class SigningKeyWatch(SigningFiles files, JwtTokens tokens, ILog
         }
         catch (OperationCanceledException)
         {
-            // the member is stopping
+            // The member is stopping.
         }
     }
 

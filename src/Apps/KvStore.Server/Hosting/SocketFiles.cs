@@ -3,15 +3,15 @@ using System.Net.Sockets;
 namespace KvStore.Server;
 
 /// <summary>
-/// A process that is killed leaves the files of its unix sockets behind, and nobody can bind their paths again.
+/// Removes the unix socket files of killed processes, which would keep their paths from being bound again.
 /// </summary>
 internal static class SocketFiles
 {
-    /// <summary>ENXIO, which opening a socket's file fails with.</summary>
+    /// <summary>ENXIO, the error for opening a socket file.</summary>
     private const int ErrorNoDevice = 6;
 
     /// <summary>
-    /// Leaves any other kind of file, and a socket that a process still has. Binding then reports the path as in use.
+    /// Keeps other kinds of files, and sockets that a process still owns. Binding then reports the path as in use.
     /// </summary>
     public static void RemoveIfAbandoned(UnixDomainSocketEndPoint address)
     {
@@ -28,8 +28,8 @@ internal static class SocketFiles
     }
 
     /// <summary>
-    /// A stream would also be refused by a member that is starting, and does not listen yet. A datagram socket gets
-    /// another error from every stream socket that exists: the wrong type.
+    /// Probes with a datagram socket, which gets "wrong type" from any live stream socket. A stream probe would also be
+    /// refused by a starting member that does not listen yet.
     /// </summary>
     private static bool HasNoOwner(UnixDomainSocketEndPoint address)
     {
@@ -45,7 +45,9 @@ internal static class SocketFiles
         }
     }
 
-    /// <summary>.NET does not tell the type of a file. With write access, opening a named pipe does not wait.</summary>
+    /// <summary>
+    /// Tries to open the file, because .NET does not report file types. Write access keeps a named pipe from blocking.
+    /// </summary>
     private static bool IsSocket(string path)
     {
         try

@@ -14,7 +14,7 @@ internal sealed class StartProbes(
     ILogger logger
 ) : IAsyncDisposable
 {
-    /// <summary>A shorter conversion fails no liveness probe, and leaves the client port closed.</summary>
+    /// <summary>A conversion shorter than this fails no liveness probe, so the client port stays closed.</summary>
     private static readonly TimeSpan _longConversion = TimeSpan.FromSeconds(2);
 
     private WebApplication? _metrics;
@@ -28,9 +28,9 @@ internal sealed class StartProbes(
     }
 
     /// <summary>
-    /// From now on the member answers on --listen-metrics-urls. A new listener would refuse probes for a moment.
+    /// Lets the member answer on the existing metrics listener. A new listener would briefly refuse probes.
     /// </summary>
-    /// <returns>False if nothing listens there.</returns>
+    /// <returns>False if there is no such listener.</returns>
     public bool TryHandOver(RequestDelegate answer)
     {
         _answer = answer;
@@ -38,8 +38,7 @@ internal sealed class StartProbes(
     }
 
     /// <summary>
-    /// Waits for the conversion. If it takes long, probes are answered on the client port too, which stays useless for
-    /// gRPC.
+    /// Waits for the conversion. If it takes long, the client port answers probes too, but no gRPC calls.
     /// </summary>
     public async Task DuringAsync(Task conversion)
     {
@@ -54,7 +53,8 @@ internal sealed class StartProbes(
         }
         finally
         {
-            // Also if the port could not be opened: the caller must not release etcd's locks while the conversion runs.
+            // Wait even if the port could not be opened: the caller must not release etcd's locks during the
+            // conversion.
             await conversion.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await StopAsync(clients);
         }

@@ -16,7 +16,7 @@ internal sealed class Takeover : IDisposable
     private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// How often to check whether etcd's files were removed. The locks keep them open, and so their space in use.
+    /// How often to check whether etcd's files were deleted. Holding their locks keeps their disk space in use.
     /// </summary>
     private static readonly TimeSpan _removalInterval = TimeSpan.FromSeconds(1);
 
@@ -36,7 +36,9 @@ internal sealed class Takeover : IDisposable
         ILogger logger
     ) => (_files, _etcd, _locks, _directory, _logger) = (files, etcd, locks, directory, logger);
 
-    /// <summary>The members that must come with a directory of etcd. Known after the conversion.</summary>
+    /// <summary>
+    /// The members that must start from an etcd data directory, not an empty one. Known after the conversion.
+    /// </summary>
     public IReadOnlyList<MemberId> MembersWithData { get; private set; } = [];
 
     /// <summary>
@@ -93,10 +95,13 @@ internal sealed class Takeover : IDisposable
             TaskScheduler.Default
         );
 
-    /// <summary>Closes the way back. Call this before the member's first vote or entry.</summary>
+    /// <summary>
+    /// Takes the directory over, after which etcd cannot start on it. Call this before the member's first vote or
+    /// entry.
+    /// </summary>
     public void Take()
     {
-        // Two lanes may call this, and neither may go on before the marker is durable.
+        // Two lanes may call this, and neither may continue before the takeover is recorded on disk.
         lock (_lock)
         {
             if (_isTaken)
@@ -108,7 +113,7 @@ internal sealed class Takeover : IDisposable
         _logger.Info("took over the data directory; etcd can no longer start on it", ("data-dir", _etcd.DataDirectory));
     }
 
-    /// <summary>Gives up etcd's locks when its files are gone.</summary>
+    /// <summary>Releases etcd's file locks once those files have been deleted.</summary>
     public async Task ReleaseRemovedFilesAsync(CancellationToken stopping)
     {
         using var timer = new PeriodicTimer(_removalInterval);
@@ -120,7 +125,7 @@ internal sealed class Takeover : IDisposable
         }
         catch (Exception ended) when (ended is OperationCanceledException or StorageException)
         {
-            // The end of the process releases them.
+            // The locks are released when the process ends.
         }
     }
 

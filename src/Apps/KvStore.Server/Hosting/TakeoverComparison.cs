@@ -8,45 +8,51 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// After a takeover, repeats the comparison of the members until a majority of the voters has this member's state.
-/// Members can differ because etcd's did, or because one imported etcd's result of an entry that another applied
-/// itself.
+/// After a takeover from etcd, compares the members until a majority of the voters has this member's state. States can
+/// differ because they did under etcd, or because one member imported an entry's result from etcd while another applied
+/// the entry itself.
 /// </summary>
 /// <remarks>
-/// Each member judges only itself. If a majority has another state, it fetches the store of one of them. If that does
-/// not help, or members differ and no majority agrees, it raises the CORRUPT alarm.
+/// Each member judges only itself. If a majority differs, it fetches that majority's store. If that does not help, or
+/// no majority agrees, it raises the CORRUPT alarm.
 /// </remarks>
 internal sealed class TakeoverComparison(KvNode node, MemberComparison comparison, PeerNetwork network, ILogger logger)
 {
     private const string SendMethod = "send-store";
 
     /// <summary>
-    /// How many comparisons may find a difference before the alarm. A missing voter may decide it, and a transfer may
-    /// fail.
+    /// How many comparisons may find a difference before the CORRUPT alarm. A missing voter may still form a majority,
+    /// and a transfer may fail.
     /// </summary>
     private const int AttemptsMax = 5;
 
-    /// <summary>Multiplied by the number of the attempt, so a voter has half a minute to come.</summary>
+    /// <summary>
+    /// The backoff is this times the attempt's number, which gives a missing voter half a minute to start.
+    /// </summary>
     private static readonly TimeSpan _backoffStep = TimeSpan.FromSeconds(3);
 
-    /// <summary>A follower first waits for the leader's entry, so that usually all members hash only once.</summary>
+    /// <summary>
+    /// A follower waits this long for the leader's comparison entry, so that members usually hash their data only once.
+    /// </summary>
     private static readonly TimeSpan _followerDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The time for a peer to begin sending.</summary>
+    /// <summary>How long a peer may take to begin sending its store.</summary>
     private static readonly TimeSpan _sendStartTimeout = TimeSpan.FromSeconds(30);
 
     private static readonly TimeSpan _repairPoll = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// True while an alarm says that members differ and no majority agrees. Earlier releases raised it for the hashes
-    /// of passwords.
+    /// True while an alarm says that members differ and no majority agrees. Earlier releases raised it for differing
+    /// password hashes.
     /// </summary>
     private bool HasNoMajorityAlarm => node.Applied.IsNamedCorrupt(MemberId.None);
 
-    /// <summary>Every member answers, also one that has finished its own comparison or joined later.</summary>
+    /// <summary>
+    /// Lets peers request this member's store. Every member must, even after its own comparison or if it joined later.
+    /// </summary>
     public void AnswerPeers() => network.Handle(SendMethod, (from, _, _) =>
         {
-            // If the lane is full, the peer waits in vain and asks again.
+            // If the lane is full, the request is dropped, and the peer retries after a timeout.
             node.TryAsk(RequestId.None, new NodeRequest.SendStore(from, node.Status.Term));
             return ValueTask.FromResult(ReadOnlyMemory<byte>.Empty);
         });
@@ -55,9 +61,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
     /// True if this process has replaced the store already. A second time would not help.
     /// </param>
     /// <param name="stopping">Ends the comparison; the next start repeats it.</param>
-    /// <returns>
-    /// Whether the state is the majority's; and if not, possibly the majority's store, which is ready to replace it.
-    /// </returns>
+    /// <returns>Whether this member matches the majority. If not, possibly the majority's store to install.</returns>
     public async Task<(bool IsHealthy, StoreRepair? Repair)> RunAsync(bool wasRepaired, CancellationToken stopping)
     {
         if (node.Status.Members.Count == 1)
@@ -75,7 +79,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
             var verdict = await comparison.CompareStateAsync(mark ?? 0, countsCopies: false, stopping);
             if (verdict?.Majority?.Contains(self) == true)
             {
-                // The passwords are aligned only when all members take part.
+                // Differing password hashes are unified only when all members take part.
                 var waitsForAll =
                     verdict is { Groups.Count: 1, IsComplete: false }
                     && (HasNoMajorityAlarm || (verdict.NeedsAlignment && attempt < AttemptsMax));
@@ -110,7 +114,7 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
                     return (false, null);
             }
 
-            // An upgrade may take long, and each attempt reads the whole store.
+            // Back off, and wait out a rolling upgrade: it may take long, and each attempt reads the whole store.
             do await Task.Delay(Math.Min(attempt, AttemptsMax) * _backoffStep, stopping);
             while (HasNoMajorityAlarm && comparison.HasOlderMember);
         }
@@ -131,12 +135,12 @@ internal sealed class TakeoverComparison(KvNode node, MemberComparison compariso
         }
         catch (GrpcException)
         {
-            // The request may have arrived all the same.
+            // Keep waiting: the request may have arrived despite the error.
         }
 
         using var poll = new PeriodicTimer(_repairPoll);
         var asked = TimeProvider.System.GetTimestamp();
-        // A transfer that stalls fails by itself.
+        // Receiving needs no timeout here, because a stalled transfer fails by itself.
         while (
             repair.Stage == RepairStage.Receiving
             || (repair.Stage == RepairStage.Expected && TimeProvider.System.GetElapsedTime(asked) < _sendStartTimeout)

@@ -3,16 +3,13 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
-/// <summary>
-/// Runs the <see cref="TakeoverComparison"/> that is due after a takeover from etcd, and records on disk that the
-/// member's data has passed it.
-/// </summary>
+/// <summary>Runs the <see cref="TakeoverComparison"/>, and records on disk that the member passed.</summary>
 internal sealed class TakeoverVerification
 {
     private readonly ServerParts _parts;
     private readonly TakeoverComparison _comparison;
 
-    /// <summary>Also begins to answer the comparisons of other members, which every member must do.</summary>
+    /// <summary>Also starts answering the other members' comparisons.</summary>
     public TakeoverVerification(ServerParts parts, RunningMember member)
     {
         _parts = parts;
@@ -30,6 +27,9 @@ internal sealed class TakeoverVerification
 
     private NodeOptions Directories => NodeSetup.AsGiven(_parts.Options);
 
+    /// <summary>
+    /// Compares once <paramref name="ready"/> completes. A replacement store goes to <paramref name="onRepair"/>.
+    /// </summary>
     /// <param name="ready">Completes when the member is ready. The comparison begins then.</param>
     /// <param name="wasRepaired">True if this process has replaced the member's store once already.</param>
     /// <param name="onRepair">Gets a store that was fetched from another member to replace this member's.</param>

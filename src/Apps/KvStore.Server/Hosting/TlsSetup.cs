@@ -9,7 +9,6 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Sets up TLS for listeners and for connections to other members.</summary>
 internal static class TlsSetup
 {
     /// <summary>Null: connect without a client certificate, and verify servers with the platform's CAs.</summary>
@@ -155,7 +154,6 @@ internal static class TlsSetup
     private static string? OrNull(string path) => path.Length == 0 ? null : path;
 }
 
-/// <summary>Converts etcd's names of TLS versions.</summary>
 internal static class TlsVersions
 {
     public static SslProtocols Between(string lowest, string highest) =>

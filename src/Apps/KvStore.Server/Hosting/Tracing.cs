@@ -14,7 +14,7 @@ internal static class Tracing
 {
     private const double Million = 1_000_000;
 
-    /// <summary>Null without settings. Disposing sends the remaining traces.</summary>
+    /// <summary>Null if tracing is off. Disposing the result sends the remaining traces.</summary>
     public static IDisposable? Start(TracingSettings? settings)
     {
         if (settings is null)

@@ -4,10 +4,12 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs how members catch up, on the leader and on the member itself. Only the thread of the ticks.</summary>
+/// <summary>Logs how members catch up, on the leader and on the member itself. Only the tick thread calls it.</summary>
 internal sealed class CatchUpLog(ILogger logger)
 {
-    /// <summary>Keeps the line on the last screen of the log. A new stage or problem is logged at once.</summary>
+    /// <summary>
+    /// How often progress is logged, to stay in the log's tail. A new stage or problem is logged at once.
+    /// </summary>
     private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(10);
 
     private readonly Dictionary<MemberId, (CatchUp Report, Instant At)> _logged = [];

@@ -104,7 +104,7 @@ internal sealed class ClusterLog(ILogger logger)
         {
             AlarmKind.NoSpace when facts.OutOfMemory?.Contains(alarm.Member) == true =>
                 "the keys do not fit into the named member's memory, so the cluster refuses writes; delete keys and compact, or raise its memory limit, then run `kvctl alarm disarm`",
-            // The store does not keep the cause.
+            // After a restart the alarm's cause is unknown, because the store does not keep it.
             AlarmKind.NoSpace when _last is null =>
                 "the named member's quota or memory was full, so the cluster refuses writes; `kvctl doctor` says what to do",
             AlarmKind.NoSpace =>

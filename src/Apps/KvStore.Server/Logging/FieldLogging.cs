@@ -59,7 +59,7 @@ internal static class FieldLogging
         logger.ForContext(enrichers).Write(level, exception, message);
     }
 
-    /// <summary>Writes times as in etcd's log, because scripts parse them.</summary>
+    /// <summary>Formats durations and times as etcd's log does, because scripts parse them.</summary>
     private static object? Written(object? value) =>
         value switch
         {

@@ -55,10 +55,10 @@ internal sealed class LogFile : ILogEventSink, IDisposable
         return new StreamWriter(stream, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true };
     }
 
-    /// <summary>Only the member's own user may read the log.</summary>
+    /// <summary>File options under which only the member's own user may read a log.</summary>
     public static FileStreamOptions Private(FileMode mode, FileAccess access)
     {
-        // Without a buffer, because on a full disk writing its content would fail again when the process ends.
+        // No buffer: on a full disk, flushing it would fail again when the process ends.
         var options = new FileStreamOptions
         {
             Mode = mode,

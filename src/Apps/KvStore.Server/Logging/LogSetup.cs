@@ -26,7 +26,7 @@ internal static class LogSetup
             // Kestrel warns that HTTP/2 cannot be negotiated without TLS. KestrelPreface recognises it by its first
             // bytes.
             .MinimumLevel.Override("Microsoft.AspNetCore.Server.Kestrel", LogEventLevel.Error)
-            // Listeners reports a failed start in one line.
+            // The class Listeners already reports a failed start in one line.
             .MinimumLevel.Override("Microsoft.Extensions.Hosting", LogEventLevel.Fatal);
         foreach (var output in options.LogOutputs)
             configuration.WriteTo.Async(
@@ -59,7 +59,7 @@ internal static class LogSetup
     {
         try
         {
-            // As in etcd, only a rotated log gets its directory.
+            // As in etcd, the directory is created only for a rotated log.
             if (rotation is not null && Path.GetDirectoryName(Path.GetFullPath(path)) is { } folder)
                 new OsFileSystem().CreateDirectory(folder);
             return new LogFile(path, formatter, rotation, TimeProvider.System);

@@ -20,8 +20,8 @@ internal sealed class OldLogFiles(string current, LogRotation rotation, TimeProv
         Beginning + Now.ToString(TimeFormat, CultureInfo.InvariantCulture) + Path.GetExtension(current);
 
     /// <summary>
-    /// Works on a thread of its own: compressing takes seconds, in which the log's queue could overflow, and the disk
-    /// may hang.
+    /// Compresses and deletes old files on a separate thread: that takes seconds, in which the log's queue could
+    /// overflow, and the disk may hang.
     /// </summary>
     public void BeginTidying() =>
         Tidied = Tidied.ContinueWith(

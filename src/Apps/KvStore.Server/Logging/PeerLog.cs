@@ -28,7 +28,7 @@ internal static class PeerLog
                     ("remote-peer-id", peer.ToString()),
                     ("channel", channel.ToString())
                 );
-                // The control stream stands for the peer, so that this is logged once and not for each stream.
+                // Log this only for the control stream, so that it appears once for each peer.
                 if (channel == PeerChannel.Control)
                     logger.Info("peer became active", ("peer-id", peer.ToString()));
             },

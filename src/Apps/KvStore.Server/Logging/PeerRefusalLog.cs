@@ -9,14 +9,13 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs the peers that this member refuses. They try again several times a second, so a refusal is repeated only now
-/// and then. Any thread.
+/// Logs the peers that this member refuses. They retry several times a second, so the log is throttled. Thread-safe.
 /// </summary>
 internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
 {
     /// <summary>
-    /// Far more than the members of a cluster cause. Callers choose their IDs, so any further refusals share one
-    /// throttle.
+    /// The maximum number of throttles, one for each peer and reason; far more than a cluster needs. Callers choose
+    /// their IDs, so further refusals share one throttle.
     /// </summary>
     private const int KindsMax = 256;
 
@@ -36,7 +35,7 @@ internal sealed class PeerRefusalLog(ILogger logger, TimeProvider time)
             ("error", reason),
             ("rejected", count)
         );
-        // Start scripts wait for this line and for the one on the cluster ID, to find out that the data is of no use.
+        // Start scripts wait for this line, or the cluster ID mismatch line, to detect an unusable data directory.
         if (PeerHandshake.IsFromOtherMember(new GrpcStatus(StatusCode.FailedPrecondition, reason)))
             logger.Warn("ignored streaming request; ID mismatch", ("remote-peer-id-from", from.ToString()));
     }

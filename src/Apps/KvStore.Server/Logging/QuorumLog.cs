@@ -8,12 +8,10 @@ namespace KvStore.Server;
 /// <summary>Logs which voters are missing while the member has no leader.</summary>
 internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<MemberId, TimeSpan?> connectedFor)
 {
-    /// <summary>An election begins within two timeouts, so a normal one is not logged.</summary>
+    /// <summary>Log only after this many timeouts without a leader. A normal election begins within two.</summary>
     private const int SilentElectionTimeouts = 3;
 
-    /// <summary>
-    /// Often enough that the line is on the last screen of the log, between those of failed elections.
-    /// </summary>
+    /// <summary>Often enough to stay in the log's tail, between the lines of failed elections.</summary>
     private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(15);
 
     /// <summary>
@@ -26,10 +24,10 @@ internal sealed class QuorumLog(ILogger logger, TimeSpan electionTimeout, Func<M
     private Instant? _leaderlessSince;
     private Instant _due;
 
-    /// <summary>Any thread.</summary>
+    /// <summary>Any thread may call this.</summary>
     public void OnProbeAnswered(MemberId member, Instant now) => _answeredAt[member] = now;
 
-    /// <summary>Only the thread of the ticks.</summary>
+    /// <summary>Only the tick thread may call this.</summary>
     public void OnTick(Instant now, NodeStatus status)
     {
         if (status.HasLeader || status.IsStopping || status.IsRemoved)

@@ -14,11 +14,11 @@ namespace KvStore.Server;
 internal static class RequestText
 {
     /// <summary>
-    /// A request may have megabytes, and a log line should not. This also limits the depth of nested transactions.
+    /// Keeps the log line of a request of megabytes short. It also limits the depth of nested transactions.
     /// </summary>
     public const int CharactersMax = 1024;
 
-    /// <summary>A request of the KV service.</summary>
+    /// <summary>Formats a request of the KV service.</summary>
     public static string Of(MessageDescriptor type, ReadOnlySpan<byte> request)
     {
         var text = new StringBuilder();

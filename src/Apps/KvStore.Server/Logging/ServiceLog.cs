@@ -10,8 +10,8 @@ internal static class ServiceLog
 {
     public static ServiceEvents Events(ILogger logger, TimeProvider time)
     {
-        // Anyone who reaches the port can send probes. Each cause has its own limit, so that a new cause is logged at
-        // once.
+        // Throttle these lines, because anyone who reaches the port can send probes. Each cause has its own throttle,
+        // so a new cause is logged at once.
         var throttles = Enum.GetValues<HealthCause>().ToDictionary(static cause => cause, _ => new LogThrottle(time));
         return new ServiceEvents
         {

@@ -7,11 +7,10 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>Logs slow requests with etcd's two lines, and names their keys. Any thread.</summary>
-/// <param name="applyLimit">--warning-apply-duration: for reads, commands, and writes to the store.</param>
-/// <param name="callLimit">--warning-unary-request-duration: for whole calls. Zero: off.</param>
-/// <param name="time">The clock.</param>
-/// <param name="logger">The member's log.</param>
+/// <summary>
+/// Logs slow requests and their keys with etcd's two messages. Thread-safe. The apply limit covers reads, commands and
+/// store writes. The call limit covers whole unary calls; zero turns it off.
+/// </summary>
 internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, TimeProvider time, ILogger logger)
 {
     private long _slowApplies;
@@ -51,7 +50,7 @@ internal sealed class SlowRequests(TimeSpan applyLimit, TimeSpan callLimit, Time
             WarnOfApply(took, "", RequestText.OfCommand(command.Span), "");
     }
 
-    /// <summary>A write to the store has the changes of many commands, so it names none.</summary>
+    /// <summary>A slow write to the store is logged without a request, because it covers many commands.</summary>
     public void OnStoreWritten(TimeSpan took) => OnApplied(took, default);
 
     private void WarnOfApply(TimeSpan took, string prefix, string request, string response)

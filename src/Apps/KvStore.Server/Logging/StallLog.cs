@@ -5,13 +5,14 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Logs a stall while it lasts, and its end. The line <c>slow fdatasync</c> comes only afterwards. Only the thread of
-/// the ticks.
+/// Logs a stall while it lasts, and its end; <c>slow fdatasync</c> appears only afterwards. Only the tick thread calls
+/// it.
 /// </summary>
 internal sealed class StallLog(ILogger logger)
 {
     /// <summary>
-    /// Keeps the line on the last screen of the log, and a disk that stalls at each sync from filling it.
+    /// Often enough to stay in the log's tail, but rarely enough that a disk that stalls at each sync does not flood
+    /// it.
     /// </summary>
     private static readonly TimeSpan _repeatAfter = TimeSpan.FromSeconds(15);
 

@@ -41,7 +41,7 @@ internal sealed class TraceLog(ILogger logger) : ITraceSink
                 logger.Info("became leader", ("term", a));
                 break;
             case TraceKind.SteppedDownWithoutQuorum:
-                // Alerts match etcd's message, or that of earlier releases.
+                // Log both etcd's message and that of earlier releases, because alerts match either.
                 logger.Warn("stepped down to follower since quorum is not active", ("term", a));
                 logger.Warn("stepped down: no answer from a majority for one election timeout", ("term", a));
                 break;

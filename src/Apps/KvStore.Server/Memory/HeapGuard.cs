@@ -4,26 +4,28 @@ using KvStore.Grpc.Server;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps a part of a limited heap free, because a lane cannot go on after one of its objects did not fit (ADR 0048).
-/// The runtime collects large arrays only at the limit, and may then fail an allocation although other threads have
-/// just freed memory. And the shares of the budget can add up to more than the heap. Any thread.
+/// Keeps part of a limited heap free, because a lane cannot survive a failed allocation (ADR 0048). The runtime
+/// collects large arrays only at the limit, and may then fail an allocation although other threads have just freed
+/// memory. The budget's shares can also add up to more than the heap. Thread-safe. See RECLAIMING.md.
 /// </summary>
 /// <remarks>
-/// A small heap is collected at once, while all threads stop. For a large one, that could cause an election. It is
-/// collected in the background instead, and its free part is large enough for the time that this takes.
+/// A small heap gets a blocking collection. A large one is collected in the background, because the pause could cause
+/// an election; its free part lasts for that time.
 /// </remarks>
 internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHeap heap)
 {
-    /// <summary>A connection that holds less has only a few small calls. It is closed last.</summary>
+    /// <summary>A connection that holds less than this has only a few small calls, and is closed last.</summary>
     private const long QuietConnectionBytes = 128 << 10;
 
-    /// <summary>After so many attempts at one array, the end of the member is near.</summary>
+    /// <summary>
+    /// After this many failed attempts to allocate one array, the member is about to run out of memory.
+    /// </summary>
     private const int GentleAttemptsMax = 8;
 
-    /// <summary>For other threads to end the calls of closed connections.</summary>
+    /// <summary>The time that other threads get to end the calls of closed connections.</summary>
     private static readonly TimeSpan _freeingTime = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>For the lanes to free what they held for closed connections.</summary>
+    /// <summary>The time that the lanes get to free what they held for closed connections.</summary>
     private static readonly TimeSpan _closingPeriod = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
@@ -35,19 +37,20 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
 
     private bool IsLarge => heapBytes > ManagedHeap.StoppedBytesMax;
 
-    /// <summary>The rest of the heap is for garbage, and for the collector's own tables.</summary>
+    /// <summary>The limit for live objects. The rest of the heap is for garbage and the collector's tables.</summary>
     private long LiveBytesMax => heapBytes / 16 * 13;
 
     /// <summary>
-    /// How much connections must give back, those that are closing included. A flood always must. A few ordinary
-    /// clients must only if that is enough, and not again at once: the excess may be a deletion, the log or events.
+    /// The bytes to free by closing connections, including those already closing. A flood of clients is always evicted.
+    /// A few ordinary clients are evicted only if that covers the excess, and at most once a second: a deletion, the
+    /// log or events may be the cause.
     /// </summary>
     public static long BytesToFree(long heapBytes, long excess, long clientBytes, TimeSpan sinceClosing) =>
         clientBytes >= heapBytes / 16 || (clientBytes >= excess && sinceClosing >= _closingPeriod) ? 2 * excess : 0;
 
     /// <summary>
-    /// Collects if the heap is getting full. If that frees too little, may close the connections that hold most. The
-    /// caller then waits for their memory, or it would take the rest of the heap meanwhile.
+    /// Collects garbage if the heap is getting full. If that frees too little, it may close the largest connections.
+    /// The caller then waits for their memory, so that it does not fill the heap meanwhile.
     /// </summary>
     public void BeforeAllocation(int bytes)
     {
@@ -68,7 +71,8 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
 
             heap.Collect();
             var live = heap.UsedBytes + bytes;
-            // Small objects cannot use the gaps between large arrays.
+            // Compact if fragmentation exceeds the limit, because small objects cannot use the gaps between large
+            // arrays.
             if (live + heap.FragmentedBytes > LiveBytesMax)
                 Compact();
             Volatile.Write(ref _collectAbove, NextThreshold(live));
@@ -85,7 +89,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     }
 
     /// <summary>
-    /// Call this with each tick. After a collection in the background, it may close the connections that hold most.
+    /// After a background collection has ended, this may close the connections that hold the most memory.
     /// </summary>
     public void OnTick()
     {
@@ -109,7 +113,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
     }
 
     /// <summary>
-    /// Compacts a small heap if the runtime holds more than its share. What a large one may borrow does not matter.
+    /// Compacts a small heap that has grown beyond its share of the budget. A large heap's excess is negligible.
     /// </summary>
     public void GiveBackBorrowed()
     {
@@ -126,7 +130,10 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         }
     }
 
-    /// <summary>The last resort. The first attempt closes nothing, because garbage may be the only cause.</summary>
+    /// <summary>
+    /// The last resort after a failed allocation. The first attempt closes no connections, because garbage may be the
+    /// only cause.
+    /// </summary>
     public bool TryMakeRoom(int bytes, int attempt)
     {
         if (bytes > heapBytes / 2)
@@ -137,16 +144,16 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
             attempt <= GentleAttemptsMax ? QuietConnectionBytes : 0
         );
         clients.Trim();
-        // A collection stops all threads. So callers share one, and the member runs for at least as long before the
-        // next.
+        // A collection stops all threads. So concurrent callers share one, and the member runs at least as long as it
+        // took before the next.
         lock (_lock)
         {
             if (_rounds != rounds)
                 return true;
             if (attempt > 1)
                 Thread.Sleep(_lastCompactionTime > _freeingTime ? _lastCompactionTime : _freeingTime);
-            // The runtime has just collected, and does so with each attempt. An election is only better than the end of
-            // the member.
+            // The runtime collects with each attempt anyway. Compacting a large heap may cost an election, so do it
+            // only if the member would otherwise run out of memory.
             if (!IsLarge || attempt > GentleAttemptsMax)
                 Compact();
             _rounds++;
@@ -155,7 +162,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         return true;
     }
 
-    /// <summary>True if connections are about to give back memory.</summary>
+    /// <summary>True if closing connections are about to free memory.</summary>
     private bool CloseConnections(long excess)
     {
         var sinceClosing = Stopwatch.GetElapsedTime(Volatile.Read(ref _closedAt));
@@ -171,7 +178,7 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
         return true;
     }
 
-    /// <summary>Under the lock.</summary>
+    /// <summary>The caller must hold the lock.</summary>
     private void Compact()
     {
         _lastCompactionTime = heap.Compact();
@@ -180,7 +187,9 @@ internal sealed class HeapGuard(long heapBytes, ClientMemory clients, ManagedHea
 
     private bool IsDue(int bytes) => heap.UsedBytes + bytes > Volatile.Read(ref _collectAbove);
 
-    /// <summary>A heap that stays full must not be collected for each array.</summary>
+    /// <summary>
+    /// The next collection's threshold. It rises with use, so that a full heap is not collected for each array.
+    /// </summary>
     private long NextThreshold(long usedBytes) =>
         Math.Max(heapBytes / 16 * 11, usedBytes + ((heapBytes - usedBytes) / 4));
 }

@@ -1,15 +1,15 @@
 namespace KvStore.Server;
 
-/// <summary>The runtime's heap and its collector. Tests replace them.</summary>
+/// <summary>Wraps the runtime's heap and collector, so that tests can replace them.</summary>
 internal class ManagedHeap
 {
     /// <summary>
-    /// The largest heap that the member collects while all threads stop: that of a budget of 1 GiB. Such a collection
-    /// took 0.4 s after 490 MiB of connections, so a larger one could outlast an election timeout.
+    /// The largest heap that gets blocking collections: that of a 1 GiB budget. One took 0.4 s after connections had
+    /// used 490 MiB, so on a larger heap it could outlast an election timeout.
     /// </summary>
     public const long StoppedBytesMax = 640L << 20;
 
-    /// <summary>With garbage.</summary>
+    /// <summary>Includes uncollected garbage.</summary>
     public virtual long UsedBytes => GC.GetTotalMemory(forceFullCollection: false);
 
     public virtual long FragmentedBytes => GC.GetGCMemoryInfo().FragmentedBytes;
@@ -20,16 +20,16 @@ internal class ManagedHeap
     public virtual long LastCollection =>
         Math.Max(GC.GetGCMemoryInfo(GCKind.Background).Index, GC.GetGCMemoryInfo(GCKind.FullBlocking).Index);
 
-    /// <summary>Begins a collection while all threads go on, unless one is under way.</summary>
+    /// <summary>Starts a non-blocking collection, unless one is running.</summary>
     public virtual void CollectInBackground() =>
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false, compacting: false);
 
-    /// <summary>Stops all threads.</summary>
+    /// <summary>Collects while all threads stop.</summary>
     public virtual void Collect() =>
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: true, compacting: false);
 
     /// <summary>
-    /// Stops all threads, and returns for how long. Only this kind also gives up the free space that is kept for small
+    /// Stops all threads, and returns the pause. Only this kind of collection releases the free space kept for small
     /// objects.
     /// </summary>
     public virtual TimeSpan Compact()

@@ -9,7 +9,6 @@ using Serilog;
 
 namespace KvStore.Server;
 
-/// <summary>The objects that keep a running member within its budget, and their metrics.</summary>
 internal sealed class MemberMemory
 {
     private readonly MemoryBudget _budget;
@@ -68,7 +67,7 @@ internal sealed class MemberMemory
     public EntryLimits Entries { get; } = new();
 
     /// <summary>
-    /// Call this before anything large is allocated. Near the limit, the runtime collects more often.
+    /// Limits the C and .NET heaps; near its limit, .NET collects more often. Call this before any large allocation.
     /// </summary>
     public static void LimitHeaps(MemoryBudget budget)
     {
@@ -107,7 +106,10 @@ internal sealed class MemberMemory
         NativeHeap.Trim();
     }
 
-    /// <summary>A member without a vote must not limit the others.</summary>
+    /// <summary>
+    /// Fits the size limits of log entries to the memory budgets of the peers. Learners must not limit the other
+    /// members.
+    /// </summary>
     private void LimitEntries(PeerNetwork peers, NodeStatus status)
     {
         var before = (Entries.TxnBytesMax, Entries.DeletionBytesMax);

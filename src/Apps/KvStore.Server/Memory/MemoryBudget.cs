@@ -11,7 +11,7 @@ internal sealed record MemoryBudget
     public const long Mebi = 1L << 20;
 
     /// <summary>
-    /// The smallest heap that passes a request of etcd's largest size through a cluster, with room for keys.
+    /// The smallest budget that passes a request of etcd's largest size through a cluster, with room for keys.
     /// </summary>
     public const long BytesMin = 64 * Mebi;
 
@@ -32,22 +32,26 @@ internal sealed record MemoryBudget
 
     public required long Bytes { get; init; }
 
-    /// <summary>False if <see cref="Bytes"/> is all the machine has. The runtime then decides about the heap.</summary>
+    /// <summary>
+    /// False if <see cref="Bytes"/> is the machine's whole memory. The runtime then sizes the heap itself.
+    /// </summary>
     public required bool IsLimited { get; init; }
 
-    /// <summary>True if the member writes an archive.</summary>
     public bool HasArchive { get; init; }
 
     /// <summary>
-    /// True if a few of the largest values are a large part of the budget. The member then gives up speed for memory.
+    /// True if a few values of the maximum size take much of the budget. The member then trades speed for memory.
     /// </summary>
     public bool IsSmall => Bytes <= 256 * Mebi;
 
-    /// <summary>For the store's cache of blocks.</summary>
+    /// <summary>
+    /// RocksDB's block cache. A small budget uses only half its share, leaving the rest for fragmentation in the C
+    /// heap.
+    /// </summary>
     /// <remarks>Blocks leave gaps in the C library's memory. A small budget has no other room for them.</remarks>
     public long BlockCacheBytes => IsSmall ? CacheShareBytes / 2 : CacheShareBytes;
 
-    /// <summary>For each of the store's memory tables.</summary>
+    /// <summary>The size of each RocksDB memtable.</summary>
     public long WriteBufferBytes => Math.Min(Bytes / 32, _storeDefaults.WriteBufferBytes);
 
     public long HeapBytes =>
@@ -57,23 +61,24 @@ internal sealed record MemoryBudget
         - Math.Min(Bytes / 16 * 3, OutsideBytesMax);
 
     /// <summary>
-    /// The runtime's limit. Closed connections free their memory late, and a flood goes on meanwhile. So the heap may
-    /// borrow from the other shares for a moment (ADR 0048).
+    /// The runtime's hard limit. The heap may briefly borrow from other shares, because closed connections free their
+    /// memory late while a flood continues (ADR 0048).
     /// </summary>
     public long HeapBytesMax => HeapBytes + Math.Min(Bytes / 32 * 3, 24 * Mebi);
 
-    /// <summary>The rest is for the pages of the program, and the kernel's own data.</summary>
+    /// <summary>
+    /// The limit for the process's anonymous memory. The rest is for the program's code and kernel data.
+    /// </summary>
     public long OwnBytesMax => Bytes - Math.Min(Bytes / 4, 64 * Mebi);
 
     /// <summary>For the index and the leases: a third of a small heap, and nearly two thirds of a large one.</summary>
     public long KeyBytes => Math.Max(HeapBytes / 3, (HeapBytes - (128 * Mebi)) / 3 * 2);
 
-    /// <summary>For everything that the heap holds only while clients or other members wait for it.</summary>
+    /// <summary>The heap for work in flight: data held only while clients or other members wait for it.</summary>
     public long WorkBytes => HeapBytes - KeyBytes - IdleHeapBytes - ArchiveBytes;
 
     private long CacheShareBytes => Math.Min(Bytes / 8, BlockCacheBytesMax);
 
-    /// <summary>For the archive's queue and its other buffers.</summary>
     private long ArchiveBytes => HasArchive ? this.ArchiveQueueBytes() * 3L / 2 : 0;
 
     /// <summary>

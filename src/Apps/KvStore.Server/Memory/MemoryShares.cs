@@ -9,14 +9,14 @@ namespace KvStore.Server;
 
 /// <summary>
 /// Derives every limit in bytes from the budget, and never raises one above its default. The shares of the work memory
-/// add up to more than all of it, because each counts its worst case, and large requests pass through several of them.
-/// Found with the hostile loads of the tests (ADR 0045).
+/// exceed it in sum, because each is a worst case, and a large request counts in several. They were found with the
+/// tests' overloads (ADR 0045).
 /// </summary>
 internal static class MemoryShares
 {
     private const long Mebi = MemoryBudget.Mebi;
 
-    /// <summary>With smaller tables, the syncs of each file would cost more than its data.</summary>
+    /// <summary>With smaller RocksDB tables, syncing each file would cost more than writing it.</summary>
     private const long FirstTableBytes = 4 * Mebi;
 
     public static RocksStoreOptions Store(this MemoryBudget budget, BlockCache cache)
@@ -26,12 +26,12 @@ internal static class MemoryShares
             SharedCache = cache,
             WriteBufferBytes = budget.WriteBufferBytes,
             FirstTableBytes = FirstTableBytes,
-            // Each may cost a merge and some scans a value of 1.5 MiB.
+            // Each unmerged table may make a merge and some scans hold a value of 1.5 MiB.
             WaitingTablesMax = Math.Max(Part(int.MaxValue, budget.Bytes / (32 * Mebi)), 6),
         };
         if (!budget.IsSmall)
             return store;
-        // Few tables may wait, so their merge must be short. It rewrites the first level.
+        // Few tables may wait for a merge, so it must be short. Keep the first level, which it rewrites, small.
         return store with { BuffersScans = false, TableFileBytes = 16 * Mebi, LevelBaseBytes = 32 * Mebi };
     }
 
@@ -48,7 +48,7 @@ internal static class MemoryShares
             LoadedLogBytesMax = Math.Min(node.LoadedLogBytesMax, work / 16),
             ApplyBatchBytesMax = Math.Min(node.ApplyBatchBytesMax, work / 32),
             SnapshotWindowChunks = (int)Math.Clamp(work / 32 / node.SnapshotChunkBytes, 2, node.SnapshotWindowChunks),
-            // An archive takes one for its bases.
+            // The archive needs one more copy of the store, for its full snapshots.
             StoreCopiesMax = budget.Snapshots() + (budget.HasArchive ? 1 : 0),
             SnapshotSendsMax = budget.IsSmall ? 1 : node.SnapshotSendsMax,
             ConsensusInboxMax = Part(node.ConsensusInboxMax, work / 4096),
@@ -56,7 +56,8 @@ internal static class MemoryShares
             Wal = node.Wal with
             {
                 BufferBytesMax = Part(node.Wal.BufferBytesMax, work / 32),
-                // Raft would free more at once, and the collector would keep it until the heap has grown.
+                // Load no more of the log than raft keeps. Raft would drop the rest at once, and it would stay as
+                // garbage until the heap has grown.
                 LoadedBytesMax = Math.Min(node.LoadedLogBytesMax, work / 3),
             },
             Applier = node.Applier with
@@ -76,8 +77,8 @@ internal static class MemoryShares
     }
 
     /// <summary>
-    /// At least one request of etcd's largest size fits. The archive's other buffers take half as much again, and more
-    /// only for a backlog or a large change.
+    /// The archive's queue in memory, which fits at least one request of etcd's largest size. Its other buffers take
+    /// half as much, and more only for a backlog or a large change.
     /// </summary>
     public static int ArchiveQueueBytes(this MemoryBudget budget) =>
         (int)Math.Clamp(budget.Bytes / 32, 2 * Mebi, 64 * Mebi);
@@ -86,8 +87,8 @@ internal static class MemoryShares
         peers with
         {
             MemoryBytes = budget.Bytes,
-            // Raft's window, and the proposals of a follower. Each follower that is slow fills its queue, because
-            // heartbeats open the window.
+            // The queue holds raft's in-flight window and a follower's proposals. Each slow follower fills its queue,
+            // because heartbeats reopen the window.
             LogQueueBytesMax = Math.Min(peers.LogQueueBytesMax, budget.WorkBytes / 10),
         };
 
@@ -99,10 +100,11 @@ internal static class MemoryShares
             {
                 KeyBytesMax = budget.KeyBytes,
                 DeletionBytesMax = budget.DeletionBytes(),
-                // For a larger budget, a reserve for deleting all keys at once would cost millions of keys.
+                // Only small budgets reserve memory for deleting all keys at once. In larger ones, that would cost
+                // millions of keys.
                 WholeDeletionBytesMax = budget.IsSmall ? budget.Bytes / 2 : api.Memory.WholeDeletionBytesMax,
                 Entries = entries,
-                // A power of two, as pooled arrays are. About 80 lists can be sent at once with 128 MiB, and at least
+                // A power of two, like pooled arrays. About 80 ranges can be sent at once with 128 MiB, and at least
                 // 250 from 512 MiB on.
                 PieceBytes = PowerOfTwoAtMost(Math.Clamp(budget.HeapBytes / 4096, 64 << 10, api.Memory.PieceBytes)),
                 BuiltResponseBytesMax = budget.ResponseBytes(),
@@ -112,7 +114,8 @@ internal static class MemoryShares
         };
 
     /// <summary>
-    /// Lowers or raises the limits to what this budget and those of the peers allow. A larger budget may allow less.
+    /// Sets the entry limits to the smallest that this budget and the peers' allow. A larger budget may have a lower
+    /// limit.
     /// </summary>
     public static void Limit(this MemoryBudget budget, EntryLimits entries, IEnumerable<long> peerBytes)
     {
@@ -120,18 +123,18 @@ internal static class MemoryShares
         var deletion = budget.DeletionBytes();
         foreach (var bytes in peerBytes)
         {
-            // A peer's number cannot stop all writes, whatever it is.
+            // Clamp the peer's budget, so that no reported value can block all writes.
             var peer = budget with { Bytes = Math.Max(bytes, MemoryBudget.BytesMin) };
             heap = Math.Min(heap, peer.HeapBytes);
             deletion = Math.Min(deletion, peer.DeletionBytes());
         }
 
-        // Half of a request's limit, because no memory is reserved for it.
+        // Half of the limit for a request, because no memory is reserved for what a transaction adds.
         entries.TxnBytesMax = heap / 20;
         entries.DeletionBytesMax = deletion;
     }
 
-    /// <summary>A waiting request holds its stream's window.</summary>
+    /// <summary>Shrinks the HTTP/2 stream window, because each waiting request holds that much memory.</summary>
     public static GrpcKestrelOptions Limit(this MemoryBudget budget, GrpcKestrelOptions clients) =>
         clients with
         {
@@ -140,7 +143,7 @@ internal static class MemoryShares
             ReceiveBufferBytes = budget is { IsLimited: true, IsSmall: true } ? 64 << 10 : null,
         };
 
-    /// <summary>Connections also get most of what the keys do not use yet.</summary>
+    /// <summary>The memory for client connections. They also get most of the keys' unused share.</summary>
     public static long ClientBytes(this MemoryBudget budget, long keyBytes) =>
         (budget.WorkBytes / 2) + (Math.Max(budget.KeyBytes - keyBytes, 0) / 4 * 3);
 
@@ -166,16 +169,18 @@ internal static class MemoryShares
         Part(usual, Math.Max(budget.WorkBytes / share, Mebi));
 
     /// <summary>
-    /// With long keys, nearly all of a deletion is in the heap. Small budgets are protected by the reserve for all
-    /// keys.
+    /// The memory that one deletion may use; with long keys, nearly all is heap. Small budgets can allow more, because
+    /// they reserve memory for deleting all keys.
     /// </summary>
     private static long DeletionBytes(this MemoryBudget budget) =>
         budget.IsSmall ? budget.Bytes / 8 * 5 : budget.HeapBytes / 4 * 3;
 
-    /// <summary>Just below a power of two for the usual budgets, because buffers have such sizes.</summary>
+    /// <summary>
+    /// The largest response built in memory. For usual budgets it is just below a power of two, to fit pooled buffers.
+    /// </summary>
     private static int ResponseBytes(this MemoryBudget budget) => Part(int.MaxValue, budget.HeapBytes / 10);
 
-    /// <summary>For clients at once. Each has a copy of the store, with a scan.</summary>
+    /// <summary>How many snapshots clients may download at once. Each needs a copy of the store and a scan.</summary>
     private static int Snapshots(this MemoryBudget budget) => budget.IsSmall ? 2 : NodeOptions.StoreCopiesDefault;
 
     private static int PowerOfTwoAtMost(long bytes) => 1 << BitOperations.Log2((ulong)bytes);

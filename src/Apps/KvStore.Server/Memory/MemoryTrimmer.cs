@@ -6,10 +6,9 @@ using Serilog;
 namespace KvStore.Server;
 
 /// <summary>
-/// Returns memory to the system when a load has ended, or after many clients have disconnected. By itself, .NET does
-/// not: it collects only when something is allocated. Nor does the C library, which keeps RocksDB's freed memory
-/// tables. Measured with ten thousand connections: 92 MiB before, 446 MiB during and 491 MiB after them, or 106 MiB
-/// after them with this type.
+/// Returns memory to the system after a load, or after many clients have disconnected. .NET collects only when
+/// something is allocated, and the C library keeps RocksDB's freed memtables. Ten thousand connections took a member
+/// from 92 to 446 MiB; afterwards it had 491 MiB without trimming, and 106 MiB with it. See RECLAIMING.md.
 /// </summary>
 internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory, ILogger logger)
 {
@@ -18,9 +17,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>
-    /// The minimum time between two collections for clients that are gone, because each one stops the member.
-    /// </summary>
+    /// <summary>The minimum time between two collections after disconnects, because each pauses the member.</summary>
     private static readonly TimeSpan _disconnectBackoff = TimeSpan.FromMinutes(5);
 
     private readonly ManagedHeap _heap = new();
@@ -49,7 +46,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
         }
         catch (OperationCanceledException)
         {
-            // the member is stopping
+            // The member is stopping.
         }
     }
 
@@ -58,7 +55,7 @@ internal sealed class MemoryTrimmer(ConnectionLimit clients, MemberMemory memory
     /// </summary>
     private bool AreClientsGone()
     {
-        // Clients may connect and disconnect between two ticks.
+        // Use the peak, because clients may connect and disconnect between two polls.
         _peakOpen = Math.Max(_peakOpen, clients.TakePeak());
         var open = clients.Open;
         var isFalling = open < _lastOpen;

@@ -4,17 +4,17 @@ using KvStore.Primitives;
 namespace KvStore.Server;
 
 /// <summary>
-/// Keeps the memory that the system cannot take back below the budget, with room for the program's code (ADR 0048). The
-/// shares do not count what is free but not given back: the C library holds twice the bytes of a busy block cache. One
-/// thread.
+/// Keeps the process's anonymous memory below the budget, with room for its code (ADR 0048). The budget's shares omit
+/// memory that is freed but not returned: the C library holds twice the size of a busy block cache. Not thread-safe.
+/// See RECLAIMING.md.
 /// </summary>
-/// <param name="ownBytesMax">Above it, memory is given back.</param>
+/// <param name="ownBytesMax">Above this size, the remedies run.</param>
 /// <param name="ownBytes">Measures the process.</param>
 /// <param name="remedies">
-/// Each gives memory back. A later one costs more, and runs only if the earlier ones were not enough. The first also
-/// runs after much growth.
+/// Ways to free memory, cheapest first. Each runs only if the earlier ones were not enough. The first also runs after
+/// much growth.
 /// </param>
-/// <param name="time">Measures the remedies.</param>
+/// <param name="time">Times the remedies.</param>
 internal sealed class OwnMemoryGuard(
     long ownBytesMax,
     Func<long> ownBytes,
@@ -23,8 +23,8 @@ internal sealed class OwnMemoryGuard(
 )
 {
     /// <summary>
-    /// One thread frees the blocks of the cache, and another takes new ones from another arena. So a member can grow
-    /// although its need does not.
+    /// Growth that triggers the first remedy. Cache blocks are freed in one malloc arena and allocated in another, so
+    /// the process can grow without need.
     /// </summary>
     private const long GrowthBytesMax = 64L << 20;
 
@@ -34,7 +34,7 @@ internal sealed class OwnMemoryGuard(
     private long _afterRemedies;
 
     /// <summary>
-    /// RssAnon, from statm in proc(5): the resident pages, less those of files. Zero where the system does not tell.
+    /// RssAnon, from statm in proc(5): resident memory without file pages. Zero if it is unavailable.
     /// </summary>
     public static long OfProcess()
     {
@@ -65,7 +65,7 @@ internal sealed class OwnMemoryGuard(
             _afterRemedies = own;
         }
 
-        // They delay raft's tick, so they get at most a tenth of the time.
+        // The remedies delay raft's tick, so they get at most a tenth of the time.
         var rest = 10 * time.GetElapsedTime(started);
         _due = now + (rest > _period ? rest : _period);
     }

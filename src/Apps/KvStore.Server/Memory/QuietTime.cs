@@ -1,16 +1,18 @@
 namespace KvStore.Server;
 
-/// <summary>Notices once that a member has become quiet after a load, by what it allocates.</summary>
+/// <summary>Detects from the allocation rate that a member has become idle, once after each load.</summary>
 /// <param name="interval">The time between two calls.</param>
 internal sealed class QuietTime(TimeSpan interval)
 {
-    /// <summary>About fifty small calls a second, or the heartbeats of a cluster and a few scrapes.</summary>
+    /// <summary>
+    /// The allocation rate that counts as idle: about fifty small calls a second, or heartbeats and a few scrapes.
+    /// </summary>
     private const long QuietBytesPerSecond = 256 << 10;
 
-    /// <summary>Less work leaves nothing that is worth a pause.</summary>
+    /// <summary>A smaller load leaves too little garbage to be worth a collection.</summary>
     private const long LoadBytesMin = 16 << 20;
 
-    /// <summary>The store is flushed 30 s after a write. Only then is its memory table free.</summary>
+    /// <summary>Longer than the 30 s after a write at which the store is flushed and its memtable freed.</summary>
     private static readonly TimeSpan _quietMin = TimeSpan.FromSeconds(35);
 
     private long _allocated;

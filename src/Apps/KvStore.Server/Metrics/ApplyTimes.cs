@@ -16,10 +16,10 @@ internal sealed class ApplyTimes(TimeProvider time)
     private readonly ConcurrentDictionary<(CommandKind Kind, bool Done), Histogram> _times = new();
     private long _last;
 
-    /// <summary>Starts the time of the next command.</summary>
+    /// <summary>Starts timing the next command.</summary>
     public void Begin() => _last = time.GetTimestamp();
 
-    /// <summary>Returns how long the command took.</summary>
+    /// <summary>Returns the command's duration.</summary>
     public TimeSpan OnApplied(CommandKind kind, bool isDone)
     {
         var now = time.GetTimestamp();

@@ -5,7 +5,8 @@ using KvStore.Platform;
 namespace KvStore.Server;
 
 /// <summary>
-/// Publishes how full the disks of the member's directories are. A disk that hangs keeps its last figures. Any thread.
+/// Publishes how full the disks of the member's directories are. For a hanging disk, the last values are shown.
+/// Thread-safe.
 /// </summary>
 internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directories)
 {
@@ -45,7 +46,7 @@ internal sealed class DiskMetrics(IFileSystem files, IEnumerable<string> directo
             }
             catch (StorageException)
             {
-                // The other metrics matter most when a disk has failed.
+                // Skip this disk and keep the scrape working: metrics matter most when a disk has failed.
             }
         }
 

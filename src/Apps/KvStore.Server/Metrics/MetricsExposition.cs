@@ -7,7 +7,6 @@ using KvStore.Platform.Linux;
 
 namespace KvStore.Server;
 
-/// <summary>Writes the page of /metrics, from the metrics of files, stores, lanes, calls and the process.</summary>
 internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow, ConnectionLimit clients)
 {
     /// <summary>As in etcd, a longer sync is logged.</summary>
@@ -52,7 +51,6 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
 
     public SlowRequests Slow => slow;
 
-    /// <summary>Called after each sync that took longer than <see cref="_slowSync"/>.</summary>
     public Action<TimeSpan>? OnSlowSync { get; set; }
 
     public PeerMetrics Peers { get; } = new();
@@ -98,10 +96,6 @@ internal sealed class MetricsExposition(ServerOptions options, SlowRequests slow
         slow.OnStoreWritten(took);
     }
 
-    /// <param name="services">The member's own metrics.</param>
-    /// <param name="calls">The metrics of client calls.</param>
-    /// <param name="middleware">The middleware that receives the calls.</param>
-    /// <param name="status">The node's status.</param>
     public async Task<string> WriteAsync(
         EtcdServices services,
         CallMetrics calls,

@@ -7,7 +7,7 @@ using KvStore.Primitives;
 
 namespace KvStore.Server;
 
-/// <summary>The metrics of connections to other members. Thread-safe.</summary>
+/// <summary>Thread-safe.</summary>
 internal sealed class PeerMetrics
 {
     private static readonly double[] _roundTripSeconds = Histogram.Exponential(0.0001, 2, 16);

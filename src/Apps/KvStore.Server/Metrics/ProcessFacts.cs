@@ -4,7 +4,6 @@ using KvStore.Api;
 
 namespace KvStore.Server;
 
-/// <summary>Facts about this process from the operating system.</summary>
 internal static class ProcessFacts
 {
     public static double OpenDescriptors =>
@@ -18,7 +17,7 @@ internal static class ProcessFacts
         using var process = Process.GetCurrentProcess();
         text.Only("process_resident_memory_bytes", process.WorkingSet64);
         text.Only("process_virtual_memory_bytes", process.VirtualMemorySize64);
-        // As in etcd, no limit is shown as the largest 64-bit number.
+        // As in etcd, "unlimited" is shown as the largest 64-bit number.
         text.Only("process_virtual_memory_max_bytes", SoftLimit("Max address space") ?? ulong.MaxValue);
         var traffic = Rows("/proc/self/net/netstat", "IpExt:");
         text.Only("process_network_receive_bytes_total", Column(traffic, "InOctets"));
@@ -40,13 +39,12 @@ internal static class ProcessFacts
     private static double? SoftLimit(string name) =>
         Rows("/proc/self/limits", name) is [[var soft, ..], ..] ? Number(soft) : null;
 
-    /// <summary>The first row has the names, and the second one the values. Zero: unknown.</summary>
+    /// <summary>Looks up a value in a row of names and a row of values. Zero: unknown.</summary>
     private static double Column(string[][] rows, string name) =>
         rows is [var names, var values] ? Number(values.ElementAtOrDefault(Array.IndexOf(names, name))) ?? 0 : 0;
 
     /// <summary>
-    /// The words after the title, for each line that begins with it. Empty if the system does not have or hides the
-    /// file.
+    /// The remaining words of each line that begins with the title. Empty if the file is missing or unreadable.
     /// </summary>
     private static string[][] Rows(string path, string title)
     {

@@ -40,8 +40,7 @@ internal sealed class ScrapeCounts
         text.Family(Total);
         text.Sample(Total, "code=\"200\"", Interlocked.Read(ref _answered));
         text.Sample(Total, "code=\"500\"", Interlocked.Read(ref _failed));
-        // Always 0: in Prometheus' library, this is the answer above a limit of parallel requests, which KvStore does
-        // not have.
+        // Always 0: Prometheus' library answers 503 above a limit of parallel scrapes, which KvStore does not have.
         text.Sample(Total, "code=\"503\"", 0);
     }
 }

@@ -21,7 +21,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
     private readonly ConcurrentDictionary<MemberId, Transfers> _sends = new();
     private readonly ConcurrentDictionary<MemberId, Transfers> _receipts = new();
 
-    // When a snapshot is received, the last event contains its index, but not the sender.
+    // The sender of each snapshot by its index, because the event that ends a receipt has only the index.
     private readonly ConcurrentDictionary<ulong, MemberId> _senders = new();
     private long _logBytes;
     private long _versionsRemoved;
@@ -32,7 +32,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
     /// <summary>Called with the time and the bytes of each applied command.</summary>
     public Action<TimeSpan, ReadOnlyMemory<byte>>? OnApplied { get; init; }
 
-    /// <summary>Is told when batches begin and end. Null if the member records no calls.</summary>
+    /// <summary>Notified when apply batches begin and end. Null if the member records no calls.</summary>
     public StageClock? Stages { get; init; }
 
     public void Emit(in TraceEvent traceEvent)
@@ -147,7 +147,7 @@ internal sealed class TraceMetrics(ITraceSink next, TimeProvider time) : ITraceS
             transfer.Durations.WriteTo(text);
     }
 
-    /// <summary>Snapshots to or from other members, at most one at a time for each member.</summary>
+    /// <summary>Counts the snapshot transfers to or from one member, which run one at a time.</summary>
     private sealed class Transfers(string name, string label)
     {
         private long _began;

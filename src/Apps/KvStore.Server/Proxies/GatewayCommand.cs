@@ -8,7 +8,6 @@ using static KvStore.Server.GatewayFlags;
 
 namespace KvStore.Server;
 
-/// <summary>`kvstore gateway start`.</summary>
 internal sealed class GatewayCommand : IProxyCommand
 {
     private readonly ProxyCommandLine _line;

@@ -1,6 +1,5 @@
 namespace KvStore.Server;
 
-/// <summary>The flags of `gateway start`.</summary>
 internal static class GatewayFlags
 {
     public static readonly FlagSet Flags = new();

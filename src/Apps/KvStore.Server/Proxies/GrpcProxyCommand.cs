@@ -11,11 +11,11 @@ using static KvStore.Server.GrpcProxyFlags;
 
 namespace KvStore.Server;
 
-/// <summary>`kvstore grpc-proxy start`.</summary>
 internal sealed class GrpcProxyCommand : IProxyCommand
 {
     /// <summary>
-    /// As in etcd's proxy. So a request a little above --max-send-bytes gets the error that names that limit.
+    /// As in etcd's proxy. A request slightly above --max-send-bytes is then received, and gets the error that names
+    /// that limit.
     /// </summary>
     private const int ReceiveBytesMin = 4 * 1024 * 1024;
 
@@ -123,8 +123,8 @@ internal sealed class GrpcProxyCommand : IProxyCommand
     }
 
     /// <summary>
-    /// The calls end at least one pause before the listeners stop, so that clients get their statuses before the GOAWAY
-    /// frame.
+    /// Ends the calls at least one poll interval before the listeners stop, so that clients get their statuses before
+    /// the GOAWAY frame.
     /// </summary>
     private static async Task EndCallsAsync(GrpcProxy proxy, GrpcMiddleware calls, CancellationToken late)
     {

@@ -7,17 +7,16 @@ using static KvStore.Server.GrpcProxyFlags;
 
 namespace KvStore.Server;
 
-/// <summary>Checks the flags of `grpc-proxy start`, and turns them into options.</summary>
 internal static class GrpcProxySettings
 {
     /// <summary>The longest lease that members grant.</summary>
     private const long TtlSecondsMax = 9_000_000_000;
 
-    // The values of etcd's client.
+    // This default and the next minimum are those of etcd's client.
     private const int SendBytesDefault = 2 * 1024 * 1024;
     private static readonly TimeSpan _pingTimeMin = TimeSpan.FromSeconds(10);
 
-    /// <summary>As in the .NET client.</summary>
+    /// <summary>The same timeout as in KvStore's .NET client.</summary>
     private static readonly TimeSpan _silenceTimeout = TimeSpan.FromSeconds(3);
 
     public static void Check(ProxyCommandLine line)

@@ -27,6 +27,7 @@ internal sealed class ProxyAddresses
     private readonly AddressFlags _flags;
     private readonly List<ProxyTarget> _given;
 
+    /// <summary><paramref name="usesTls"/> applies to endpoints without a scheme.</summary>
     /// <param name="line">The values.</param>
     /// <param name="flags">The flags to read.</param>
     /// <param name="usesTls">For endpoints without a scheme.</param>
@@ -47,7 +48,7 @@ internal sealed class ProxyAddresses
 
     public bool UsesDns => _line.Get(_flags.DiscoverySrv).Length > 0;
 
-    /// <summary>A URL escapes the percent sign before the zone of an IPv6 address.</summary>
+    /// <summary>Builds a URL, escaping the percent sign before an IPv6 zone.</summary>
     public static string UrlOf(string scheme, string hostAndPort) =>
         $"{scheme}://{hostAndPort.Replace("%", "%25", StringComparison.Ordinal)}";
 
@@ -162,7 +163,7 @@ internal sealed class ProxyAddresses
                         logger.Warn("ignoring a discovered endpoint", ("endpoint", endpoint.Text), ("error", problem));
                 }
             }
-            // Records of one of the two services are enough.
+            // Keep going: one of the two SRV services is enough.
             catch (Exception unanswered) when (unanswered is IOException or InvalidDataException)
             {
                 logger.Warn(

@@ -3,8 +3,8 @@ using System.CommandLine;
 namespace KvStore.Server;
 
 /// <summary>
-/// The words after `gateway` or `grpc-proxy`. etcd reads these by other rules than a member's: a flag has two dashes, a
-/// repeated list grows, and environment variables do not count.
+/// Parses the arguments after `gateway` or `grpc-proxy`. As in etcd, the rules differ from a member's: flags have two
+/// dashes, repeated lists add up, and environment variables are ignored.
 /// </summary>
 internal sealed class ProxyCommandLine
 {
@@ -35,7 +35,8 @@ internal sealed class ProxyCommandLine
             var flag = flags.All.FirstOrDefault(known => known.Option.Name == parts[0])
                 ?? throw new ConfigurationException($"unknown flag: {parts[0]}");
             var isBareBoolean = parts.Length == 1 && flag is ServerFlag<bool>;
-            // etcd ignores the word, so "--insecure-skip-tls-verify false" would turn the check off.
+            // etcd ignores a separate value after a boolean flag, so "--insecure-skip-tls-verify false" would turn the
+            // check off.
             if (isBareBoolean && words.TryPeek(out var stray) && (stray is "0" or "1" || bool.TryParse(stray, out _)))
                 throw new ConfigurationException($"unexpected argument \"{stray}\"; write {word}={stray}");
             var value =
@@ -85,7 +86,7 @@ internal sealed class ProxyCommandLine
     public ConfigurationException Invalid(ServerFlag flag, string reason) =>
         new($"invalid argument \"{TextOf(flag)}\" for \"--{flag.Name}\" flag: {reason}");
 
-    /// <summary>Warns of flags that need another flag.</summary>
+    /// <summary>Unless <paramref name="isMet"/>, warns that the given flags have no effect.</summary>
     public void WarnUnless(bool isMet, string condition, params ServerFlag[] flags)
     {
         if (!isMet)

@@ -1,6 +1,5 @@
 namespace KvStore.Server;
 
-/// <summary>The output of `gateway --help` and `grpc-proxy --help`.</summary>
 internal static class ProxyHelp
 {
     public static bool IsAskedFor(string[] words) =>

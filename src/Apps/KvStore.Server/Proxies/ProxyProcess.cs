@@ -41,7 +41,7 @@ internal static class ProxyProcess
         }
         catch (OperationCanceledException) when (stop.Asked.IsCancellationRequested)
         {
-            // The signal came while the proxy looked for its endpoints.
+            // The signal came while the proxy was resolving its endpoints.
         }
         catch (StartException refusal)
         {
