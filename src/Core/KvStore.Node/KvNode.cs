@@ -223,11 +223,11 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         // If a lane is full, its tick is lost, but the next one has the new time. Log and Background are woken only if
         // they have work.
         _consensus.TryPost(ConsensusMessage.Tick(now), PostingThread.Shared);
-        if (!_logHandler.Rests)
+        if (!_logHandler.IsIdle)
             _logLane.TryPost(LogMessage.Tick.Next, PostingThread.Shared);
         _apply.TryPost(ApplyMessage.Tick.Next, PostingThread.Shared);
         _watch.TryPost(WatchMessage.Tick(now), PostingThread.Shared);
-        if (now >= _backgroundLane.RestsUntil)
+        if (now >= _backgroundLane.IdleUntil)
             _background.TryPost(BackgroundMessage.Tick.Next, PostingThread.Shared);
     }
 

@@ -258,7 +258,7 @@ public sealed class OddPeerTests
     private static byte[] OddRecords(TestMember of, Prng prng, bool isOdd, out SnapshotMetadata snapshot)
     {
         using var store = of.Stores.Open(StoreCatalog.Find(of.Disk, of.Stores, "data/member/snap")!);
-        snapshot = SnapshotContents.ReadMark(store);
+        snapshot = SnapshotContents.ReadMetadata(store);
         var odd = new OddMessages(prng);
         var records = new ByteWriter();
         using var scan = store.Scan([], []);

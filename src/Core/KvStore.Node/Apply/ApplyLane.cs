@@ -48,9 +48,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     private ClusterState _cluster;
     private ClusterFacts _facts;
     private int _pendingEntries;
-    private LogIndex _told;
+    private LogIndex _reportedToBackground;
     private long _bytesSinceTick;
-    private ulong _sweepTurn;
+    private ulong _sweepGeneration;
     private bool _sweepIsPosted;
     private bool _sweepPauses;
     private bool _sweepWaits;
@@ -143,7 +143,7 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
                 Answer(asked.Id, asked.Request);
                 break;
             case ApplyMessage.Sweep next:
-                if (next.Turn == _sweepTurn)
+                if (next.Generation == _sweepGeneration)
                     Sweep();
                 break;
             case ApplyMessage.InstallSnapshot snapshot:
@@ -283,9 +283,9 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _leases.RetryWaiting(_now);
         // Report the index once per tick, not once per batch. The next flush will cover it.
         Commit();
-        if (_last.Index == _told)
+        if (_last.Index == _reportedToBackground)
             return;
-        _told = _last.Index;
+        _reportedToBackground = _last.Index;
         _to.Background.Post(new BackgroundMessage.Applied(_last.Index, _bytesSinceTick));
         _bytesSinceTick = 0;
     }
@@ -306,14 +306,14 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         var pauses = !MayNotPause(sweep);
         if (_sweepIsPosted && (pauses || !_sweepPauses))
             return;
-        _sweepTurn++;
+        _sweepGeneration++;
         _sweepIsPosted = true;
         _sweepPauses = pauses;
         _sweepPauseLeft = TimeSpan.Zero;
         if (pauses)
             PauseSweep(_options.SweepPause);
         else
-            PostSweep(_sweepTurn);
+            PostSweep(_sweepGeneration);
     }
 
     private bool MayNotPause(CompactionSweep sweep) =>
@@ -323,8 +323,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     {
         var slice = pause < NodeOptions.SweepPauseSlice ? pause : NodeOptions.SweepPauseSlice;
         _sweepPauseLeft = pause - slice;
-        var turn = _sweepTurn;
-        _lanes.After(slice, () => PostSweep(turn));
+        var generation = _sweepGeneration;
+        _lanes.After(slice, () => PostSweep(generation));
     }
 
     private void AwaitSweep(RequestId request)
@@ -338,10 +338,10 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
     }
 
     /// <summary>Any thread. If the lane is full, it has more urgent work, so this tries again later.</summary>
-    private void PostSweep(ulong turn)
+    private void PostSweep(ulong generation)
     {
-        if (!_self!.TryPost(new ApplyMessage.Sweep(turn), PostingThread.Shared))
-            _lanes.After(_options.TickInterval, () => PostSweep(turn));
+        if (!_self!.TryPost(new ApplyMessage.Sweep(generation), PostingThread.Shared))
+            _lanes.After(_options.TickInterval, () => PostSweep(generation));
     }
 
     private void Sweep()

@@ -36,8 +36,8 @@ internal abstract record ApplyMessage
     public sealed record InstallSnapshot(SnapshotMetadata Snapshot, string Path, IOrderedStore Store) : ApplyMessage;
 
     /// <summary>Sent by the lane to itself: continue the compaction sweep after the waiting messages.</summary>
-    /// <param name="Turn">
+    /// <param name="Generation">
     /// The number of the request. An older number belongs to a pause that was cut short, and is ignored.
     /// </param>
-    public sealed record Sweep(ulong Turn) : ApplyMessage;
+    public sealed record Sweep(ulong Generation) : ApplyMessage;
 }

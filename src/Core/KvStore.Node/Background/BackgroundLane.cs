@@ -28,7 +28,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private Instant _now;
     private Instant _flushDue;
     private bool _continues;
-    private long _restsUntil;
+    private long _idleUntil;
 
     public BackgroundLane(
         NodeOptions options,
@@ -61,7 +61,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     public Action? BeforeAdopt { get; init; }
 
     /// <summary>Ticks before this time can skip this lane. Any thread.</summary>
-    public Instant RestsUntil => new(Volatile.Read(ref _restsUntil));
+    public Instant IdleUntil => new(Volatile.Read(ref _idleUntil));
 
     /// <summary>Call this once, before the lanes start.</summary>
     public void Attach(ILane<BackgroundMessage> self) => _self = self;
@@ -77,7 +77,7 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
             _continues = _self!.TryPost(BackgroundMessage.Continue.Next);
         _to.Consensus.Flush();
         _to.Apply.Flush();
-        Volatile.Write(ref _restsUntil, NextTick().Ticks);
+        Volatile.Write(ref _idleUntil, NextTick().Ticks);
         Meter.EndBatch();
     }
 

@@ -31,11 +31,11 @@ internal static class ForcedCluster
     )
     {
         var applier = starting.Applier;
-        var passedOver = ApplyAll(recovered, starting, options);
+        var hasSkipped = ApplyAll(recovered, starting, options);
         var change = Change(recovered.Identity.Member, applier.Cluster.Members);
         var isChanged = change.Steps.Count > 0 || applier.Cluster.Members.IsJoint;
         var former = new Former(applier.State, applier.Cluster.Members, isChanged);
-        if (!isChanged && !passedOver)
+        if (!isChanged && !hasSkipped)
             return former;
         // Use a new term: the old log ends before it, and the new log starts after it. A member that joins later gets
         // the store, and never one of the skipped entries.
@@ -58,16 +58,16 @@ internal static class ForcedCluster
     private static bool ApplyAll(WalRecovery recovered, StartingApplier starting, NodeOptions options)
     {
         var applier = starting.Applier;
-        var passedOver = false;
+        var hasSkipped = false;
         foreach (var entry in recovered.Entries)
         {
-            var isPassedOver = entry.Kind == LogEntryKind.Membership && entry.Index > recovered.HardState.Commit;
-            passedOver |= isPassedOver;
+            var isSkipped = entry.Kind == LogEntryKind.Membership && entry.Index > recovered.HardState.Commit;
+            hasSkipped |= isSkipped;
             if (entry.Index <= applier.State.Index)
                 continue;
-            isPassedOver &= !VotesAlone(recovered.Identity.Member, applier.Cluster.Members);
+            isSkipped &= !VotesAlone(recovered.Identity.Member, applier.Cluster.Members);
             starting.Apply(
-                isPassedOver
+                isSkipped
                     ? new LogEntry(entry.Term, entry.Index, LogEntryKind.Empty, default)
                     : MembershipCodec.OrNothing(entry)
             );
@@ -77,7 +77,7 @@ internal static class ForcedCluster
 
         if (applier.State != applier.Committed)
             starting.Commit();
-        return passedOver;
+        return hasSkipped;
     }
 
     private static bool VotesAlone(MemberId self, MemberTable members)

@@ -193,7 +193,7 @@ internal sealed record MemberRestore
                 out var recovered,
                 held
             );
-            opened = (log, WithoutUnspokenEntries(recovered));
+            opened = (log, WithoutTornFirstWrite(recovered));
         });
         return () =>
         {
@@ -208,7 +208,7 @@ internal sealed record MemberRestore
     /// stayed, this member could become the only voter of a membership that never existed. Every elected leader has a
     /// higher term.
     /// </summary>
-    private static WalRecovery WithoutUnspokenEntries(WalRecovery recovered)
+    private static WalRecovery WithoutTornFirstWrite(WalRecovery recovered)
     {
         var isTorn =
             recovered.Start.Index == LogIndex.Zero

@@ -97,11 +97,11 @@ public sealed class RecoveredData : IDisposable
         {
             while (scan.MoveNext())
             {
-                var place = StoredRevisions.PlaceOf(scan.Key);
+                var position = StoredRevisions.PlaceOf(scan.Key);
                 if (
                     StoredRevisions.TryPut(
                         _batch,
-                        place,
+                        position,
                         StoredRevisions.IsTombstone(scan.Value),
                         scan.Value,
                         scratch,
@@ -111,7 +111,7 @@ public sealed class RecoveredData : IDisposable
                 )
                     throw new StorageException(
                         StorageFailure.Corrupt,
-                        $"the store is damaged at revision {place}: {wrong}"
+                        $"the store is damaged at revision {position}: {wrong}"
                     );
                 WriteWhenFull(store, onStep);
             }

@@ -19,7 +19,7 @@ internal sealed class Admission(
     ConsensusLane lane
 )
 {
-    private static readonly TimeSpan _tellDropsAfter = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _dropLogInterval = TimeSpan.FromSeconds(10);
 
     private readonly NodeOptions _options = options;
     private readonly RaftCore _raft = raft;
@@ -29,7 +29,7 @@ internal sealed class Admission(
 
     // Set if the last proposal was a transaction that must wait until more than this index is applied.
     private LogIndex? _txnWaitsAt;
-    private Instant? _dropToldAt;
+    private Instant? _dropLoggedAt;
 
     public int Held => _held.Count;
 
@@ -55,7 +55,7 @@ internal sealed class Admission(
     private bool MustWait =>
         IsLeaderRemoved
         || _forwarded.AreInDoubt(_raft.Term)
-        || _forwarded.FillShare(peers.Members.Members.Count, _options.ElectionTicks);
+        || _forwarded.HaveUsedUpShare(peers.Members.Members.Count, _options.ElectionTicks);
 
     public void Propose(RequestId request, ReadOnlyMemory<byte> command, Instant now)
     {
@@ -198,14 +198,14 @@ internal sealed class Admission(
             return _wasOverloaded ? ProposeResult.Overloaded : null;
         }
 
-        var canBeRepeated =
+        var canBeRetried =
             _raft.Role == RaftRole.Follower
             && !proposal.Request.IsNone
             && peers.Knows(_raft.Leader, PeerFeatures.ProposalsInTerm);
         var command = _raft.Role == RaftRole.Leader ? dates.Dated(proposal.Command) : proposal.Command;
-        var result = canBeRepeated ? _raft.ForwardInTerm(command) : _raft.Propose(command);
+        var result = canBeRetried ? _raft.ForwardInTerm(command) : _raft.Propose(command);
         _wasOverloaded = result == ProposeResult.Overloaded;
-        if (canBeRepeated && result == ProposeResult.Forwarded)
+        if (canBeRetried && result == ProposeResult.Forwarded)
             _forwarded.Add(proposal, _raft.Term);
         return result;
     }
@@ -213,9 +213,9 @@ internal sealed class Admission(
     private void RefuseTxn(in HeldProposal proposal)
     {
         Fail(proposal.Request, KvStoreErrors.TxnBeyondMemory);
-        if (proposal.From.IsNone || (_dropToldAt is { } told && proposal.Since < told + _tellDropsAfter))
+        if (proposal.From.IsNone || (_dropLoggedAt is { } loggedAt && proposal.Since < loggedAt + _dropLogInterval))
             return;
-        _dropToldAt = proposal.Since;
+        _dropLoggedAt = proposal.Since;
         lane.Dropped(proposal.From, "a transaction that writes too much for the smallest memory budget");
     }
 

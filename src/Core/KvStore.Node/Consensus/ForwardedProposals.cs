@@ -31,7 +31,8 @@ internal sealed class ForwardedProposals(long bytesMax)
     /// Commands that were lost on their way are forgotten when a later one is committed, so one may go after
     /// <paramref name="ticksMax"/>.
     /// </summary>
-    public bool FillShare(int members, int ticksMax) => _bytes * members > bytesMax && _ticksSinceAdded < ticksMax;
+    public bool HaveUsedUpShare(int members, int ticksMax) =>
+        _bytes * members > bytesMax && _ticksSinceAdded < ticksMax;
 
     public void Add(in HeldProposal proposal, Term term)
     {

@@ -14,7 +14,7 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     /// <summary>After this many failed transfers, the change itself removes the leader (RAFT-16).</summary>
     private const int HandOversMax = 3;
 
-    private readonly Dictionary<MemberId, int> _soundTicks = [];
+    private readonly Dictionary<MemberId, int> _healthyTicks = [];
     private int _handOvers;
 
     /// <summary>
@@ -26,7 +26,7 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
         if (raft.Role != RaftRole.Leader)
         {
             _handOvers = 0;
-            _soundTicks.Clear();
+            _healthyTicks.Clear();
         }
 
         if (raft.Role != RaftRole.Leader || raft.IsTransferring || raft.Membership.IsJoint)
@@ -38,10 +38,10 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
             // A learner that has just started, or applied more than it can hold, needs a few ticks to say that it is
             // sick.
             var health = ClusterHealth.Of(raft, self)!;
-            _soundTicks[member.Id] = health.IsActive(member.Id)
-                ? Math.Min(_soundTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)
+            _healthyTicks[member.Id] = health.IsActive(member.Id)
+                ? Math.Min(_healthyTicks.GetValueOrDefault(member.Id) + 1, options.ElectionTicks)
                 : 0;
-            if (_soundTicks[member.Id] < options.ElectionTicks)
+            if (_healthyTicks[member.Id] < options.ElectionTicks)
                 continue;
             var promotion = MembershipQueue.WithReplaced(
                 new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = member.Id },
@@ -52,7 +52,7 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
                 || MembershipRules.Check(promotion, members, health, options) is not null
             )
                 continue;
-            return promotion.Replaces == self && IsHandedOver() ? null : promotion;
+            return promotion.Replaces == self && TryHandOver() ? null : promotion;
         }
 
         return null;
@@ -63,7 +63,7 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
     /// every transfer, and no follower forwards them to a leader that refuses them. The new leader finds the same
     /// learner and continues.
     /// </summary>
-    private bool IsHandedOver()
+    private bool TryHandOver()
     {
         if (
             _handOvers == HandOversMax

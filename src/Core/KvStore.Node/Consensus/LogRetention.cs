@@ -121,7 +121,7 @@ internal sealed class LogRetention
         foreach (var peer in Peers())
         {
             // A member that lacks more than the log has needs a snapshot anyway.
-            if (GoesOnAt(peer) is not { } first || first < _raft.FirstIndex)
+            if (FirstNeededBy(peer) is not { } first || first < _raft.FirstIndex)
                 continue;
             if (peer.RecentlyActive)
                 _forPresent = Earliest(_forPresent, first);
@@ -133,7 +133,7 @@ internal sealed class LogRetention
     }
 
     /// <summary>Null if <see cref="NodeOptions.CatchUpEntries"/> decides for this member.</summary>
-    private LogIndex? GoesOnAt(in PeerStatus peer)
+    private LogIndex? FirstNeededBy(in PeerStatus peer)
     {
         var first = peer.Match.Next;
         var follows = peer.State == ReplicationState.Replicate;

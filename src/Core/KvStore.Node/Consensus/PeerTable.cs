@@ -12,10 +12,10 @@ namespace KvStore.Node;
 internal sealed class PeerTable
 {
     /// <summary>How long a removed member stays known to the network, so that it can be told of its removal.</summary>
-    private static readonly TimeSpan _farewell = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _removedPeerGrace = TimeSpan.FromMinutes(1);
 
     /// <summary>A removed member that keeps sending messages gets one answer per second.</summary>
-    private static readonly TimeSpan _repeat = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _removalNoticeInterval = TimeSpan.FromSeconds(1);
 
     private readonly IPeerNetwork _network;
     private readonly MemberId _self;
@@ -52,7 +52,7 @@ internal sealed class PeerTable
         {
             // At an address that another member has got, nobody is left to tell.
             if (_known.TryGetValue(removed, out var urls) && !IsOfAMember(urls))
-                _leaving.TryAdd(removed, _now + _farewell);
+                _leaving.TryAdd(removed, _now + _removedPeerGrace);
             else
                 // Also needed after a restart of this member: the network then refuses the removed member's connections
                 // and reports the reason (C1).
@@ -96,7 +96,7 @@ internal sealed class PeerTable
 
     public void TellRemoved(MemberId member, PeerSender sender, Instant now)
     {
-        if (_told.TryGetValue(member, out var last) && now < last + _repeat)
+        if (_told.TryGetValue(member, out var last) && now < last + _removalNoticeInterval)
             return;
         _told[member] = now;
         sender.SendRemoved(member);

@@ -12,10 +12,10 @@ namespace KvStore.Node;
 internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerNetwork network, PublishedStore store)
 {
     /// <summary>For so many election timeouts without a break, the successor must have been sound.</summary>
-    private const int SoundTimeouts = 10;
+    private const int HealthyTimeouts = 10;
 
     /// <summary>The pause after a failed transfer doubles so often: to about ten minutes.</summary>
-    private const int DoublingsMax = 6;
+    private const int BackoffDoublingsMax = 6;
 
     private (MemberId Member, Instant Since) _candidate;
 
@@ -56,8 +56,8 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
                 : MemberId.None;
         if (best != _candidate.Member)
             _candidate = (best, now);
-        var patience = options.ElectionTimeout * (SoundTimeouts << Math.Min(_attempts, DoublingsMax));
-        if (!best.IsNone && now - _candidate.Since >= patience && !IsHeld(now) && raft.TransferLeadership(best))
+        var healthyTimeMin = options.ElectionTimeout * (HealthyTimeouts << Math.Min(_attempts, BackoffDoublingsMax));
+        if (!best.IsNone && now - _candidate.Since >= healthyTimeMin && !IsHeld(now) && raft.TransferLeadership(best))
             _attempts++;
     }
 
@@ -80,7 +80,7 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
             if (
                 peer.Member != raft.Leader
                 && (priority > highest || (priority == highest && !best.IsNone && peer.Member == _candidate.Member))
-                && IsSound(peer)
+                && IsHealthy(peer)
             )
             {
                 best = peer.Member;
@@ -92,7 +92,7 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     }
 
     /// <summary>A member that the alarm CORRUPT names would hand the leadership back.</summary>
-    private bool IsSound(in PeerStatus peer) =>
+    private bool IsHealthy(in PeerStatus peer) =>
         peer is { IsLearner: false, IsPrompt: true, Fitness: Fitness.Fit, State: ReplicationState.Replicate }
         && peer.Match >= _committed.Due
         && !store.Applied.IsNamedCorrupt(peer.Member);

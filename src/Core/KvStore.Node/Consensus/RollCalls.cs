@@ -16,13 +16,11 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
     /// <summary>
     /// The limit for long election timeouts: another member that sent this request waits only five seconds.
     /// </summary>
-    private static readonly TimeSpan _patienceMax = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _timeoutMax = TimeSpan.FromSeconds(3);
 
     private readonly Queue<Open> _open = new();
-    private readonly TimeSpan _patience =
-        options.TickInterval * options.ElectionTicks is var election && election < _patienceMax
-            ? election
-            : _patienceMax;
+    private readonly TimeSpan _timeout =
+        options.TickInterval * options.ElectionTicks is var election && election < _timeoutMax ? election : _timeoutMax;
 
     public bool AreOpen => _open.Count > 0;
 
@@ -33,7 +31,7 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
         else if (_open.Count >= options.MembershipChangesMax)
             replies.Complete(request, Reply.Refused(request, Overload.Membership.Error));
         else
-            _open.Enqueue(new Open(request, call, raft.Term, round, now + _patience));
+            _open.Enqueue(new Open(request, call, raft.Term, round, now + _timeout));
     }
 
     /// <summary>

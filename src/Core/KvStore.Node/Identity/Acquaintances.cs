@@ -176,7 +176,7 @@ public sealed class Acquaintances
         }
 
         if (IsAnother(ofUs, _own.Directory) || LacksEtcdData(ofUs, _own))
-            return MustGiveWay(peer) ? PeerVerdict.OwnDirectoryIsNew : PeerVerdict.OtherHistory;
+            return IsOwnDirectoryAtFault(peer) ? PeerVerdict.OwnDirectoryIsNew : PeerVerdict.OtherHistory;
         if (historiesDiffer || IsOfAnotherRestore(peer, known, ofUs) || IsStrangerToRestore(peer, status))
             return PeerVerdict.OtherHistory;
         if (ofUs?.Applied > LogEnd(status))
@@ -271,7 +271,7 @@ public sealed class Acquaintances
     /// The peer knows this member with another directory. True if this one is the mistake. A restore is made on
     /// purpose, and a cluster that has begun again with other members must not be stopped by a leftover of the old one.
     /// </summary>
-    private bool MustGiveWay(Introduction peer) =>
+    private bool IsOwnDirectoryAtFault(Introduction peer) =>
         (History != 0 && History == peer.History) || (_own.RestoredAt == 0 && (History == 0 || _own.Others.Count == 0));
 
     private bool IsOfAnotherRestore(Introduction peer, Acquaintance? known, Acquaintance? ofUs)

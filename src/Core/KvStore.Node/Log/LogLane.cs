@@ -32,13 +32,13 @@ internal sealed class LogLane(
     private readonly List<RaftMessage> _afterSync = [];
     private PersistMark _mark;
     private bool _isTrimmed;
-    private volatile bool _rests = true;
+    private volatile bool _isIdle = true;
 
     /// <summary>
     /// True if no message waits for another lane and no segment for its removal, so ticks can skip this lane. Any
     /// thread.
     /// </summary>
-    public bool Rests => _rests;
+    public bool IsIdle => _isIdle;
 
     public bool PostsLast => true;
 
@@ -78,7 +78,7 @@ internal sealed class LogLane(
         if (_isTrimmed)
             _isTrimmed = _log.RemovePrefix(_log.FirstIndex.Previous, RemovalsPerBatch) == RemovalsPerBatch;
         _consensus.Flush();
-        _rests = _consensus.Waiting == 0 && !_isTrimmed;
+        _isIdle = _consensus.Waiting == 0 && !_isTrimmed;
         meter.EndBatch();
     }
 

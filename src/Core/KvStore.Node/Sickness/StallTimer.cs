@@ -6,8 +6,8 @@ namespace KvStore.Node;
 /// Measures how long one part of a member has had work without progress. Owned by <see cref="Vitals"/>.
 /// </summary>
 /// <param name="options">The election timeout, and the allowance for each step.</param>
-/// <param name="patience">Further time that this part always gets.</param>
-internal sealed class StallTimer(NodeOptions options, TimeSpan patience)
+/// <param name="extraAllowance">Further time that this part always gets.</param>
+internal sealed class StallTimer(NodeOptions options, TimeSpan extraAllowance)
 {
     /// <summary>
     /// For so many election timeouts, a part that was late counts as slow, unless it does other work in time.
@@ -31,7 +31,7 @@ internal sealed class StallTimer(NodeOptions options, TimeSpan patience)
     private bool IsLate => _still - Allowance >= options.ElectionTimeout / 2;
 
     /// <summary>One call can follow many steps, and do work for each: a sort, or the write of a batch.</summary>
-    private TimeSpan Allowance => patience + (options.StepAllowance * _last.Steps);
+    private TimeSpan Allowance => extraAllowance + (options.StepAllowance * _last.Steps);
 
     public void Tick(TimeSpan passed, bool hasWork, (long Batches, long Steps) reading)
     {

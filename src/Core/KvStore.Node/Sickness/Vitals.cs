@@ -22,7 +22,7 @@ internal sealed class Vitals
     private const int SnapshotTimeouts = 5;
 
     /// <summary>After a stall of so many election timeouts, even a slow member is better than this one.</summary>
-    private const int SlowIsSoundTimeouts = 5;
+    private const int SlowPeerIsBetterTimeouts = 5;
 
     private readonly NodeOptions _options;
     private readonly StallTimer[] _timers = new StallTimer[(int)StallKind.Commit + 1];
@@ -30,8 +30,8 @@ internal sealed class Vitals
 
     // The number of the Background lane's batches when the last part of a snapshot arrived.
     private long _partArrivedAt = -1;
-    private TimeSpan _soundPeerFor;
-    private volatile Verdict _verdict = Verdict.Sound;
+    private TimeSpan _healthyPeerFor;
+    private volatile Verdict _verdict = Verdict.Healthy;
 
     public Vitals(NodeOptions options)
     {
@@ -100,15 +100,15 @@ internal sealed class Vitals
         Check.That(fitness != Fitness.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
         // A member whose stall makes it only slow must not take the others for better if they are the same.
         var worst =
-            fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowIsSoundTimeouts
+            fitness != Fitness.Slow && stall?.Duration > _options.ElectionTimeout * SlowPeerIsBetterTimeouts
                 ? Fitness.Slow
                 : Fitness.Fit;
         // Disks that stalled together do not return in the same tick, so another member must have been sound for a
         // while.
-        _soundPeerFor = status.FitnessOfOthers <= worst ? _soundPeerFor + passed : TimeSpan.Zero;
-        if (stall is { } found && _soundPeerFor >= _options.ElectionTimeout)
+        _healthyPeerFor = status.FitnessOfOthers <= worst ? _healthyPeerFor + passed : TimeSpan.Zero;
+        if (stall is { } found && _healthyPeerFor >= _options.ElectionTimeout)
             stall = found with { HasHealthyPeer = true };
-        _verdict = fitness == Fitness.Fit && stall is null ? Verdict.Sound : new Verdict(fitness, stall);
+        _verdict = fitness == Fitness.Fit && stall is null ? Verdict.Healthy : new Verdict(fitness, stall);
     }
 
     private StallTimer Timer(StallKind kind) => _timers[(int)kind];
@@ -144,6 +144,6 @@ internal sealed class Vitals
 
     private sealed record Verdict(Fitness Fitness, Stall? Stall)
     {
-        public static readonly Verdict Sound = new(Fitness.Fit, Stall: null);
+        public static readonly Verdict Healthy = new(Fitness.Fit, Stall: null);
     }
 }

@@ -12,7 +12,7 @@ namespace KvStore.Node;
 internal static class EtcdJson
 {
     /// <summary>Each directory of the v2 store takes two levels.</summary>
-    private static readonly JsonDocumentOptions Deep = new() { MaxDepth = 10_000 };
+    private static readonly JsonDocumentOptions _deepNesting = new() { MaxDepth = 10_000 };
 
     /// <summary>
     /// A member, or a part of its fields, as in the bucket, in the v2 store and in a membership change.
@@ -64,7 +64,7 @@ internal static class EtcdJson
     {
         try
         {
-            using var document = JsonDocument.Parse(json, Deep);
+            using var document = JsonDocument.Parse(json, _deepNesting);
             return read(document.RootElement);
         }
         catch (Exception invalid) when (invalid is JsonException or InvalidOperationException or KeyNotFoundException)

@@ -56,11 +56,11 @@ public static class TakeoverFiles
         var own = Converted(given);
         var marker = MarkerOf(given);
         var database = DatabaseOf(given);
-        var isMarked = files.Exists(marker);
+        var hasMarker = files.Exists(marker);
         var wasTaken = files.Exists(TakenIn(own.StoreDirectory)) || files.Exists(TakenIn(own.WalDirectory));
         if (IsTakenOver(files, given))
         {
-            return isMarked || !EtcdLog.Exists(files, given.WalDirectory)
+            return hasMarker || !EtcdLog.Exists(files, given.WalDirectory)
                 ? DirectoryOwner.TakenOver
                 : throw Refuse(
                     $"KvStore had taken over {given.DataDirectory}, but {marker} was deleted, so etcd may have run since. To continue with KvStore's data, "
@@ -72,7 +72,11 @@ public static class TakeoverFiles
         var hasEtcdLog = EtcdLog.Exists(files, given.WalDirectory);
         // If etcd was started in KvStore's directory by mistake, its empty database is next to the store.
         var hasDatabase = files.Exists(database) && !HasStore(files, given);
-        if (wasTaken || (isMarked && (hasEtcdLog || hasDatabase)) || (hasDatabase && EtcdRemains.HasNote(files, given)))
+        if (
+            wasTaken
+            || (hasMarker && (hasEtcdLog || hasDatabase))
+            || (hasDatabase && EtcdRemains.HasNote(files, given))
+        )
         {
             throw Refuse(
                 $"KvStore had taken over from etcd here, but its store {own.StoreDirectory} is missing; put it back (is its disk mounted?). "
@@ -205,8 +209,8 @@ public static class TakeoverFiles
         file.Sync();
     }
 
-    private static bool HasStore(IFileSystem files, NodeOptions places) =>
-        files.Exists(StoreCatalog.FileOf(places.StoreDirectory));
+    private static bool HasStore(IFileSystem files, NodeOptions options) =>
+        files.Exists(StoreCatalog.FileOf(options.StoreDirectory));
 
     private static bool IsConverted(IFileSystem files, NodeOptions given) =>
         InUse(files, given).StoreDirectory != given.StoreDirectory;

@@ -55,7 +55,7 @@ internal sealed class EventDelivery(WatchIndex index, WatchLaneOptions options)
     /// </summary>
     public bool TryDistribute(ReadOnlySpan<KeyEvent> events, bool includeAll)
     {
-        var hitsLeft = Math.Max(options.PassBytesMax / EventRun.PlaceBytes, events.Length);
+        var hitsLeft = Math.Max(options.PassBytesMax / EventRun.SlotBytes, events.Length);
         for (var i = 0; i < events.Length; i++)
         {
             _stabbed.Clear();

@@ -12,9 +12,9 @@ internal sealed class EventRun
     public const int Variants = 8;
 
     /// <summary>The place of an event in the three arrays of a run.</summary>
-    public const int PlaceBytes = 32;
+    public const int SlotBytes = 32;
 
-    private static readonly EventRun Empty = new([], [], [0]);
+    private static readonly EventRun _empty = new([], [], [0]);
 
     private readonly ReadOnlyMemory<byte>[] _pieces;
     private readonly Revision[] _revisions;
@@ -59,9 +59,9 @@ internal sealed class EventRun
         foreach (var position in positions)
             wanted += Wants(events[position].Type, filters) ? 1 : 0;
         if (wanted == 0)
-            return Empty;
+            return _empty;
         if (events.EncodedBytes > bytesMax)
-            return Empty.Before(events[positions[0]].Revision.Main, encoded: 0);
+            return _empty.Before(events[positions[0]].Revision.Main, encoded: 0);
 
         var run = new EventRun(new ReadOnlyMemory<byte>[wanted], new Revision[wanted], new long[wanted + 1]);
         var i = 0;
@@ -74,7 +74,7 @@ internal sealed class EventRun
             run._pieces[i] = events.Encoded(position, withPrevious);
             run._revisions[i] = events[position].Revision.Main;
             run._offsets[i + 1] = run._offsets[i] + run._pieces[i].Length;
-            events.CountPlace();
+            events.CountSlot();
             i++;
         }
 

@@ -32,7 +32,7 @@ internal sealed class EventSequence(ReadOnlyMemory<KeyEvent> events, PassHistory
     public ref readonly KeyEvent this[int position] => ref events.Span[position];
 
     /// <summary>Call this for each event that is added to a run.</summary>
-    public void CountPlace() => EncodedBytes += EventRun.PlaceBytes;
+    public void CountSlot() => EncodedBytes += EventRun.SlotBytes;
 
     public ReadOnlyMemory<byte> Encoded(int position, bool withPrevious)
     {

@@ -18,12 +18,12 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     private const int StepsPerShortcut = 8;
 
     private readonly SortedSet<WatchStream> _ready = new(
-        Comparer<WatchStream>.Create(static (left, right) => left.Place!.Value.CompareTo(right.Place!.Value))
+        Comparer<WatchStream>.Create(static (left, right) => left.Order!.Value.CompareTo(right.Order!.Value))
     );
     private readonly List<WatchStream> _visited = [];
     private readonly List<WatcherState> _slice = [];
     private readonly List<KeyEvent> _events = [];
-    private long _turns;
+    private long _sequence;
     private long _steps;
 
     public int Count { get; private set; }
@@ -60,7 +60,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     /// <summary>Call this when a stream gets credit, or gets unsynced watchers while it has credit.</summary>
     public void Wake(WatchStream stream)
     {
-        if (stream.Place is null && stream.Unsynced.Count > 0 && stream.TryGetCredit())
+        if (stream.Order is null && stream.Unsynced.Count > 0 && stream.TryGetCredit())
             Enqueue(stream);
     }
 
@@ -85,27 +85,27 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     private void Insert(WatcherState watcher, Revision next)
     {
         watcher.Next = next;
-        watcher.Place = new CatchUpPlace(next, ++_turns);
+        watcher.Order = new CatchUpOrder(next, ++_sequence);
         watcher.Stream.Unsynced.Add(watcher);
         Count++;
     }
 
     private void Enqueue(WatchStream stream)
     {
-        stream.Place = stream.Unsynced.Min!.Place;
+        stream.Order = stream.Unsynced.Min!.Order;
         _ready.Add(stream);
     }
 
     private void Dequeue(WatchStream stream)
     {
         _ready.Remove(stream);
-        stream.Place = null;
+        stream.Order = null;
     }
 
     /// <summary>Call this when the unsynced watchers of a stream have changed.</summary>
     private void Requeue(WatchStream stream)
     {
-        if (stream.Place is null || stream.Place == stream.Unsynced.Min?.Place)
+        if (stream.Order is null || stream.Order == stream.Unsynced.Min?.Order)
             return;
         Dequeue(stream);
         if (stream.Unsynced.Count > 0)
@@ -215,7 +215,7 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
 /// The order in which watchers catch up: by their cursors. At the same cursor, the one that has waited longest comes
 /// first.
 /// </summary>
-internal readonly record struct CatchUpPlace(Revision Next, long Turn) : IComparable<CatchUpPlace>
+internal readonly record struct CatchUpOrder(Revision Next, long Sequence) : IComparable<CatchUpOrder>
 {
-    public int CompareTo(CatchUpPlace other) => (Next.Value, Turn).CompareTo((other.Next.Value, other.Turn));
+    public int CompareTo(CatchUpOrder other) => (Next.Value, Sequence).CompareTo((other.Next.Value, other.Sequence));
 }

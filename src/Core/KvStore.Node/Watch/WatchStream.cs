@@ -19,8 +19,8 @@ internal sealed class WatchStream(
     WatchLaneOptions options
 )
 {
-    private static readonly Comparer<WatcherState> ByPlace = Comparer<WatcherState>.Create(
-        static (left, right) => left.Place.CompareTo(right.Place)
+    private static readonly Comparer<WatcherState> _byOrder = Comparer<WatcherState>.Create(
+        static (left, right) => left.Order.CompareTo(right.Order)
     );
 
     // Each run, with the value of BytesWritten after its frame.
@@ -40,7 +40,7 @@ internal sealed class WatchStream(
     public Dictionary<long, WatcherState> Watchers { get; } = [];
 
     /// <summary>The watcher that is furthest behind comes first.</summary>
-    public SortedSet<WatcherState> Unsynced { get; } = new(ByPlace);
+    public SortedSet<WatcherState> Unsynced { get; } = new(_byOrder);
 
     /// <summary>Includes sent frames whose credit the sink still keeps.</summary>
     public int FramesInFlight => _framesInFlight;
@@ -61,7 +61,7 @@ internal sealed class WatchStream(
     /// The place among the streams that can catch up, which is that of its first unsynced watcher. Null if it is not
     /// among them.
     /// </summary>
-    public CatchUpPlace? Place { get; set; }
+    public CatchUpOrder? Order { get; set; }
 
     /// <summary>True if the client requested progress and has no answer yet.</summary>
     public bool ProgressRequested { get; set; }

@@ -55,7 +55,7 @@ internal sealed class WatcherState
     public int SyncedPosition { get; set; } = -1;
 
     /// <summary>The place in the stream's set while the watcher is unsynced.</summary>
-    public CatchUpPlace Place { get; set; }
+    public CatchUpOrder Order { get; set; }
 
     public bool IsSynced => SyncedPosition >= 0;
 }

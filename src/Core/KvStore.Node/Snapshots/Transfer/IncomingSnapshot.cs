@@ -47,7 +47,7 @@ internal sealed class IncomingSnapshot(MemberId from, SnapshotPart.Manifest mani
     /// <summary>
     /// True for the snapshot of a later leader, and if the sender has given this one up: its IDs rise within a term.
     /// </summary>
-    public bool GivesWayTo(MemberId sender, SnapshotPart.Manifest other) =>
+    public bool IsSupersededBy(MemberId sender, SnapshotPart.Manifest other) =>
         other.Term > Term || (other.Term == Term && sender == From && other.Id > Id);
 
     /// <summary>Leaves the store open, because it may become the member's store.</summary>

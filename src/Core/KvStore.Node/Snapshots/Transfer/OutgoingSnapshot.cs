@@ -48,7 +48,7 @@ internal sealed class OutgoingSnapshot : IDisposable
         _sender = sender;
         _records = new ByteWriter(options.SnapshotChunkBytes);
         _pace = new SnapshotPace(options);
-        Snapshot = SnapshotContents.ReadMark(store);
+        Snapshot = SnapshotContents.ReadMetadata(store);
         _scan = store.Scan([], []);
     }
 

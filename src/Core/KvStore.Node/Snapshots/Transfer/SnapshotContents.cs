@@ -15,7 +15,7 @@ internal static class SnapshotContents
     /// <summary>
     /// The last entry in the store, and the membership after it. Read from the same copy that is sent (C9).
     /// </summary>
-    public static SnapshotMetadata ReadMark(IOrderedStore store)
+    public static SnapshotMetadata ReadMetadata(IOrderedStore store)
     {
         var (index, term) = MetaRecords.ReadConsistent(store);
         return new SnapshotMetadata(index, term, ReadMembership(store));

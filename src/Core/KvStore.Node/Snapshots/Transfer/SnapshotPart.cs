@@ -160,8 +160,8 @@ internal static class SnapshotPartCodec
         var voters = ReadMembers(ref reader);
         var learners = ReadMembers(ref reader);
         var outgoing = ReadMembers(ref reader);
-        var isMark = index > LogIndex.Zero && entryTerm > Term.Zero && entryTerm <= term;
-        if (reader.IsBroken || !isMark || voters is null || learners is null || outgoing is null)
+        var isValidEntry = index > LogIndex.Zero && entryTerm > Term.Zero && entryTerm <= term;
+        if (reader.IsBroken || !isValidEntry || voters is null || learners is null || outgoing is null)
             return null;
         if (voters.Overlaps(learners) || outgoing.Overlaps(learners) || voters.Count == 0)
             return null;

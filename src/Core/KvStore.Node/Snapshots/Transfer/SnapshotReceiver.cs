@@ -21,7 +21,7 @@ internal sealed class SnapshotReceiver(
     private IncomingSnapshot? _incoming;
     private (MemberId From, ulong Id) _complete;
 
-    public bool HasWork => _incoming is not null || room.IsPausing;
+    public bool HasWork => _incoming is not null || room.IsBackingOff;
 
     /// <summary>
     /// While this is set, a store from its source is taken even if it is older than this member's, and raft does not
@@ -105,7 +105,7 @@ internal sealed class SnapshotReceiver(
             return;
         }
 
-        if (_incoming is not null && !_incoming.GivesWayTo(from, manifest) && !IsStalled(_incoming, now))
+        if (_incoming is not null && !_incoming.IsSupersededBy(from, manifest) && !IsStalled(_incoming, now))
         {
             sender.Send(from, new SnapshotPart.Refused(manifest.Id));
             return;

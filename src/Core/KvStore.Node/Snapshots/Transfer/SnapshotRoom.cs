@@ -11,23 +11,23 @@ namespace KvStore.Node;
 internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSystem files, Vitals vitals)
 {
     /// <summary>The pause grows fourfold so often: to about an hour.</summary>
-    private const int GrowthsMax = 4;
+    private const int BackoffStepsMax = 4;
 
     /// <summary>Another program may have filled the disk for a moment, or the cluster's data may shrink.</summary>
-    private static readonly TimeSpan _firstPause = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan _firstBackoff = TimeSpan.FromSeconds(15);
 
     private (LogIndex Index, bool IsForLearner, long FreeBytes) _attempt;
     private Instant _notBefore;
     private int _failures;
 
-    public bool IsPausing => vitals.LacksDisk;
+    public bool IsBackingOff => vitals.LacksDisk;
 
     private long FreeBytes => files.SpaceOf(options.StoreDirectory).FreeBytes;
 
     public bool TryBegin(SnapshotPart.Manifest manifest)
     {
         var isForLearner = manifest.Snapshot.Membership.IsLearner(self);
-        if (IsPausing && isForLearner)
+        if (IsBackingOff && isForLearner)
             return false;
         _attempt = (manifest.Snapshot.Index, isForLearner, FreeBytes);
         return true;
@@ -37,7 +37,7 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
     {
         if (!_attempt.IsForLearner)
             return;
-        _notBefore = now + (_firstPause * (1 << (2 * Math.Min(_failures++, GrowthsMax))));
+        _notBefore = now + (_firstBackoff * (1 << (2 * Math.Min(_failures++, BackoffStepsMax))));
         vitals.LacksDisk = true;
     }
 
@@ -47,7 +47,7 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
         if (applied >= _attempt.Index)
             _failures = 0;
         if (
-            IsPausing
+            IsBackingOff
             && (_failures == 0 || now >= _notBefore || FreeBytes - _attempt.FreeBytes > _attempt.FreeBytes / 10)
         )
             vitals.LacksDisk = false;

@@ -24,7 +24,7 @@ internal sealed class SnapshotSender(
 )
 {
     /// <summary>The pause for a member with a full disk grows to about a minute.</summary>
-    private const int FullsMax = 6;
+    private const int DiskFullCountMax = 6;
 
     /// <summary>
     /// A member whose snapshots failed so often in a row interrupts no other. That one may be its successor.
@@ -32,7 +32,7 @@ internal sealed class SnapshotSender(
     private const int FailuresMax = 3;
 
     private readonly List<BackgroundMessage.SendSnapshot> _waiting = [];
-    private readonly SortedDictionary<MemberId, (Instant Due, int Fulls, int Failures)> _notBefore = [];
+    private readonly SortedDictionary<MemberId, (Instant Due, int DiskFullCount, int Failures)> _backoffs = [];
     private readonly List<OutgoingSnapshot> _active = [];
     private ulong _id = firstId;
 
@@ -122,8 +122,8 @@ internal sealed class SnapshotSender(
                 continue;
             }
 
-            if (IsFull && ToGiveWayTo(request) is { } lesser)
-                Postpone(lesser);
+            if (IsFull && TransferToEvictFor(request) is { } evicted)
+                Postpone(evicted);
             // The transfer needs its own copy of the store, because the store changes and may be replaced in the
             // meantime.
             if (catalog.TryCopy(store) is not { } copy)
@@ -143,8 +143,12 @@ internal sealed class SnapshotSender(
         BackgroundMessage.SendSnapshot? next = null;
         foreach (var request in _waiting)
         {
-            var isDue = !_notBefore.TryGetValue(request.To, out var pause) || now >= pause.Due;
-            if (isDue && (next is null || request.Rank < next.Rank) && (!IsFull || ToGiveWayTo(request) is not null))
+            var isDue = !_backoffs.TryGetValue(request.To, out var backoff) || now >= backoff.Due;
+            if (
+                isDue
+                && (next is null || request.Rank < next.Rank)
+                && (!IsFull || TransferToEvictFor(request) is not null)
+            )
                 next = request;
         }
 
@@ -152,7 +156,7 @@ internal sealed class SnapshotSender(
     }
 
     /// <summary>Of the transfers with the worst rank, the one that began last, because it loses the least.</summary>
-    private OutgoingSnapshot? ToGiveWayTo(BackgroundMessage.SendSnapshot request)
+    private OutgoingSnapshot? TransferToEvictFor(BackgroundMessage.SendSnapshot request)
     {
         OutgoingSnapshot? worst = null;
         foreach (var outgoing in _active)
@@ -165,7 +169,7 @@ internal sealed class SnapshotSender(
                 worst = outgoing;
         }
 
-        return _notBefore.GetValueOrDefault(request.To).Failures < FailuresMax ? worst : null;
+        return _backoffs.GetValueOrDefault(request.To).Failures < FailuresMax ? worst : null;
     }
 
     private void Postpone(OutgoingSnapshot outgoing)
@@ -198,14 +202,15 @@ internal sealed class SnapshotSender(
     private void Report(MemberId to, LogIndex index, CatchUpProblem failure, Instant now)
     {
         // Each attempt costs a copy of the store, and a disk that was full several times will hardly be emptied soon.
-        var earlier = _notBefore.GetValueOrDefault(to);
-        var fulls = failure == CatchUpProblem.MemberDiskFull ? Math.Min(earlier.Fulls + 1, FullsMax) : 0;
+        var earlier = _backoffs.GetValueOrDefault(to);
+        var diskFullCount =
+            failure == CatchUpProblem.MemberDiskFull ? Math.Min(earlier.DiskFullCount + 1, DiskFullCountMax) : 0;
         if (failure == CatchUpProblem.None)
-            _notBefore.Remove(to);
+            _backoffs.Remove(to);
         else
-            _notBefore[to] = (
-                now + (options.SnapshotRetryInterval * (1 << Math.Max(fulls - 1, 0))),
-                fulls,
+            _backoffs[to] = (
+                now + (options.SnapshotRetryInterval * (1 << Math.Max(diskFullCount - 1, 0))),
+                diskFullCount,
                 Math.Min(earlier.Failures + 1, FailuresMax)
             );
         trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));

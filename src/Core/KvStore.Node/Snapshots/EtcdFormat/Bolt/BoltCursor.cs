@@ -196,7 +196,7 @@ internal sealed class BoltCursor
             var element = Element(index)[(IsLeaf ? 4 : 0)..];
             var keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(element[4..]);
             return Buffer.AsSpan(
-                Place(file, index, BinaryPrimitives.ReadUInt32LittleEndian(element), keyBytes, 0),
+                OffsetOf(file, index, BinaryPrimitives.ReadUInt32LittleEndian(element), keyBytes, 0),
                 (int)keyBytes
             );
         }
@@ -212,7 +212,13 @@ internal sealed class BoltCursor
                 throw file.Corrupt(Id, "an element has an unknown kind");
             var keyBytes = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
             var valueBytes = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
-            var key = Place(file, index, BinaryPrimitives.ReadUInt32LittleEndian(element[4..]), keyBytes, valueBytes);
+            var key = OffsetOf(
+                file,
+                index,
+                BinaryPrimitives.ReadUInt32LittleEndian(element[4..]),
+                keyBytes,
+                valueBytes
+            );
             return ((key, (int)keyBytes, key + (int)keyBytes, (int)valueBytes), flags == BoltFormat.BucketElement);
         }
 
@@ -224,7 +230,7 @@ internal sealed class BoltCursor
         /// <summary>
         /// The start of an element's bytes. They must come after all elements and lie within the page.
         /// </summary>
-        private int Place(BoltFile file, int index, uint position, uint keyBytes, uint valueBytes)
+        private int OffsetOf(BoltFile file, int index, uint position, uint keyBytes, uint valueBytes)
         {
             var at = BoltFormat.PageHeaderBytes + ((long)index * BoltFormat.ElementBytes) + position;
             if (at < DataAt || at + keyBytes + valueBytes > _length)
