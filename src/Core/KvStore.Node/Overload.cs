@@ -4,7 +4,7 @@ namespace KvStore.Node;
 
 /// <summary>
 /// A reason to refuse a call for load. Clients get etcd's one error for all of them, so the cause is named only in the
-/// metrics and the log. Each cause has an object of its own for that error, by which it is found again in a reply.
+/// metrics and the log.
 /// </summary>
 public sealed class Overload
 {
@@ -73,7 +73,12 @@ public sealed class Overload
         "a stalled or slow client lost its call because others waited; check that client and its network"
     );
 
-    private Overload(string cause, string advice) => (Cause, Advice) = (cause, advice);
+    private Overload(string cause, string advice)
+    {
+        Cause = cause;
+        Advice = advice;
+        Error = EtcdErrors.TooManyRequests with { OverloadCause = cause };
+    }
 
     public static IReadOnlyList<Overload> All { get; } =
     [
@@ -101,15 +106,15 @@ public sealed class Overload
     /// <summary>What is wrong and what to do, for the log.</summary>
     public string Advice { get; }
 
-    /// <summary>Equal to <see cref="EtcdErrors.TooManyRequests"/>, but not the same object.</summary>
-    public EtcdError Error { get; } = EtcdErrors.TooManyRequests with { };
+    /// <summary>Equal to <see cref="EtcdErrors.TooManyRequests"/>, but it also carries the cause.</summary>
+    public EtcdError Error { get; }
 
     /// <summary>Null for any other error.</summary>
     public static Overload? Of(EtcdError error)
     {
         for (var i = 0; i < All.Count; i++)
         {
-            if (ReferenceEquals(All[i].Error, error))
+            if (All[i].Cause == error.OverloadCause)
                 return All[i];
         }
 

@@ -8,6 +8,16 @@ namespace KvStore.Protocol;
 /// <param name="Text">The status message, exactly as sent.</param>
 public sealed record EtcdError(GrpcCode Code, string Text)
 {
+    /// <summary>
+    /// Why the server refused a call for load, for its own metrics and log; null for other errors. Clients never see
+    /// the cause, so it does not count for equality.
+    /// </summary>
+    public string? OverloadCause { get; init; }
+
+    public bool Equals(EtcdError? other) => other is not null && Code == other.Code && Text == other.Text;
+
+    public override int GetHashCode() => HashCode.Combine(Code, Text);
+
     public override string ToString() => Code + ": " + Text;
 }
 

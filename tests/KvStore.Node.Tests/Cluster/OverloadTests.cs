@@ -5,6 +5,16 @@ namespace KvStore.Node.Tests;
 /// <summary>A leader cannot answer the callers of its followers, so it must not drop their writes.</summary>
 public sealed class OverloadTests
 {
+    [Fact]
+    public void Cause_OfACopiedError_IsStillFound()
+    {
+        var copy = Overload.Reads.Error with { };
+
+        Overload.Of(copy).Should().BeSameAs(Overload.Reads);
+        Overload.Of(EtcdErrors.TooManyRequests).Should().BeNull();
+        (copy == EtcdErrors.TooManyRequests).Should().BeTrue("clients get one error for all causes");
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(100)]
