@@ -33,10 +33,7 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
     /// </summary>
     public void OnStepped(in RaftMessage message, Instant now)
     {
-        var term =
-            message.Kind == RaftMessageKind.TimeoutNow ? message.Term.Next
-            : message.Force ? message.Term
-            : Term.Zero;
+        var term = TermOfTransfer(message);
         if (term == raft.Term && term != _transfer.Term)
         {
             _transferBefore = _transfer.Term == Term.Zero ? null : _transfer.At;
@@ -50,24 +47,32 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
             _committed = (_committed.Next, raft.CommitIndex, now + (options.ElectionTimeout / 2));
         if (raft.Role != RaftRole.Leader)
             _attempts = 0;
-        var best =
-            raft.Role == RaftRole.Leader && !raft.IsTransferring && !raft.Membership.IsJoint
-                ? Best(peers)
-                : MemberId.None;
+        var mayTransfer = raft.Role == RaftRole.Leader && !raft.IsTransferring && !raft.Membership.IsJoint;
+        var best = mayTransfer ? Best(peers) : MemberId.None;
         if (best != _candidate.Member)
             _candidate = (best, now);
         var healthyTimeMin = options.ElectionTimeout * (HealthyTimeouts << Math.Min(_attempts, BackoffDoublingsMax));
-        if (!best.IsNone && now - _candidate.Since >= healthyTimeMin && !IsHeld(now) && raft.TransferLeadership(best))
+        var hasBeenHealthy = !best.IsNone && now - _candidate.Since >= healthyTimeMin;
+        if (hasBeenHealthy && !IsHeld(now) && raft.TransferLeadership(best))
             _attempts++;
     }
 
-    /// <summary>
-    /// The first cause lets `move-leader` hold. The second one stops a link that flaps: its leaders come by election,
-    /// and each would hand over again.
-    /// </summary>
-    private bool IsHeld(Instant now) =>
-        (_transfer.Term == raft.Term && now - _transfer.At < options.TransferHold)
-        || (_transferBefore is { } before && now - before < 2 * options.TransferHold);
+    /// <summary>The term that a transfer begins, or zero if the message does not belong to a transfer.</summary>
+    private static Term TermOfTransfer(in RaftMessage message)
+    {
+        if (message.Kind == RaftMessageKind.TimeoutNow)
+            return message.Term.Next;
+        return message.Force ? message.Term : Term.Zero;
+    }
+
+    private bool IsHeld(Instant now)
+    {
+        // Do not undo an operator's `move-leader` at once.
+        var wasMovedRecently = _transfer.Term == raft.Term && now - _transfer.At < options.TransferHold;
+        // If the preferred member's link flaps, each new leader is elected, and each would hand over to that member again.
+        var isFlapping = _transferBefore is { } before && now - before < 2 * options.TransferHold;
+        return wasMovedRecently || isFlapping;
+    }
 
     /// <summary>Among equals the present candidate stays, so that its time counts.</summary>
     private MemberId Best(IReadOnlyList<PeerStatus> peers)
@@ -77,11 +82,9 @@ internal sealed class PreferredLeader(NodeOptions options, RaftCore raft, IPeerN
         foreach (var peer in peers)
         {
             var priority = network.PriorityOf(peer.Member);
-            if (
-                peer.Member != raft.Leader
-                && (priority > highest || (priority == highest && !best.IsNone && peer.Member == _candidate.Member))
-                && IsHealthy(peer)
-            )
+            var isCandidateInTie = priority == highest && !best.IsNone && peer.Member == _candidate.Member;
+            var isBetter = priority > highest || isCandidateInTie;
+            if (peer.Member != raft.Leader && isBetter && IsHealthy(peer))
             {
                 best = peer.Member;
                 highest = priority;

@@ -102,11 +102,9 @@ public sealed class Acquaintances
     {
         Update(status);
         var introduction = IntroduceBriefly();
-        (introduction.Run, introduction.Applied, introduction.LogEnd) = (
-            _run,
-            status.AppliedIndex.Value,
-            LogEnd(status)
-        );
+        introduction.Run = _run;
+        introduction.Applied = status.AppliedIndex.Value;
+        introduction.LogEnd = LogEnd(status);
         foreach (var known in _own.Others)
         {
             if (!IsRemoved(status, known.Member))
@@ -157,43 +155,80 @@ public sealed class Acquaintances
     }
 
     /// <summary>Judges a peer without learning from it. The introduction may be a brief one.</summary>
+    /// <remarks>
+    /// The first row that applies gives the verdict.
+    /// <code>
+    /// The peer sent no introduction (an older release)
+    ///    1  it should have been restored with this member         OtherHistory
+    ///    2  otherwise                                             Admitted
+    /// The peer was removed from the cluster
+    ///    3  it belongs to another restore                         OtherHistory
+    ///    4  its history differs (--force-new-cluster)             Removed
+    ///    5  otherwise; the Consensus lane tells it of its removal Admitted
+    /// Any other peer
+    ///    6  it knows this member with another directory           OwnDirectoryIsNew if ours is at fault,
+    ///                                                             otherwise OtherHistory
+    ///    7  it belongs to another history or restore              OtherHistory
+    ///    8  it saw this member apply entries that our log lacks   OwnDirectoryIsOld
+    ///    9  this member knows it with another directory           DirectoryIsNew
+    ///   10  its introduction is brief, so it has no indexes       Admitted
+    ///   11  its log lacks entries that it applied in another run  DirectoryIsOld
+    ///   12  this member is joining, and the peer does not list it NotYet
+    ///   13  otherwise                                             Admitted
+    /// </code>
+    /// </remarks>
     public PeerVerdict Judge(MemberId from, Introduction? peer, NodeStatus status)
     {
         var known = Find(_own, from.Value);
-        // The restored members run this release, or have run it. So this is a member of the cluster before the restore.
         if (peer is null)
-            return known is { IsRestoredToo: true, Directory: 0 } ? PeerVerdict.OtherHistory : PeerVerdict.Admitted;
+        {
+            // Restored members run this release, or have run it. So a peer of an older release belongs to the cluster
+            // from before the restore.
+            var shouldBeRestored = known is { IsRestoredToo: true, Directory: 0 };
+            return shouldBeRestored ? PeerVerdict.OtherHistory : PeerVerdict.Admitted;
+        }
 
         var ofUs = Find(peer, _own.Member);
         var historiesDiffer = History != 0 && peer.History != 0 && History != peer.History;
+        var restoresDiffer = IsOfAnotherRestore(peer, known, ofUs);
         if (IsRemoved(status, from.Value))
         {
             // A restored member must not hear of a removal in another history: it would stop, and tell the operator to
             // delete its data.
-            return IsOfAnotherRestore(peer, known, ofUs) ? PeerVerdict.OtherHistory
-                : historiesDiffer ? PeerVerdict.Removed
-                : PeerVerdict.Admitted;
+            if (restoresDiffer)
+                return PeerVerdict.OtherHistory;
+            return historiesDiffer ? PeerVerdict.Removed : PeerVerdict.Admitted;
         }
 
-        if (IsAnother(ofUs, _own.Directory) || LacksEtcdData(ofUs, _own))
+        var ownDirectoryDiffers = IsAnother(ofUs, _own.Directory) || LacksEtcdData(ofUs, _own);
+        if (ownDirectoryDiffers)
             return IsOwnDirectoryAtFault(peer) ? PeerVerdict.OwnDirectoryIsNew : PeerVerdict.OtherHistory;
-        if (historiesDiffer || IsOfAnotherRestore(peer, known, ofUs) || IsStrangerToRestore(peer, status))
+
+        if (historiesDiffer || restoresDiffer || IsStrangerToRestore(peer, status))
             return PeerVerdict.OtherHistory;
-        if (ofUs?.Applied > LogEnd(status))
+
+        var ownLogLacksEntries = ofUs?.Applied > LogEnd(status);
+        if (ownLogLacksEntries)
             return PeerVerdict.OwnDirectoryIsOld;
-        if (IsAnother(known, peer.Directory) || LacksEtcdData(known, peer))
+
+        var peerDirectoryDiffers = IsAnother(known, peer.Directory) || LacksEtcdData(known, peer);
+        if (peerDirectoryDiffers)
             return PeerVerdict.DirectoryIsNew;
-        if (peer.Run == 0)
+
+        var isBrief = peer.Run == 0;
+        if (isBrief)
             return PeerVerdict.Admitted;
-        // Introductions of one run may overtake each other, so only an earlier run's index counts.
-        if (known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd)
+
+        // Introductions from one run of the peer may arrive out of order, so compare only with an earlier run's index.
+        var peerLogLacksEntries = known is not null && known.Run != peer.Run && known.Applied > peer.LogEnd;
+        if (peerLogLacksEntries)
             return PeerVerdict.DirectoryIsOld;
-        // A joining member has nothing to compare yet. A leftover of another history may answer it, but does not list
-        // it.
+
+        // A joining member has no history to compare yet. A leftover member of another history may answer it, but does
+        // not list it as a member.
         var isJoining = _opened.IsNew && History == 0 && status.AppliedIndex == LogIndex.Zero;
-        return isJoining && peer.History != 0 && ofUs is not { IsListed: true }
-            ? PeerVerdict.NotYet
-            : PeerVerdict.Admitted;
+        var isUnknownToPeer = peer.History != 0 && ofUs is not { IsListed: true };
+        return isJoining && isUnknownToPeer ? PeerVerdict.NotYet : PeerVerdict.Admitted;
     }
 
     /// <summary>
@@ -320,7 +355,11 @@ public sealed class Acquaintances
         foreach (var known in _own.Others)
         {
             if (IsAnother(Find(peer, known.Member), known.Directory))
-                (known.Directory, known.Applied, known.Run) = (0, 0, 0);
+            {
+                known.Directory = 0;
+                known.Applied = 0;
+                known.Run = 0;
+            }
         }
     }
 
@@ -329,7 +368,9 @@ public sealed class Acquaintances
         if (History != 0 || history == 0)
             return;
         _own.History = history;
-        _historyChange = LastNewId = ++Changes;
+        Changes++;
+        LastNewId = Changes;
+        _historyChange = Changes;
     }
 
     private void Learn(Acquaintance news, NodeStatus status)
@@ -340,12 +381,15 @@ public sealed class Acquaintances
         if (known.Directory == 0)
         {
             known.Directory = news.Directory;
-            _directoryChanges[news.Member] = LastNewId = ++Changes;
+            Changes++;
+            LastNewId = Changes;
+            _directoryChanges[news.Member] = Changes;
         }
 
         if (known.Directory != news.Directory || news.Applied <= known.Applied)
             return;
-        (known.Applied, known.Run) = (news.Applied, news.Run);
+        known.Applied = news.Applied;
+        known.Run = news.Run;
         Changes++;
     }
 
