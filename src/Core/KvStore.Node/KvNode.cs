@@ -69,12 +69,8 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
             platform,
             options,
             raft,
-            sender,
-            peers,
-            consensusTo,
-            _status,
-            _stores,
-            Vitals,
+            new ConsensusLinks(sender, peers, consensusTo),
+            new PublishedState(_status, _stores, Vitals),
             prng.Fork()
         );
         var applyLane = new ApplyLane(platform, options, _stores, restored.Applier, MakeApplier, applyTo, Vitals);
@@ -86,33 +82,16 @@ public sealed class KvNode : IKvNode, IPeerInbox, IDisposable
         {
             Meter = Vitals.Watch,
         };
-        _backgroundLane = new BackgroundLane(
-            options,
-            platform.Trace,
-            platform.Now,
-            restored.Catalog,
-            restored.Store,
-            backgroundTo,
-            new SnapshotSender(
-                options,
-                self,
-                restored.Catalog,
-                sender,
-                backgroundTo.Consensus,
-                platform.Trace,
-                prng.NextUInt64() >> 1
-            ),
-            new SnapshotReceiver(
-                options,
-                new SnapshotRoom(options, self, platform.Files, Vitals),
-                restored.Catalog,
-                sender,
-                backgroundTo.Consensus,
-                platform.Trace
-            ),
+        var catalog = restored.Catalog;
+        var firstSnapshotId = prng.NextUInt64() >> 1;
+        var room = new SnapshotRoom(options, self, platform.Files, Vitals);
+        var jobs = new BackgroundJobs(
+            new SnapshotSender(options, self, catalog, sender, backgroundTo.Consensus, platform.Trace, firstSnapshotId),
+            new SnapshotReceiver(options, room, catalog, sender, backgroundTo.Consensus, platform.Trace),
             new KvHashQueue(options, platform.Replies),
-            new StoreCopies(options, restored.Catalog, platform.Replies)
-        )
+            new StoreCopies(options, catalog, platform.Replies)
+        );
+        _backgroundLane = new BackgroundLane(platform, options, catalog, restored.Store, backgroundTo, jobs)
         {
             Meter = Vitals.Background,
             BeforeAdopt = platform.BeforePromise + platform.BeforeAdopt,

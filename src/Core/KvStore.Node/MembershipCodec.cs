@@ -75,11 +75,11 @@ internal static class MembershipCodec
         var member = command.Steps[0].Member;
         var last = command.Steps[^1].Member;
         // The only joint change is one that replaces a voter by a learner.
-        if (
-            command.Joint
-            && (command.Steps[0].Kind, command.Steps[1].Kind, member.Id == last.Id)
-                != (StepKind.Promote, StepKind.Remove, false)
-        )
+        var isReplacement =
+            command.Steps[0].Kind == StepKind.Promote
+            && command.Steps[^1].Kind == StepKind.Remove
+            && member.Id != last.Id;
+        if (command.Joint && !isReplacement)
             return null;
         return new MembershipRequest
         {
@@ -148,15 +148,16 @@ internal static class MembershipCodec
                 outgoing.Add(member.Id);
         }
 
-        return table.IsJoint
-            ? new Membership
-            {
-                Voters = voters,
-                OutgoingVoters = outgoing,
-                Learners = learners,
-                AutoLeave = true,
-            }
-            : new Membership { Voters = voters, Learners = learners };
+        if (!table.IsJoint)
+            return new Membership { Voters = voters, Learners = learners };
+
+        return new Membership
+        {
+            Voters = voters,
+            OutgoingVoters = outgoing,
+            Learners = learners,
+            AutoLeave = true,
+        };
     }
 
     /// <summary>

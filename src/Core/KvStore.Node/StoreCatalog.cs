@@ -108,7 +108,8 @@ internal sealed class StoreCatalog
     /// </exception>
     public string Begin()
     {
-        var name = string.Create(CultureInfo.InvariantCulture, $"{StoreName}{++_number}");
+        _number++;
+        var name = string.Create(CultureInfo.InvariantCulture, $"{StoreName}{_number}");
         _discard.Add(name);
         try
         {

@@ -80,7 +80,8 @@ internal sealed class ApplyLane : ILaneHandler<ApplyMessage>
         _postLeasesDue = () => _self!.TryPost(ApplyMessage.LeasesDue.Next, PostingThread.Shared);
         _leaseClock = new LeaseClock(options, platform.Now);
         _clock = platform.LeaseClock ?? _leaseClock.Read;
-        _meter = store.Current.Mvcc.Writer.Meter = vitals.Apply;
+        _meter = vitals.Apply;
+        store.Current.Mvcc.Writer.Meter = _meter;
         _events = new EventFeed(options, outboxes.Watch, vitals.Watch);
         _store = store;
         _applier = applier;

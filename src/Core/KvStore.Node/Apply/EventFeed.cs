@@ -21,11 +21,9 @@ internal sealed class EventFeed(NodeOptions options, Outbox<WatchMessage> watch,
             _watchBatches = batches;
             _bytesSince = 0;
         }
-        if (
-            committed.After != committed.Before
-            && _bytesSince <= options.BacklogBytesMax
-            && watch.TryPost(WatchMessage.Committed(committed))
-        )
+        var hasEvents = committed.After != committed.Before;
+        var hasRoom = _bytesSince <= options.BacklogBytesMax;
+        if (hasEvents && hasRoom && watch.TryPost(WatchMessage.Committed(committed)))
             _bytesSince += bytes;
     }
 }

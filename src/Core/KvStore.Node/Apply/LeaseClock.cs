@@ -23,7 +23,8 @@ internal sealed class LeaseClock(NodeOptions options, Func<Instant> processClock
         var passed = at - _readAt < _credit ? at - _readAt : _credit;
         _readAt = at;
         _credit -= passed;
-        return _now += passed;
+        _now += passed;
+        return _now;
     }
 
     public void Allow(TimeSpan time) =>

@@ -260,12 +260,11 @@ internal sealed class PrimaryLessor(
         var answer = new LeaseTtls { Ttls = { Capacity = renewals.Count } };
         foreach (var renewal in renewals)
         {
-            answer.Ttls.Add(
+            var ttl = 0L;
+            var isAnswered =
                 Refusal(renewal) is null
-                && Leases.Renew(renewal.Lease, now, out var ttl) is RenewOutcome.Renewed or RenewOutcome.NotFound
-                    ? ttl
-                    : NodeRequest.KeepAlives.AskAlone
-            );
+                && Leases.Renew(renewal.Lease, now, out ttl) is RenewOutcome.Renewed or RenewOutcome.NotFound;
+            answer.Ttls.Add(isAnswered ? ttl : NodeRequest.KeepAlives.AskAlone);
         }
 
         _replies.Complete(id, new Reply { Request = id, Body = answer.ToByteArray() });

@@ -31,28 +31,24 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     private long _idleUntil;
 
     public BackgroundLane(
+        NodePlatform platform,
         NodeOptions options,
-        ITraceSink trace,
-        Func<Instant> clock,
         StoreCatalog catalog,
         OpenStore store,
         BackgroundOutboxes to,
-        SnapshotSender sender,
-        SnapshotReceiver receiver,
-        KvHashQueue hashes,
-        StoreCopies copies
+        BackgroundJobs jobs
     )
     {
         _options = options;
-        _trace = trace;
-        _clock = clock;
+        _trace = platform.Trace;
+        _clock = platform.Now;
         _catalog = catalog;
         _store = store;
         _to = to;
-        _sender = sender;
-        _receiver = receiver;
-        _hashes = hashes;
-        _copies = copies;
+        _sender = jobs.Sender;
+        _receiver = jobs.Receiver;
+        _hashes = jobs.Hashes;
+        _copies = jobs.Copies;
     }
 
     public required WorkMeter Meter { get; init; }
@@ -175,12 +171,9 @@ internal sealed class BackgroundLane : ILaneHandler<BackgroundMessage>
     /// <summary>The time of the next tick that will have work here.</summary>
     private Instant NextTick()
     {
-        if (
-            _sender.HasWork
-            || _receiver.HasWork
-            || _hashes.HasWork
-            || _replaced.Count + _to.Consensus.Waiting + _to.Apply.Waiting > 0
-        )
+        var hasJob = _sender.HasWork || _receiver.HasWork || _hashes.HasWork;
+        var hasUnsentMessages = _to.Consensus.Waiting + _to.Apply.Waiting > 0;
+        if (hasJob || _replaced.Count > 0 || hasUnsentMessages)
             return _now;
         return _applied > _flushed ? _flushDue : new Instant(long.MaxValue);
     }

@@ -65,10 +65,11 @@ internal sealed class KvHashQueue(NodeOptions options, IReplies<Reply> replies)
     {
         var at = hash.At;
         var view = store.OpenView();
-        var error =
-            at > view.Current ? EtcdErrors.FutureRevision
-            : at > Revision.Zero && at < view.Compacted ? EtcdErrors.Compacted
-            : null;
+        EtcdError? error = null;
+        if (at > view.Current)
+            error = EtcdErrors.FutureRevision;
+        else if (at > Revision.Zero && at < view.Compacted)
+            error = EtcdErrors.Compacted;
         if (error is null)
             return new Job(request, view, view.BeginHash(at > Revision.Zero ? at : Revision.Zero, hash.IsForMembers));
         replies.Complete(

@@ -21,14 +21,13 @@ public sealed class MemberLocks : IDisposable
         var locks = new MemberLocks();
         try
         {
-            foreach (
-                var path in new[]
-                {
-                    given.WalDirectory + LockName,
-                    converted.WalDirectory + LockName,
-                    TakeoverFiles.DatabaseOf(given),
-                }
-            )
+            string[] paths =
+            [
+                given.WalDirectory + LockName,
+                converted.WalDirectory + LockName,
+                TakeoverFiles.DatabaseOf(given),
+            ];
+            foreach (var path in paths)
                 locks.Add(files, path, files.Lock);
             // The locks of the stores show a member whose log is elsewhere than the caller thinks.
             foreach (var directory in new[] { given.StoreDirectory, converted.StoreDirectory })

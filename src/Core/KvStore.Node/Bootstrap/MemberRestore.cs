@@ -310,7 +310,8 @@ internal sealed record MemberRestore
         if (state.Term < term)
             state = new HardState(term, MemberId.None, applied);
         log.MarkSnapshot(applied, term);
-        log.Append(state = state with { Commit = applied }, []);
+        state = state with { Commit = applied };
+        log.Append(state, []);
         log.Sync();
         return new RaftState
         {

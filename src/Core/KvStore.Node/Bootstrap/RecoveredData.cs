@@ -98,17 +98,8 @@ public sealed class RecoveredData : IDisposable
             while (scan.MoveNext())
             {
                 var position = StoredRevisions.PlaceOf(scan.Key);
-                if (
-                    StoredRevisions.TryPut(
-                        _batch,
-                        position,
-                        StoredRevisions.IsTombstone(scan.Value),
-                        scan.Value,
-                        scratch,
-                        out _
-                    ) is
-                    { } wrong
-                )
+                var isTombstone = StoredRevisions.IsTombstone(scan.Value);
+                if (StoredRevisions.TryPut(_batch, position, isTombstone, scan.Value, scratch, out _) is { } wrong)
                     throw new StorageException(
                         StorageFailure.Corrupt,
                         $"the store is damaged at revision {position}: {wrong}"

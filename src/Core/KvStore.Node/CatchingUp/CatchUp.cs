@@ -48,18 +48,12 @@ public sealed record CatchUp(MemberId Member, CatchUpStage Stage)
     {
         writer.WriteByte((byte)Stage);
         writer.WriteByte((byte)Problem);
-        foreach (
-            var number in (ReadOnlySpan<long>)
-                [
-                    BytesDone,
-                    BytesLeft,
-                    EntriesLeft,
-                    BytesPerSecond,
-                    (long?)TimeLeft?.TotalSeconds + 1 ?? 0,
-                    (long)Elapsed.TotalSeconds,
-                ]
-        )
-            writer.WriteVarint((ulong)number);
+        writer.WriteVarint((ulong)BytesDone);
+        writer.WriteVarint((ulong)BytesLeft);
+        writer.WriteVarint((ulong)EntriesLeft);
+        writer.WriteVarint((ulong)BytesPerSecond);
+        writer.WriteVarint(TimeLeft is { } left ? (ulong)((long)left.TotalSeconds + 1) : 0);
+        writer.WriteVarint((ulong)(long)Elapsed.TotalSeconds);
     }
 
     /// <summary>Null if the stage or the problem is unknown.</summary>

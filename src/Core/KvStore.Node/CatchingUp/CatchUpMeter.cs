@@ -70,13 +70,12 @@ internal sealed class CatchUpMeter(NodeOptions options, RaftCore raft, LogSizes 
             _failure = null;
         }
         else
-            // A single restart of the member only delays it.
-            _failure = (
-                outcome is CatchUpProblem.Refused or CatchUpProblem.NoAnswer && _failure is null
-                    ? CatchUpProblem.None
-                    : outcome,
-                bytes
-            );
+        {
+            // The first refusal or silence is not reported as a problem: one restart of the member only delays the
+            // snapshot.
+            var mayBeRestart = outcome is CatchUpProblem.Refused or CatchUpProblem.NoAnswer && _failure is null;
+            _failure = (mayBeRestart ? CatchUpProblem.None : outcome, bytes);
+        }
     }
 
     /// <param name="peer">What raft knows of the member.</param>

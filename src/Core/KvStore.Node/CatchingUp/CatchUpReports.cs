@@ -96,9 +96,12 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
     {
         if (raft.Role != RaftRole.Leader)
             return null;
-        return _meters.TryGetValue(member, out var meter)
-            ? meter
-            : _meters[member] = new CatchUpMeter(options, raft, _sizes, _now);
+        if (_meters.TryGetValue(member, out var meter))
+            return meter;
+
+        meter = new CatchUpMeter(options, raft, _sizes, _now);
+        _meters[member] = meter;
+        return meter;
     }
 
     /// <summary>An estimate, because only a scan of the whole store could count the bytes of its records.</summary>
@@ -106,10 +109,8 @@ internal sealed class CatchUpReports(NodeOptions options, RaftCore raft, PeerSen
     {
         var applied = store.Applied;
         var index = store.Applied.Index;
-        return applied.DatabaseBytes
-            + (
-                (index.LiveKeys + index.OldVersions)
-                * (VersionBytes + (index.LiveKeys > 0 ? index.KeyBytes / index.LiveKeys : 0))
-            );
+        var versions = index.LiveKeys + index.OldVersions;
+        var keyBytesMean = index.LiveKeys > 0 ? index.KeyBytes / index.LiveKeys : 0;
+        return applied.DatabaseBytes + (versions * (VersionBytes + keyBytesMean));
     }
 }

@@ -85,10 +85,7 @@ internal sealed class Admission(
         var proposal = new HeldProposal(RequestId.None, command, now) { From = from, OnlyIn = onlyIn };
         if (IsOutdated(proposal))
             return;
-        if (
-            IsBackedUp
-            || ToRaft(proposal) is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded
-        )
+        if (IsBackedUp || MustHold(ToRaft(proposal)))
             Hold(proposal);
     }
 
@@ -117,7 +114,7 @@ internal sealed class Admission(
         while (!MustWait && _held.TryPeek(out var proposal))
         {
             var result = IsOutdated(proposal) ? null : ToRaft(proposal);
-            if (result is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded)
+            if (MustHold(result))
                 return;
             _held.Take();
             Accepted += result is null ? 0 : 1;
@@ -175,6 +172,9 @@ internal sealed class Admission(
         }
     }
 
+    private static bool MustHold(ProposeResult? result) =>
+        result is ProposeResult.NoLeader or ProposeResult.Transferring or ProposeResult.Overloaded;
+
     private bool IsOutdated(in HeldProposal proposal) =>
         proposal.OnlyIn != Term.Zero && (proposal.OnlyIn != _raft.Term || _raft.Role != RaftRole.Leader);
 
@@ -185,10 +185,8 @@ internal sealed class Admission(
     private ProposeResult? ToRaft(in HeldProposal proposal)
     {
         _txnWaitsAt = null;
-        if (
-            _raft.Role == RaftRole.Leader
-            && txns.FitOf(proposal.Command.Span, _raft.UnappliedBytes) is not TxnFit.Fits and var fit
-        )
+        var fit = _raft.Role == RaftRole.Leader ? txns.FitOf(proposal.Command.Span, _raft.UnappliedBytes) : TxnFit.Fits;
+        if (fit != TxnFit.Fits)
         {
             _wasOverloaded = fit == TxnFit.Unknown;
             if (fit == TxnFit.TooLarge)

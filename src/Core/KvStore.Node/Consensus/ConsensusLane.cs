@@ -53,15 +53,13 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         NodePlatform platform,
         NodeOptions options,
         RaftCore raft,
-        PeerSender sender,
-        PeerTable peers,
-        ConsensusOutboxes outboxes,
-        StatusPublisher status,
-        PublishedStore store,
-        Vitals vitals,
+        ConsensusLinks links,
+        PublishedState published,
         Prng prng
     )
     {
+        var (sender, peers, outboxes) = links;
+        var (status, store, vitals) = published;
         _options = options;
         _raft = raft;
         _self = status.Self;
@@ -454,12 +452,8 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
     private void CampaignIfAlone()
     {
         // If this member's vote is being written to disk, an election is already in progress.
-        if (
-            _raft.Role == RaftRole.Follower
-            && _raft.Leader.IsNone
-            && _raft.Membership is { IsJoint: false, Voters: [var only] }
-            && only == _self
-        )
+        var isLeaderless = _raft.Role == RaftRole.Follower && _raft.Leader.IsNone;
+        if (isLeaderless && _raft.Membership is { IsJoint: false, Voters: [var only] } && only == _self)
             _raft.Campaign();
     }
 
@@ -583,11 +577,14 @@ internal sealed class ConsensusLane : ILaneHandler<ConsensusMessage>
         _status.OnLeaderChanged(_raft.Leader, _now);
         UpdateLeaderRemoved();
         _reads.AskSoon();
-        var leadership = (_raft.Term, _raft.Role == RaftRole.Leader);
+        var leads = _raft.Role == RaftRole.Leader;
+        var leadership = (_raft.Term, leads);
         if (leadership != _leadership)
-            _to.Apply.Post(new ApplyMessage.Leadership(_raft.Term, leadership.Item2));
-        if (leadership != _leadership && leadership.Item2)
-            _retention.OnElected();
+        {
+            _to.Apply.Post(new ApplyMessage.Leadership(_raft.Term, leads));
+            if (leads)
+                _retention.OnElected();
+        }
         _leadership = leadership;
         ReleaseHeld();
     }

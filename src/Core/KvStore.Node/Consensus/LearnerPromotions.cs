@@ -47,10 +47,8 @@ internal sealed class LearnerPromotions(NodeOptions options, RaftCore raft, Memb
                 new MembershipRequest { Kind = MembershipRequestKind.Promote, Member = member.Id },
                 members
             );
-            if (
-                health.Lag(member.Id) > options.AutoPromoteLagEntriesMax
-                || MembershipRules.Check(promotion, members, health, options) is not null
-            )
+            var isBehind = health.Lag(member.Id) > options.AutoPromoteLagEntriesMax;
+            if (isBehind || MembershipRules.Check(promotion, members, health, options) is not null)
                 continue;
             return promotion.Replaces == self && TryHandOver() ? null : promotion;
         }

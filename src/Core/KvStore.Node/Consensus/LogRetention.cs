@@ -147,7 +147,8 @@ internal sealed class LogRetention
     private void Trim()
     {
         _trimDue = null;
-        var (needed, wanted) = Leads ? (_forPresent, _forAbsent) : (NeededFrom, null);
+        var needed = Leads ? _forPresent : NeededFrom;
+        var wanted = Leads ? _forAbsent : null;
         _log.Post(
             new LogMessage.Trim
             {

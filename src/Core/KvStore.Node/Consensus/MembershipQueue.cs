@@ -57,11 +57,7 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
             if (next.Change is null)
             {
                 var isDropped = raft.Role == RaftRole.Leader && !MayBeMade(next.Entry, members);
-                if (
-                    !isDropped
-                    && raft.ProposeMembershipForPeer(next.Entry)
-                        is not (ProposeResult.Accepted or ProposeResult.Forwarded)
-                )
+                if (!isDropped && !IsTaken(raft.ProposeMembershipForPeer(next.Entry)))
                     return;
                 _waiting.Dequeue();
                 continue;
@@ -79,7 +75,7 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
             var result = Propose(next.Request, change, members);
             if (result == ProposeResult.InvalidMembershipChange)
                 Refuse(EtcdErrors.Unhealthy);
-            else if (result is ProposeResult.Accepted or ProposeResult.Forwarded)
+            else if (IsTaken(result))
                 _waiting.Dequeue();
             else
                 return;
@@ -129,6 +125,8 @@ internal sealed class MembershipQueue(NodeOptions options, RaftCore raft, Member
     /// </summary>
     private bool MayBeMade(ReadOnlyMemory<byte> entry, MemberTable members) =>
         MembershipCodec.TryDecode(entry.Span) is { } change && Refusal(WithReplaced(change, members), members) is null;
+
+    private static bool IsTaken(ProposeResult result) => result is ProposeResult.Accepted or ProposeResult.Forwarded;
 
     private EtcdError? Refusal(MembershipRequest change, MemberTable members) =>
         MembershipRules.Check(

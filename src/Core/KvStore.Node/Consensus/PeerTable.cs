@@ -106,7 +106,9 @@ internal sealed class PeerTable
     {
         _leaving.Remove(member);
         _told.Remove(member);
-        if (_known.Remove(member) | _dismissed.Add(member))
+        var wasKnown = _known.Remove(member);
+        var isFirstDismissal = _dismissed.Add(member);
+        if (wasKnown || isFirstDismissal)
             _network.RemovePeer(member);
     }
 

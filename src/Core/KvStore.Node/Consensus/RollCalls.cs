@@ -19,8 +19,7 @@ internal sealed class RollCalls(NodeOptions options, RaftCore raft, MemberId sel
     private static readonly TimeSpan _timeoutMax = TimeSpan.FromSeconds(3);
 
     private readonly Queue<Open> _open = new();
-    private readonly TimeSpan _timeout =
-        options.TickInterval * options.ElectionTicks is var election && election < _timeoutMax ? election : _timeoutMax;
+    private readonly TimeSpan _timeout = options.ElectionTimeout < _timeoutMax ? options.ElectionTimeout : _timeoutMax;
 
     public bool AreOpen => _open.Count > 0;
 

@@ -26,10 +26,12 @@ internal sealed class TxnGate(NodeOptions options, PublishedStore store)
             return TxnFit.Fits;
         using var view = store.Current.Mvcc.OpenView();
         var bytes = TxnWrites.BytesIn(view, txn);
-        // With this allowance, a transaction of nearly the largest size need not wait for a moment without writes.
-        return bytes > bytesMax ? TxnFit.TooLarge
-            : bytes + unappliedBytes - bytesMax > bytesMax / 2 ? TxnFit.Unknown
-            : TxnFit.Fits;
+        if (bytes > bytesMax)
+            return TxnFit.TooLarge;
+
+        // Allow half the limit on top, so that a transaction close to the limit need not wait until no write is in
+        // flight.
+        return bytes + unappliedBytes - bytesMax > bytesMax / 2 ? TxnFit.Unknown : TxnFit.Fits;
     }
 }
 

@@ -46,9 +46,8 @@ public sealed record OpenedData
     internal static OpenedData Of(MemberRestore restored, BootstrapPlan plan, NodeOptions options)
     {
         var raft = restored.Raft;
-        var (end, term) = raft.Entries is [.., var last]
-            ? (last.Index, last.Term)
-            : (raft.Start.Index, raft.Start.Term);
+        var end = raft.Entries.Count > 0 ? raft.Entries[^1].Index : raft.Start.Index;
+        var term = raft.Entries.Count > 0 ? raft.Entries[^1].Term : raft.Start.Term;
         var hasHadLeader = term > FoundingLog.Term;
         var cluster = restored.Applier.Cluster;
         // Only a restore writes the cluster's ID into a store.

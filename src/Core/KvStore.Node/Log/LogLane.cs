@@ -94,14 +94,12 @@ internal sealed class LogLane(
         var sent = new List<(LogIndex Last, long Bytes)>();
         var bytes = 0L;
         var isLost = false;
-        while (
-            !isLost
-            && sent.Count < request.AppendsMax
-            && bytes < request.BytesMax
-            && Read(append.Index.Next, request.Last, Math.Min(request.AppendBytesMax, request.BytesMax - bytes))
-                is [.., var last] entries
-        )
+        while (!isLost && sent.Count < request.AppendsMax && bytes < request.BytesMax)
         {
+            var bytesMax = Math.Min(request.AppendBytesMax, request.BytesMax - bytes);
+            var entries = Read(append.Index.Next, request.Last, bytesMax);
+            if (entries is not [.., var last])
+                break;
             isLost = !_sender.Send(append with { Entries = entries });
             sent.Add((last.Index, Count(entries)));
             bytes += sent[^1].Bytes;

@@ -65,10 +65,11 @@ internal sealed class Vitals
     /// <summary>
     /// The thread of the ticks may run the Consensus lane. If that lane never returns, there are no more verdicts.
     /// </summary>
-    public Stall? StallAt(Instant now) =>
-        now - new Instant(Volatile.Read(ref _tickedAt)) is var silence && silence > _options.RequestTimeout
-            ? new Stall(StallKind.Consensus, silence)
-            : _verdict.Stall;
+    public Stall? StallAt(Instant now)
+    {
+        var silence = now - new Instant(Volatile.Read(ref _tickedAt));
+        return silence > _options.RequestTimeout ? new Stall(StallKind.Consensus, silence) : _verdict.Stall;
+    }
 
     /// <summary>Call this before the part is posted. Any thread.</summary>
     public void OnSnapshotPart() => Volatile.Write(ref _partArrivedAt, Background.Reading.Batches);
@@ -85,16 +86,12 @@ internal sealed class Vitals
         Timer(StallKind.Apply).Tick(passed, hasWork: true, Apply.Reading);
         Timer(StallKind.Watch).Tick(passed, hasWork: true, Watch.Reading);
         var hasPart = !status.IsLeader && Volatile.Read(ref _partArrivedAt) == Background.Reading.Batches;
-        Timer(StallKind.Snapshot)
-            .Tick(passed, hasPart || status.IsInstalling, (Background.Reading.Batches, Apply.Reading.Steps));
-        Timer(StallKind.Backlog)
-            .Tick(passed, status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax, reading: default);
-        Timer(StallKind.Commit)
-            .Tick(
-                passed,
-                status.HasLeader && status.LastIndex > status.CommitIndex,
-                ((long)status.CommitIndex.Value, 0)
-            );
+        var snapshotProgress = (Background.Reading.Batches, Apply.Reading.Steps);
+        Timer(StallKind.Snapshot).Tick(passed, hasPart || status.IsInstalling, snapshotProgress);
+        var hasBacklog = status.CommitIndex > status.AppliedIndex + _options.CommitApplyGapMax;
+        Timer(StallKind.Backlog).Tick(passed, hasBacklog, reading: default);
+        var awaitsCommit = status.HasLeader && status.LastIndex > status.CommitIndex;
+        Timer(StallKind.Commit).Tick(passed, awaitsCommit, ((long)status.CommitIndex.Value, 0));
         var fitness = JudgeFitness();
         var stall = FirstStall();
         Check.That(fitness != Fitness.Sick || stall is { IsHang: true }, "a sick member can say which lane hangs");
@@ -123,12 +120,8 @@ internal sealed class Vitals
         var apply = Timer(StallKind.Apply);
         if (log.Stalled is not null || apply.Stalled is not null)
             return Fitness.Sick;
-        return
-            log.IsSlow
-            || apply.IsSlow
-            || (Timer(StallKind.Watch).Stalled ?? Timer(StallKind.Backlog).Stalled) is not null
-            ? Fitness.Slow
-            : Fitness.Fit;
+        var delaysOwnClients = (Timer(StallKind.Watch).Stalled ?? Timer(StallKind.Backlog).Stalled) is not null;
+        return log.IsSlow || apply.IsSlow || delaysOwnClients ? Fitness.Slow : Fitness.Fit;
     }
 
     private Stall? FirstStall()

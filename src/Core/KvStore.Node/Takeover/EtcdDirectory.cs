@@ -44,14 +44,9 @@ public sealed class EtcdDirectory
         // etcd writes entries before the hard state, and may apply them before both. It has not voted in a term that it
         // has not written.
         var lastTerm = tail.Count > 0 ? tail[^1].Term : database.Term;
-        var state =
-            log.HardState.Term < lastTerm
-                ? log.HardState with
-                {
-                    Term = lastTerm,
-                    Vote = MemberId.None,
-                }
-                : log.HardState;
+        var state = log.HardState;
+        if (state.Term < lastTerm)
+            state = state with { Term = lastTerm, Vote = MemberId.None };
         HardState = state with { Commit = LogIndex.Max(state.Commit, database.Index) };
         Check.That(tail.Count == 0 || tail[0].Index == Applied.Next, "the converted log continues etcd's database");
         Check.That(HardState.Commit <= Applied + (ulong)tail.Count, "the converted member has every committed entry");

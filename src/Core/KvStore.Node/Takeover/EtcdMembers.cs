@@ -52,15 +52,10 @@ internal static class EtcdMembers
                 : table;
         if (Command.Parser.ParseFrom(entry.Data.Span).MemberAttributes is not { } named)
             return table;
-        var members = new List<Member>(table.Members).ConvertAll(member =>
-            member.Id.Value == named.MemberId
-                ? member with
-                {
-                    Name = named.Name,
-                    ClientUrls = [.. named.ClientUrls],
-                }
-                : member
-        );
+        var members = new List<Member>(table.Members);
+        var at = members.FindIndex(member => member.Id.Value == named.MemberId);
+        if (at >= 0)
+            members[at] = members[at] with { Name = named.Name, ClientUrls = [.. named.ClientUrls] };
         return new MemberTable(members, table.Removed);
     }
 

@@ -85,9 +85,9 @@ public static class EtcdRemains
     {
         var old = OldDatabaseOf(etcd);
         var database = TakeoverFiles.DatabaseOf(etcd);
-        return files.Exists(old) ? $", and rename {old} to {database}"
-            : HasNote(files, etcd) ? $", and also {database}"
-            : "";
+        if (files.Exists(old))
+            return $", and rename {old} to {database}";
+        return HasNote(files, etcd) ? $", and also {database}" : "";
     }
 
     private static void SetAside(IFileSystem files, NodeOptions etcd)

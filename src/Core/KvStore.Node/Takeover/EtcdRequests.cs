@@ -56,10 +56,11 @@ internal static class EtcdRequests
         if (!EtcdMessage.TryRead(entry.Data, out var change) || change.Number(2) > 3 || change.Number(3) == 0)
             throw Unreadable(entry);
         var id = new MemberId(change.Number(3));
-        var (member, isPromotion) =
-            change.Number(2) == 1
-                ? (new Member { Id = id }, false)
-                : EtcdJson.ReadMember(id, change.Bytes(4).ToArray());
+        var member = new Member { Id = id };
+        var isPromotion = false;
+        var isRemoval = change.Number(2) == 1;
+        if (!isRemoval)
+            (member, isPromotion) = EtcdJson.ReadMember(id, change.Bytes(4).ToArray());
         var kind = change.Number(2) switch
         {
             1 => StepKind.Remove,

@@ -60,13 +60,14 @@ public static class TakeoverFiles
         var wasTaken = files.Exists(TakenIn(own.StoreDirectory)) || files.Exists(TakenIn(own.WalDirectory));
         if (IsTakenOver(files, given))
         {
-            return hasMarker || !EtcdLog.Exists(files, given.WalDirectory)
-                ? DirectoryOwner.TakenOver
-                : throw Refuse(
-                    $"KvStore had taken over {given.DataDirectory}, but {marker} was deleted, so etcd may have run since. To continue with KvStore's data, "
-                        + $"create that file again. To continue with etcd's and lose what KvStore wrote, delete {own.StoreDirectory} and {own.WalDirectory}"
-                        + EtcdRemains.LastStepBack(files, given)
-                );
+            if (hasMarker || !EtcdLog.Exists(files, given.WalDirectory))
+                return DirectoryOwner.TakenOver;
+
+            throw Refuse(
+                $"KvStore had taken over {given.DataDirectory}, but {marker} was deleted, so etcd may have run since. To continue with KvStore's data, "
+                    + $"create that file again. To continue with etcd's and lose what KvStore wrote, delete {own.StoreDirectory} and {own.WalDirectory}"
+                    + EtcdRemains.LastStepBack(files, given)
+            );
         }
 
         var hasEtcdLog = EtcdLog.Exists(files, given.WalDirectory);

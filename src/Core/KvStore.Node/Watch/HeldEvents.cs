@@ -12,9 +12,19 @@ internal sealed class HeldEvents
     /// <summary>Events that were read from the store.</summary>
     public long PastBytes { get; private set; }
 
-    public void Hold(HeldRun run) => Add(run, run.Holders++ == 0 ? run.Bytes : 0);
+    public void Hold(HeldRun run)
+    {
+        if (run.Holders == 0)
+            Add(run, run.Bytes);
+        run.Holders++;
+    }
 
-    public void Release(HeldRun run) => Add(run, --run.Holders == 0 ? -run.Bytes : 0);
+    public void Release(HeldRun run)
+    {
+        run.Holders--;
+        if (run.Holders == 0)
+            Add(run, -run.Bytes);
+    }
 
     private void Add(HeldRun run, long bytes)
     {

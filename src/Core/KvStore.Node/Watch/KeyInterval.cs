@@ -23,13 +23,15 @@ internal readonly struct KeyInterval : IComparable<KeyInterval>
     public bool IsOpenEnded { get; }
 
     /// <summary>[From, To), also for a single key. To is null if there is no end.</summary>
-    public (byte[] From, byte[]? To) Bounds =>
-        (
-            From,
-            IsOpenEnded ? null
-            : IsSingleKey ? [.. From, 0]
-            : To
-        );
+    public (byte[] From, byte[]? To) Bounds
+    {
+        get
+        {
+            if (IsOpenEnded)
+                return (From, null);
+            return (From, IsSingleKey ? [.. From, 0] : To);
+        }
+    }
 
     /// <summary>False if the range cannot contain any key.</summary>
     public static bool TryNormalize(ReadOnlySpan<byte> key, ReadOnlySpan<byte> rangeEnd, out KeyInterval range)

@@ -85,7 +85,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     private void Insert(WatcherState watcher, Revision next)
     {
         watcher.Next = next;
-        watcher.Order = new CatchUpOrder(next, ++_sequence);
+        _sequence++;
+        watcher.Order = new CatchUpOrder(next, _sequence);
         watcher.Stream.Unsynced.Add(watcher);
         Count++;
     }
@@ -118,7 +119,8 @@ internal sealed class UnsyncedWatchers(EventDelivery delivery, HeldEvents held, 
     /// </summary>
     private void Select(Revision compacted, List<WatcherState> overtaken)
     {
-        var isShortcut = ++_steps % StepsPerShortcut == 0;
+        _steps++;
+        var isShortcut = _steps % StepsPerShortcut == 0;
         while (_slice.Count < options.SliceWatchersMax && (isShortcut ? _ready.Max : _ready.Min) is { } stream)
         {
             if (_slice.Count > 0 && !MayJoin(isShortcut ? stream.Unsynced.Max! : stream.Unsynced.Min!))

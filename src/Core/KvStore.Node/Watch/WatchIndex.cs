@@ -57,13 +57,19 @@ internal sealed class WatchIndex
         if (range.IsSingleKey)
         {
             if (!_keys.TryGetValue(range.From, out var single))
-                _keys.Add(range.From, single = new WatchedRange(range));
+            {
+                single = new WatchedRange(range);
+                _keys.Add(range.From, single);
+            }
             return single;
         }
 
         var watched = _ranges.Find(range);
         if (watched is null)
-            _ranges.Add(watched = new WatchedRange(range));
+        {
+            watched = new WatchedRange(range);
+            _ranges.Add(watched);
+        }
         return watched;
     }
 }

@@ -133,8 +133,12 @@ internal sealed class WatchStream(
     {
         held.Hold(run);
         _runs.Enqueue((run, BytesWritten));
+        if (run.IsLive)
+            return;
+
+        _pastRuns++;
         // The credit of past events must come at once, because other streams may wait for their memory.
-        if (!run.IsLive && _pastRuns++ == 0)
+        if (_pastRuns == 1)
             AskForCredit();
     }
 

@@ -65,12 +65,8 @@ internal static class EtcdFile
     {
         revision = default;
         isTombstone = key.Length == RevisionBytes + 1;
-        if (
-            key.Length < RevisionBytes
-            || key[8] != (byte)'_'
-            || (isTombstone && key[RevisionBytes] != (byte)'t')
-            || key.Length > RevisionBytes + 1
-        )
+        var hasValidEnd = isTombstone ? key[RevisionBytes] == (byte)'t' : key.Length == RevisionBytes;
+        if (!hasValidEnd || key[8] != (byte)'_')
             return false;
         revision = new ItemRevision(
             new Revision(BinaryPrimitives.ReadInt64BigEndian(key)),

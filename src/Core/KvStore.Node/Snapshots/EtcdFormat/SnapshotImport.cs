@@ -82,7 +82,10 @@ internal sealed class SnapshotImport
                 || revision.Main > StoredRevisions.RevisionMax
             )
                 throw Malformed(EtcdFile.Meta, "a compaction has an invalid revision");
-            (_scheduled, _finished) = isScheduled ? (revision.Main, _finished) : (_scheduled, revision.Main);
+            if (isScheduled)
+                _scheduled = revision.Main;
+            else
+                _finished = revision.Main;
         }
 
         // etcd records the end of a compaction even if a later one has already started. The later one is then done
@@ -107,10 +110,8 @@ internal sealed class SnapshotImport
                 continue;
             }
 
-            if (
-                StoredRevisions.TryPut(_batch, revision, isTombstone, cursor.Value, _scratch, out var lease) is
-                { } wrong
-            )
+            var wrong = StoredRevisions.TryPut(_batch, revision, isTombstone, cursor.Value, _scratch, out var lease);
+            if (wrong is not null)
                 throw Malformed(EtcdFile.Keys, $"revision {revision}: {wrong}");
             if (!lease.IsNone)
                 _leasesOfKeys.Add(lease);
@@ -220,7 +221,9 @@ internal sealed class SnapshotImport
                     StorageFailure.Corrupt,
                     "the revision cannot be raised that far; use a smaller --bump-revision"
                 );
-            _bump = _scheduled = current = new Revision(current.Value + bump);
+            current = new Revision(current.Value + bump);
+            _scheduled = current;
+            _bump = current;
         }
 
         if (_bump > Revision.Zero)

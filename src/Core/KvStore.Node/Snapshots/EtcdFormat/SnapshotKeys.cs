@@ -32,7 +32,11 @@ public sealed class SnapshotKeys
 
         Latest = Compacted > Revision.Zero ? Compacted : new Revision(1);
         for (var cursor = source.Pages.Scan(_keys); cursor.MoveNext(); )
-            Latest = RevisionOf(cursor.Key, out _).Main is var revision && revision > Latest ? revision : Latest;
+        {
+            var revision = RevisionOf(cursor.Key, out _).Main;
+            if (revision > Latest)
+                Latest = revision;
+        }
     }
 
     public Revision Latest { get; }
@@ -100,10 +104,8 @@ public sealed class SnapshotKeys
         var bytes = 0L;
         foreach (var version in versions)
         {
-            if (
-                (done is not null && found.Comparer.Compare(version, done) <= 0)
-                || (excluded is not null && found.Comparer.Compare(version, excluded) >= 0)
-            )
+            var isDone = done is not null && found.Comparer.Compare(version, done) <= 0;
+            if (isDone || (excluded is not null && found.Comparer.Compare(version, excluded) >= 0))
                 continue;
             if (!found.Remove(version))
                 bytes += EntryBytes + version.Key.Length;
@@ -121,18 +123,15 @@ public sealed class SnapshotKeys
 
     private IEnumerable<SnapshotKey> Versions(byte[] first, byte[] end, Revision at)
     {
-        for (
-            var cursor = _source.Pages.Scan(_keys);
-            cursor.MoveNext() && RevisionOf(cursor.Key, out var isDeleted) is var revision && revision.Main <= at;
-
-        )
+        var cursor = _source.Pages.Scan(_keys);
+        while (cursor.MoveNext())
         {
+            var revision = RevisionOf(cursor.Key, out var isDeleted);
+            if (revision.Main > at)
+                yield break;
+
             var key = KeyOf(cursor.Value);
-            if (
-                end is []
-                    ? key.SequenceEqual(first)
-                    : key.SequenceCompareTo(first) >= 0 && (end is [0] || key.SequenceCompareTo(end) < 0)
-            )
+            if (IsInRange(key, first, end))
             {
                 yield return new SnapshotKey(
                     key.ToArray(),
@@ -147,6 +146,13 @@ public sealed class SnapshotKeys
                 };
             }
         }
+    }
+
+    private static bool IsInRange(ReadOnlySpan<byte> key, byte[] first, byte[] end)
+    {
+        if (end is [])
+            return key.SequenceEqual(first);
+        return key.SequenceCompareTo(first) >= 0 && (end is [0] || key.SequenceCompareTo(end) < 0);
     }
 
     private static long Number(ReadOnlySpan<byte> pair, int field)

@@ -26,7 +26,8 @@ internal sealed class ChunkCompression : IDisposable
     {
         Check.That(plain.Length <= PlainBytesMax, "the receiver accepts the length of a compressed chunk");
         var room = _result.GetSpan(Compressor.GetCompressBound(plain.Length));
-        compressed = room[..(_compressor ??= new Compressor(Level)).Wrap(plain, room)];
+        _compressor ??= new Compressor(Level);
+        compressed = room[.._compressor.Wrap(plain, room)];
         return compressed.Length < plain.Length;
     }
 
@@ -40,7 +41,8 @@ internal sealed class ChunkCompression : IDisposable
         records = plain;
         try
         {
-            return (_decompressor ??= new Decompressor()).Unwrap(chunk.Records.Span, plain) == plain.Length;
+            _decompressor ??= new Decompressor();
+            return _decompressor.Unwrap(chunk.Records.Span, plain) == plain.Length;
         }
         catch (ZstdException)
         {

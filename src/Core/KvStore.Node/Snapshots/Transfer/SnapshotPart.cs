@@ -115,11 +115,7 @@ internal static class SnapshotPartCodec
             ReceivedKind => new SnapshotPart.Received(id, reader.ReadNumber()),
             CompleteKind => new SnapshotPart.Complete(id),
             RefusedKind => new SnapshotPart.Refused(id),
-            RefusedWithReasonKind => (CatchUpProblem)reader.ReadByte()
-                is (CatchUpProblem.MemberDiskFull or CatchUpProblem.Damaged)
-                    and var why
-                ? new SnapshotPart.Refused(id, why)
-                : null,
+            RefusedWithReasonKind => TryReadRefusal(id, ref reader),
             _ => null,
         };
         return reader.IsBroken ? null : part;
@@ -144,12 +140,15 @@ internal static class SnapshotPartCodec
     private static SnapshotPart.Chunk? TryReadCompressedChunk(ulong id, ref FrameReader reader)
     {
         var chunk = ReadChunk(id, ref reader);
-        return reader.ReadNumber() is > 0 and <= ChunkCompression.PlainBytesMax and var length
-            ? chunk with
-            {
-                PlainBytes = (int)length,
-            }
-            : null;
+        var length = reader.ReadNumber();
+        return length is > 0 and <= ChunkCompression.PlainBytesMax ? chunk with { PlainBytes = (int)length } : null;
+    }
+
+    private static SnapshotPart.Refused? TryReadRefusal(ulong id, ref FrameReader reader)
+    {
+        var why = (CatchUpProblem)reader.ReadByte();
+        var isKnown = why is CatchUpProblem.MemberDiskFull or CatchUpProblem.Damaged;
+        return isKnown ? new SnapshotPart.Refused(id, why) : null;
     }
 
     private static SnapshotPart.Manifest? TryReadManifest(ulong id, ref FrameReader reader)

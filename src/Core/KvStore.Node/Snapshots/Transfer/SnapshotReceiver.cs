@@ -185,11 +185,13 @@ internal sealed class SnapshotReceiver(
         if (repair is null)
         {
             _offered.Add(incoming.Path, incoming.Store);
-            consensus.Post(
-                ConsensusMessage.Of(
-                    new ConsensusEvent.SnapshotArrived(incoming.Snapshot, incoming.From, incoming.Term, incoming.Path)
-                )
+            var arrived = new ConsensusEvent.SnapshotArrived(
+                incoming.Snapshot,
+                incoming.From,
+                incoming.Term,
+                incoming.Path
             );
+            consensus.Post(ConsensusMessage.Of(arrived));
         }
         else
         {

@@ -24,6 +24,8 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
 
     private long FreeBytes => files.SpaceOf(options.StoreDirectory).FreeBytes;
 
+    private bool HasGainedSpace => FreeBytes - _attempt.FreeBytes > _attempt.FreeBytes / 10;
+
     public bool TryBegin(SnapshotPart.Manifest manifest)
     {
         var isForLearner = manifest.Snapshot.Membership.IsLearner(self);
@@ -37,7 +39,9 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
     {
         if (!_attempt.IsForLearner)
             return;
-        _notBefore = now + (_firstBackoff * (1 << (2 * Math.Min(_failures++, BackoffStepsMax))));
+        var factor = 1 << (2 * Math.Min(_failures, BackoffStepsMax));
+        _failures++;
+        _notBefore = now + (_firstBackoff * factor);
         vitals.LacksDisk = true;
     }
 
@@ -46,10 +50,10 @@ internal sealed class SnapshotRoom(NodeOptions options, MemberId self, IFileSyst
     {
         if (applied >= _attempt.Index)
             _failures = 0;
-        if (
-            IsBackingOff
-            && (_failures == 0 || now >= _notBefore || FreeBytes - _attempt.FreeBytes > _attempt.FreeBytes / 10)
-        )
+        if (!IsBackingOff)
+            return;
+
+        if (_failures == 0 || now >= _notBefore || HasGainedSpace)
             vitals.LacksDisk = false;
     }
 }

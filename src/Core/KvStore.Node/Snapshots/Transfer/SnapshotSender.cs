@@ -87,15 +87,9 @@ internal sealed class SnapshotSender(
         foreach (var outgoing in _active)
         {
             outgoing.Tick(now);
-            consensus.Post(
-                ConsensusMessage.Of(
-                    new ConsensusEvent.SnapshotAdvanced(
-                        outgoing.To,
-                        outgoing.Snapshot.Index,
-                        outgoing.BytesAcknowledged
-                    )
-                )
-            );
+            var index = outgoing.Snapshot.Index;
+            var advanced = new ConsensusEvent.SnapshotAdvanced(outgoing.To, index, outgoing.BytesAcknowledged);
+            consensus.Post(ConsensusMessage.Of(advanced));
         }
 
         // A member that may never come back must not keep another one waiting.
@@ -132,7 +126,8 @@ internal sealed class SnapshotSender(
                 continue;
             }
 
-            var outgoing = new OutgoingSnapshot(++_id, request, copy.Path, copy.Store, options, sender);
+            _id++;
+            var outgoing = new OutgoingSnapshot(_id, request, copy.Path, copy.Store, options, sender);
             trace.Emit(new TraceEvent(TraceKind.SnapshotSendStarted, to.Value, outgoing.Snapshot.Index.Value));
             _active.Add(outgoing);
         }
@@ -161,11 +156,8 @@ internal sealed class SnapshotSender(
         OutgoingSnapshot? worst = null;
         foreach (var outgoing in _active)
         {
-            if (
-                outgoing.Outcome is null
-                && outgoing.Request.Rank > request.Rank
-                && (worst is null || outgoing.Request.Rank >= worst.Request.Rank)
-            )
+            var isEvictable = outgoing.Outcome is null && outgoing.Request.Rank > request.Rank;
+            if (isEvictable && (worst is null || outgoing.Request.Rank >= worst.Request.Rank))
                 worst = outgoing;
         }
 
@@ -205,14 +197,11 @@ internal sealed class SnapshotSender(
         var earlier = _backoffs.GetValueOrDefault(to);
         var diskFullCount =
             failure == CatchUpProblem.MemberDiskFull ? Math.Min(earlier.DiskFullCount + 1, DiskFullCountMax) : 0;
+        var backoff = options.SnapshotRetryInterval * (1 << Math.Max(diskFullCount - 1, 0));
         if (failure == CatchUpProblem.None)
             _backoffs.Remove(to);
         else
-            _backoffs[to] = (
-                now + (options.SnapshotRetryInterval * (1 << Math.Max(diskFullCount - 1, 0))),
-                diskFullCount,
-                Math.Min(earlier.Failures + 1, FailuresMax)
-            );
+            _backoffs[to] = (now + backoff, diskFullCount, Math.Min(earlier.Failures + 1, FailuresMax));
         trace.Emit(new TraceEvent(TraceKind.SnapshotSendFinished, to.Value, index.Value, Detail: failure.Text()));
         consensus.Post(ConsensusMessage.Of(new ConsensusEvent.SnapshotSendFinished(to, index, failure)));
     }

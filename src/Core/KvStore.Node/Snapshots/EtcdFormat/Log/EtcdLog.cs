@@ -66,19 +66,14 @@ internal sealed class EtcdLog
         var previous = 0UL;
         foreach (var name in files.List(directory))
         {
-            if (
-                name.Length != (2 * Digits) + 1 + Suffix.Length
-                || !name.EndsWith(Suffix, StringComparison.Ordinal)
-                || !ulong.TryParse(
-                    name.AsSpan(0, Digits),
-                    NumberStyles.AllowHexSpecifier,
-                    CultureInfo.InvariantCulture,
-                    out var sequence
-                )
-            )
-            {
+            var isSegmentName =
+                name.Length == (2 * Digits) + 1 + Suffix.Length && name.EndsWith(Suffix, StringComparison.Ordinal);
+            if (!isSegmentName)
                 continue;
-            }
+
+            var digits = name.AsSpan(0, Digits);
+            if (!ulong.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var sequence))
+                continue;
 
             if (sequence != previous + 1)
                 paths.Clear();
@@ -135,8 +130,14 @@ internal sealed class EtcdLog
             _ => false,
         };
 
-    private bool TryAddIdentity(WalIdentity identity) =>
-        !identity.Member.IsNone && identity == (_identity ??= identity);
+    private bool TryAddIdentity(WalIdentity identity)
+    {
+        if (identity.Member.IsNone)
+            return false;
+
+        _identity ??= identity;
+        return identity == _identity;
+    }
 
     private bool TryAddState(EtcdMessage record)
     {
@@ -159,13 +160,8 @@ internal sealed class EtcdLog
         var type = record.Number(1);
         var term = new Term(record.Number(2));
         var index = new LogIndex(record.Number(3));
-        if (
-            _identity is null
-            || type > 1
-            || term == Term.Zero
-            || index <= HardState.Commit
-            || index.Value > long.MaxValue
-        )
+        var isIndexValid = index > HardState.Commit && index.Value <= long.MaxValue;
+        if (_identity is null || type > 1 || term == Term.Zero || !isIndexValid)
             return false;
         if (Find(index.Previous) is null)
             _entries.Clear();
@@ -179,14 +175,9 @@ internal sealed class EtcdLog
         }
 
         var data = record.Bytes(4);
-        _entries.Add(
-            new EtcdEntry(
-                term,
-                index,
-                IsMembership: type == 1,
-                type == 1 || _needsData(index, data) ? data.ToArray() : []
-            )
-        );
+        var isMembership = type == 1;
+        var keepsData = isMembership || _needsData(index, data);
+        _entries.Add(new EtcdEntry(term, index, isMembership, keepsData ? data.ToArray() : []));
         return true;
     }
 

@@ -29,11 +29,8 @@ internal readonly ref struct EtcdMessage
     public ulong Number(int wanted)
     {
         var found = 0UL;
-        for (
-            var rest = _encoded;
-            !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);
-
-        )
+        var rest = _encoded;
+        while (!rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _))
             found = field == wanted ? number : found;
         return found;
     }
@@ -41,11 +38,8 @@ internal readonly ref struct EtcdMessage
     public List<ulong> Numbers(int wanted)
     {
         var found = new List<ulong>();
-        for (
-            var rest = _encoded;
-            !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _);
-
-        )
+        var rest = _encoded;
+        while (!rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out var number, out _))
         {
             if (field == wanted)
                 found.Add(number);
@@ -58,11 +52,8 @@ internal readonly ref struct EtcdMessage
     public ReadOnlySpan<byte> Bytes(int wanted)
     {
         ReadOnlySpan<byte> found = default;
-        for (
-            var rest = _encoded;
-            !rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out _, out var bytes);
-
-        )
+        var rest = _encoded;
+        while (!rest.IsEmpty && Wire.TryReadField(ref rest, out var field, out _, out _, out var bytes))
             found = field == wanted ? bytes : found;
         return found;
     }

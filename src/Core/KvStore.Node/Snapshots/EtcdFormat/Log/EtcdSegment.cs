@@ -149,7 +149,8 @@ internal sealed class EtcdSegment(IFile file, string path, uint? checksumBefore,
         {
             if (_buffer.Length < count)
                 _buffer = new byte[Math.Max(count, Math.Min(ReadBytes, _length))];
-            (_bufferStart, _bufferCount) = (offset, file.ReadAt(offset, _buffer));
+            _bufferCount = file.ReadAt(offset, _buffer);
+            _bufferStart = offset;
             if (_bufferCount < count)
                 throw Damaged("the file became shorter while it was read");
         }
